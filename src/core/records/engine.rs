@@ -27,7 +27,7 @@ use super::{
     hold::{Counts, Holds},
     host_users::HostUsers,
     record_state::RecordState,
-    unsettled::WaitingNames,
+    unsettled::{WaitingNames, Waits},
     update::{NameChange, Update},
     wire::{NameMap, alias_rrset},
     zones::Zones,
@@ -60,6 +60,9 @@ pub struct Engine {
     /// Records that wait for a resolver, and their names, once somebody has asked for them.
     pub(super) waiting: BTreeSet<RecordKey>,
     pub(super) waiting_names: Option<Arc<WaitingNames>>,
+    waits: Waits,
+    /// The time of the last observation; none without a clock.
+    now: Option<Timestamp>,
     snapshot: Snapshot,
     /// False until the zones of the options were put into the snapshot.
     started: bool,
@@ -114,6 +117,8 @@ impl Engine {
             resettled: BTreeSet::new(),
             waiting: BTreeSet::new(),
             waiting_names: None,
+            waits: Waits::default(),
+            now: None,
             snapshot: Snapshot::default(),
             started: false,
         }
@@ -124,10 +129,11 @@ impl Engine {
         &self.snapshot
     }
 
-    /// When to call [`Engine::observe`] again even if nothing is observed: the end of a grace period, or of the wait for
-    /// held objects to come back.
+    /// When to call [`Engine::observe`] again even if nothing is observed: the end of a grace period, of the wait for held
+    /// objects to come back, or of that for a resolver.
     pub fn next_deadline(&self) -> Option<Timestamp> {
-        self.clusters.next_deadline().into_iter().chain(self.holds.next_deadline()).min()
+        let deadlines = [self.clusters.next_deadline(), self.holds.next_deadline(), self.waits.next_deadline()];
+        deadlines.into_iter().flatten().min()
     }
 
     /// Host names among the targets of all records: what a resolver must look up.
@@ -154,11 +160,13 @@ impl Engine {
     /// Like [`Engine::observe`], for a source that also has news of clusters from elsewhere than the host: `word` says
     /// what the host itself reported.
     pub fn observe_with(&mut self, observations: &[Observation], word: &HostWord, now: Option<Timestamp>) -> Update {
+        self.now = now;
         let first = !std::mem::replace(&mut self.started, true);
         let mut accepted = self.holds.filter(observations, &word.left, &mut self.counts, &self.model, now);
         keep_zones(&mut accepted, &self.model);
         let (mut touched, events) = self.apply(&accepted);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));
+        touched.extend(self.waits.take_ended(now).into_iter().map(Touched::Record));
         // Clusters are examined only when one of them is touched or a grace period ends, so that the many changes of
         // endpoints in between do not cost more with more clusters.
         let overruled = self.overrule_cordons(&word.heard);
@@ -195,7 +203,7 @@ impl Engine {
 
     /// Replaces the options, for instance when a master file has changed; everything is recomputed.
     pub fn set_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
-        self.options = options;
+        (self.options, self.now) = (options, now);
         self.clusters.refresh(&self.model, &self.options, now);
         self.zones = Zones::build(&self.model, &self.options, &self.clusters.levels);
         self.recompute_everything();
@@ -317,6 +325,7 @@ impl Engine {
         for key in &keys {
             self.recompute_record(key, None);
         }
+        self.waits.retain(|key| self.records.contains_key(key));
         let keys: BTreeSet<NamespacedName> =
             self.foreign.keys().into_iter().chain(self.model.foreign.keys().cloned()).collect();
         for key in &keys {
@@ -376,7 +385,9 @@ impl Engine {
 
     /// Recomputes one record, and notes in `affected` what may differ now.
     fn recompute_record(&mut self, key: &RecordKey, affected: Option<&mut AffectedSets<'_>>) {
-        let (before, state) = (self.records.remove(key), self.compute_state(key));
+        let (before, mut state) = (self.records.remove(key), self.compute_state(key));
+        let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), self.now);
+        let state = state.map(|state| RecordState { unsettled, ..state });
         let keeps_claims = before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.claims_like(state));
         if let Some(before) = &before {
             if !keeps_claims {

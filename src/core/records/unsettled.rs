@@ -10,8 +10,17 @@
 //! ```
 //!
 //! A withdrawn or cordoned cluster is meant to disappear, so its host names hold nothing back.
+//!
+//! Some host names are never answered for: one that only its own cluster can resolve, for instance. Publishers must hear
+//! all the same that another cluster is gone. So a record does without such a host name once it has waited for [`PATIENCE`]
+//! *and* its other addresses have changed. A lost resolver alone changes nothing, however long it lasts, and a record
+//! that has nothing else waits for ever.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
 
 use super::{
     compute::{Computed, LevelNames, Refusal},
@@ -20,9 +29,12 @@ use super::{
 };
 use crate::{
     dns::OwnerName,
-    model::RecordKey,
+    model::{RecordKey, Timestamp},
     steering::{Choice, Target},
 };
+
+/// Shortest wait for the addresses of a host name, in seconds: the resolver is asked several times in it.
+const PATIENCE: i64 = 120;
 
 /// Names that may have addresses once a resolver answers.
 #[derive(Debug, Default)]
@@ -40,6 +52,73 @@ pub(super) struct Unsettled {
     hosts: BTreeSet<Arc<str>>,
     /// The names whose contents could change with the answers.
     pub(super) names: BTreeSet<OwnerName>,
+    /// The addresses of Ready clusters that are known.
+    known: BTreeSet<IpAddr>,
+}
+
+/// The records that wait for a resolver, and when they give up.
+#[derive(Debug, Default)]
+pub(super) struct Waits {
+    records: BTreeMap<RecordKey, Wait>,
+    /// Of those that have news and lack only the time.
+    ends: BTreeSet<(Timestamp, RecordKey)>,
+}
+
+#[derive(Debug)]
+struct Wait {
+    earliest_end: Timestamp,
+    /// The addresses known when the wait began; none once they have changed.
+    unchanged: Option<BTreeSet<IpAddr>>,
+}
+
+impl Waits {
+    /// When the next record stops waiting.
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.ends.first().map(|(end, _)| *end)
+    }
+
+    /// Takes the records that stop waiting now. They have to be computed again.
+    pub(super) fn take_ended(&mut self, now: Option<Timestamp>) -> Vec<RecordKey> {
+        let mut ended = Vec::new();
+        while let (Some((end, _)), Some(now)) = (self.ends.first(), now)
+            && *end <= now
+        {
+            ended.extend(self.ends.pop_first().map(|(_, key)| key));
+        }
+        ended
+    }
+
+    /// Notes what a record waits for now, and returns that unless the wait is over. Without a clock it never is.
+    pub(super) fn note(
+        &mut self,
+        key: &RecordKey,
+        unsettled: Option<Unsettled>,
+        now: Option<Timestamp>,
+    ) -> Option<Unsettled> {
+        let before = self.records.remove(key);
+        if let Some(before) = &before {
+            self.ends.remove(&(before.earliest_end, key.clone()));
+        }
+        let (Some(Unsettled { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
+        let latest = now.plus_seconds(PATIENCE);
+        let mut wait = before.unwrap_or_else(|| Wait { earliest_end: latest, unchanged: Some(known.clone()) });
+        // The clock may have been set back meanwhile.
+        wait.earliest_end = wait.earliest_end.min(latest);
+        wait.unchanged.take_if(|first| first != known);
+        let has_news = wait.unchanged.is_none() && !known.is_empty();
+        let is_over = has_news && wait.earliest_end <= now;
+        if has_news && !is_over {
+            self.ends.insert((wait.earliest_end, key.clone()));
+        }
+        self.records.insert(key.clone(), wait);
+        unsettled.filter(|_| !is_over)
+    }
+
+    /// Forgets the records that are gone.
+    pub(super) fn retain(&mut self, exists: impl Fn(&RecordKey) -> bool) {
+        self.records.retain(|key, _| exists(key));
+        self.ends.retain(|(_, key)| exists(key));
+    }
 }
 
 impl Unsettled {
@@ -99,9 +178,8 @@ impl Engine {
                 Target::HostName(host) if !self.model.host_addresses.contains_key(host) => Some(host.clone()),
                 _ => None,
             });
-            let before = hosts.len();
-            hosts.extend(unknown.filter(|_| matters));
-            if hosts.len() > before {
+            for host in unknown.filter(|_| matters) {
+                hosts.insert(host);
                 clusters.insert(&one.cluster);
             }
         }
@@ -119,7 +197,9 @@ impl Engine {
                 names.remove(name);
             }
         }
-        Some(Unsettled { hosts, names })
+        let ready = contributions.iter().filter(|one| one.choice == Choice::Ready);
+        let known = ready.flat_map(|one| one.addresses.iter().copied()).collect();
+        Some(Unsettled { hosts, names, known })
     }
 
     /// Every name that the record could hold something at.

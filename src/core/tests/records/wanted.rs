@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use mcdns_core::{
     dns::OwnerName,
-    model::{ConditionStatus, EndpointsFact, Fact, Kind, ObjectKey, Observation, RecordKind, ServiceRecordFact},
+    model::{
+        ConditionStatus, EndpointsFact, Fact, Kind, ObjectKey, Observation, RecordKind, ServiceRecordFact, Timestamp,
+    },
     plan::{ClusterTarget, Infrastructure, WantedName},
     records::Options,
 };
 
 use crate::federation::{
-    Federation, PREFIX, backends, cluster_at, domain, gone, items, member_object, of, resolves, service_record,
+    Federation, PREFIX, backends, cluster_at, domain, gone, items, member_object, of, resolves, service, service_record,
 };
 
 fn name(text: &str) -> OwnerName {
@@ -281,4 +283,67 @@ fn a_cluster_that_is_meant_to_go_leaves_nothing_unsettled() {
     // The last one stays whatever becomes of it.
     let last = federation("c1 !us/us1: late.lb.test");
     assert_eq!(unsettled(&last).len(), 3);
+}
+
+#[test]
+fn clusters_that_share_a_host_name_without_an_answer_all_wait_for_it() {
+    let federation = federation("c1 us/us1: late.lb.test; c2 eu/eu1: 10.20.30.2; c3 ap/ap1: late.lb.test");
+    assert!(unsettled(&federation).contains(&"P.ap.example.com: ".to_owned()));
+}
+
+fn second(number: i64) -> Timestamp {
+    Timestamp(0).plus_seconds(number)
+}
+
+/// The first of two clusters has had no answer for its host name since second 0.
+fn waiting() -> Federation {
+    let federation =
+        Federation { now: Some(second(0)), ..Federation::of("c1 us/us1: late.lb.test; c2 eu/eu1: 10.20.30.2") };
+    federation.service_record(ServiceRecordFact { domain_ref: "galactic".into(), ..ServiceRecordFact::default() })
+}
+
+/// Gives the second cluster these addresses at that time.
+fn move_at(federation: &mut Federation, time: i64, addresses: &[&str]) {
+    federation.now = Some(second(time));
+    federation.observe(service("c2", addresses).into_iter().collect());
+}
+
+#[test]
+fn a_lost_resolver_alone_never_changes_what_is_published() {
+    let mut federation = waiting();
+    assert_eq!(federation.engine.next_deadline(), None);
+    federation.engine.set_options(Options::default(), Some(second(86_400)));
+    assert_eq!(unsettled(&federation).len(), 3);
+}
+
+#[test]
+fn a_host_name_without_an_answer_holds_up_news_of_other_clusters_for_two_minutes() {
+    let mut federation = waiting();
+    move_at(&mut federation, 10, &["10.20.30.9"]);
+    assert_eq!(unsettled(&federation).len(), 3);
+    assert_eq!(federation.engine.next_deadline(), Some(second(120)));
+
+    federation.now = Some(second(120));
+    let update = federation.observe(Vec::new());
+    assert_eq!((unsettled(&federation).len(), federation.engine.next_deadline()), (0, None));
+    assert_eq!(update.records.len(), 1, "its DNSEndpoint is written");
+    let changed = federation.engine.changed_names(&update);
+    assert!(changed[&name("example.com")].names.contains_key(&name(&format!("{PREFIX}.example.com"))));
+
+    move_at(&mut federation, 121, &["10.20.30.2"]);
+    assert_eq!(unsettled(&federation), [""; 0], "the way back is news too");
+}
+
+#[test]
+fn a_record_that_has_nothing_else_left_goes_on_waiting() {
+    let mut federation = waiting();
+    move_at(&mut federation, 86_400, &[]);
+    assert_eq!(unsettled(&federation).len(), 5);
+}
+
+#[test]
+fn a_clock_that_is_set_back_does_not_lengthen_the_wait() {
+    let mut federation = waiting();
+    move_at(&mut federation, -3600, &["10.20.30.9"]);
+    assert_eq!(federation.engine.next_deadline(), Some(second(-3480)));
 }
