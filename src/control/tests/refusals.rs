@@ -83,3 +83,33 @@ async fn a_permission_that_is_missing_everywhere_is_asked_for_now_and_then_and_e
         assert!(asked.iter().any(|one| one.path == path), "{namespace}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_status_that_is_refused_does_not_keep_a_change_from_its_dns_endpoint_for_long() {
+    let stage = Stage::new();
+    let refused = json!({"kind": "Status", "code": 422, "reason": "Invalid", "message": "status is not welcome"});
+    stage.server.fail("/servicednsrecords/", Fault::Status(422, refused, None), usize::MAX);
+    stage.want("web", "192.0.2.1", false);
+    stage.until_event("WriteRefused").await;
+    stage.want("web", "192.0.2.2", false);
+    stage.idle(Duration::from_secs(6)).await;
+    let endpoint = stage.server.get(&endpoint_path("web")).expect("it is written");
+    assert_eq!(endpoint["spec"]["endpoints"][0]["targets"], json!(["192.0.2.2"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_webhook_that_hangs_for_many_objects_of_one_namespace_stops_no_other() {
+    let stage = Stage::new();
+    stage.server.fail("/namespaces/shop/dnsendpoints/", Fault::Hang, usize::MAX);
+    for number in 0..30 {
+        stage.want(&format!("web-{number}"), "192.0.2.1", false);
+    }
+    stage.idle(Duration::from_mins(10)).await;
+    for target in ["192.0.2.1", "192.0.2.2", "192.0.2.3"] {
+        let start = tokio::time::Instant::now();
+        stage.want("office/web", target, false);
+        stage.until_written("office/web", target).await;
+        assert!(start.elapsed() < Duration::from_secs(20), "{:?}", start.elapsed());
+        stage.idle(Duration::from_secs(30)).await;
+    }
+}

@@ -40,8 +40,6 @@ pub(super) const ATTEMPTS: u32 = 3;
 const KIND_PAUSE: Duration = Duration::from_secs(30);
 /// If the permission is missing in many namespaces, each waits longer, so that only one is retried in this time.
 const NAMESPACE_SHARE: Duration = Duration::from_millis(500);
-/// An object that the server does not accept is retried after this time: its CRD may have been changed.
-const REFUSED_PAUSE: Duration = Duration::from_mins(1);
 
 /// What all jobs share.
 pub(super) struct Shared {
@@ -108,14 +106,6 @@ impl End {
             (Self::Later(one), Self::Later(other)) => Self::Later(one.min(other)),
             (later @ Self::Later(_), _) | (_, later @ Self::Later(_)) => later,
             (Self::Done(one), Self::Done(other)) => Self::Done(one.max(other)),
-        }
-    }
-
-    /// Shortest wait before a retry.
-    pub(super) fn pause(error: &ApiError) -> Duration {
-        match error {
-            ApiError::Invalid { .. } => REFUSED_PAUSE,
-            error => error.after().unwrap_or_default(),
         }
     }
 }

@@ -9,6 +9,9 @@
 //!                    └───────────────────────────────────────────────────────┘
 //! ```
 //!
+//! Keys that failed take turns with the others, and only some of them are worked on at a time: a webhook that hangs for
+//! one namespace would otherwise take every place.
+//!
 //! A key that is added while it is worked on is worked on again, with the newest state: a key says *which* object to
 //! check, not what to write. So the queue is bounded by the number of keys, and ten changes during a pause are one
 //! write.
@@ -23,6 +26,8 @@ use tokio::time::Instant;
 
 /// First pause after a failure; it doubles from then on.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
+/// Shortest time between two looks at a key that is not possible now.
+const REST: Duration = Duration::from_millis(100);
 /// Longest pause after failures.
 const LONGEST_PAUSE: Duration = Duration::from_mins(1);
 
@@ -70,8 +75,8 @@ enum State {
     Ready,
     /// Wanted, but not before this time.
     Later(Instant),
-    /// To be checked again at this time, or earlier if it is wanted.
-    Idle(Instant),
+    /// To be checked again at the second time; if it is wanted earlier, then not before the first.
+    Idle(Instant, Instant),
     Working,
     /// Being worked on, and wanted again with this urgency.
     WorkingAgain(Class),
@@ -82,22 +87,45 @@ enum State {
 #[derive(Debug)]
 pub(super) struct Queue<K> {
     items: HashMap<K, Item>,
-    ready: BTreeSet<(Class, u64, K)>,
+    ready: Ready<K>,
     later: BTreeSet<(Instant, u64, K)>,
     numbers: u64,
     /// True after a key that others act on: then it is the turn of a record, if one waits.
     is_records_turn: bool,
+    /// True after one that has not failed, if others have: then it is their turn.
+    is_retrys_turn: bool,
+    /// Keys being worked on whose last attempt failed, and how many there may be.
+    retries: usize,
+    most_retries: usize,
     jitter: RandomState,
 }
 
+/// The keys that are due, in their order.
+#[derive(Debug)]
+struct Ready<K> {
+    new: BTreeSet<(Class, u64, K)>,
+    /// Those whose last attempt failed.
+    failed: BTreeSet<(Class, u64, K)>,
+}
+
+impl<K: Ord> Ready<K> {
+    fn of(&mut self, item: &Item) -> &mut BTreeSet<(Class, u64, K)> {
+        if item.failures == 0 { &mut self.new } else { &mut self.failed }
+    }
+}
+
 impl<K: Clone + Ord + Hash> Queue<K> {
-    pub(super) fn new() -> Self {
+    /// An empty queue, of which at most `most_retries` keys that failed are worked on at a time.
+    pub(super) fn new(most_retries: usize) -> Self {
         Self {
             items: HashMap::new(),
-            ready: BTreeSet::new(),
+            ready: Ready { new: BTreeSet::new(), failed: BTreeSet::new() },
             later: BTreeSet::new(),
             numbers: 0,
             is_records_turn: false,
+            is_retrys_turn: false,
+            retries: 0,
+            most_retries,
             jitter: RandomState::new(),
         }
     }
@@ -107,15 +135,15 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         let Some(item) = self.items.get_mut(&key) else {
             self.numbers += 1;
             let item = Item { class, number: self.numbers, since: now, state: State::Ready, failures: 0 };
-            self.ready.insert((class, item.number, key.clone()));
+            self.ready.new.insert((class, item.number, key.clone()));
             self.items.insert(key, item);
             return;
         };
         match item.state {
             State::Ready if class < item.class => {
-                self.ready.remove(&(item.class, item.number, key.clone()));
+                self.ready.of(item).remove(&(item.class, item.number, key.clone()));
                 item.class = class;
-                self.ready.insert((class, item.number, key));
+                self.ready.of(item).insert((class, item.number, key));
             }
             State::Ready => {}
             State::Later(_) => item.class = item.class.min(class),
@@ -124,10 +152,10 @@ impl<K: Clone + Ord + Hash> Queue<K> {
             State::Resting(until) => {
                 (item.class, item.since, item.state) = (class, now, State::Later(until));
             }
-            State::Idle(until) => {
+            State::Idle(from, until) => {
                 self.later.remove(&(until, item.number, key.clone()));
-                (item.class, item.since, item.state) = (class, now, State::Ready);
-                self.ready.insert((class, item.number, key));
+                (item.class, item.since, item.state) = (class, now, State::Later(from));
+                self.later.insert((from, item.number, key));
             }
         }
     }
@@ -135,10 +163,19 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Takes the next due key, which then counts as being worked on.
     pub(super) fn pop(&mut self, now: Instant) -> Option<K> {
         self.wake(now);
-        let records = || self.ready.iter().find(|(class, ..)| *class >= Class::Answers);
-        let next = if self.is_records_turn { records().or(self.ready.first()) } else { self.ready.first() };
-        let next = next?.clone();
-        self.ready.remove(&next);
+        let first = |ready: &BTreeSet<(Class, u64, K)>| {
+            let record = || ready.iter().find(|(class, ..)| *class >= Class::Answers);
+            let record = if self.is_records_turn { record() } else { None };
+            record.or(ready.first()).cloned()
+        };
+        let (new, failed) = (first(&self.ready.new), first(&self.ready.failed));
+        let failed = failed.filter(|_| self.retries < self.most_retries && (new.is_none() || self.is_retrys_turn));
+        let is_retry = failed.is_some();
+        let next = failed.or(new)?;
+        let ready = if is_retry { &mut self.ready.failed } else { &mut self.ready.new };
+        ready.remove(&next);
+        self.retries += usize::from(is_retry);
+        self.is_retrys_turn = !is_retry && !self.ready.failed.is_empty();
         let (class, _, key) = next;
         self.is_records_turn = class < Class::Answers;
         if let Some(item) = self.items.get_mut(&key) {
@@ -150,6 +187,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Marks a key as done; it is not due again for `rest`.
     pub(super) fn done(&mut self, key: &K, rest: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
+        self.retries -= usize::from(item.failures > 0);
         item.failures = 0;
         let until = now + rest;
         match item.state {
@@ -168,6 +206,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Marks a key as failed; it is due again after a pause that grows each time and is never shorter than `at_least`.
     pub(super) fn retry(&mut self, key: &K, at_least: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
+        self.retries -= usize::from(item.failures > 0);
         let doubled = FIRST_PAUSE.saturating_mul(1 << item.failures.min(20)).min(LONGEST_PAUSE);
         // Between half of the pause and all of it, so that keys that failed together are not retried together.
         let share = self.jitter.hash_one((key, item.failures)) % 512;
@@ -184,17 +223,21 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         self.later.insert((until, item.number, key.clone()));
     }
 
-    /// Marks a key as not possible now, which is not a failure; it is due again after `pause`, or earlier if it is
-    /// added.
-    pub(super) fn postpone(&mut self, key: &K, pause: Duration, now: Instant) {
+    /// Marks a key as not possible now, which is not a failure; it is due again after `pause`, or, if it is added, after
+    /// `rest`.
+    pub(super) fn postpone(&mut self, key: &K, rest: Duration, pause: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
-        if let State::WorkingAgain(class) = item.state {
-            (item.class, item.state) = (class, State::Later(now));
-            self.later.insert((now, item.number, key.clone()));
-            return;
-        }
-        item.state = State::Idle(now + pause);
-        self.later.insert((now + pause, item.number, key.clone()));
+        self.retries -= usize::from(item.failures > 0);
+        item.failures = 0;
+        let (from, until) = (now + rest.max(REST), now + pause);
+        let due = if let State::WorkingAgain(class) = item.state {
+            (item.class, item.state) = (class, State::Later(from));
+            from
+        } else {
+            item.state = State::Idle(from, until);
+            until
+        };
+        self.later.insert((due, item.number, key.clone()));
     }
 
     /// Makes all keys due that wait after failures, because the cause seems to be gone. Those that fail once more wait
@@ -211,7 +254,8 @@ impl<K: Clone + Ord + Hash> Queue<K> {
 
     /// When the next key is due, which may be in the past; none if no key is wanted.
     pub(super) fn due(&self) -> Option<Instant> {
-        if let Some((class, number, key)) = self.ready.first() {
+        let failed = self.ready.failed.first().filter(|_| self.retries < self.most_retries);
+        if let Some((class, number, key)) = self.ready.new.first().or(failed) {
             debug_assert!(self.items.get(key).is_some_and(|item| (item.class, item.number) == (*class, *number)));
             return self.items.get(key).map(|item| item.since);
         }
@@ -231,8 +275,10 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Forgets all keys. Work in progress then ends without effect on the queue.
     pub(super) fn clear(&mut self) {
         self.items.clear();
-        self.ready.clear();
+        self.ready.new.clear();
+        self.ready.failed.clear();
         self.later.clear();
+        self.retries = 0;
     }
 
     fn wake(&mut self, now: Instant) {
@@ -242,9 +288,9 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         {
             let Some(item) = self.items.get_mut(&key) else { continue };
             match item.state {
-                State::Later(_) | State::Idle(_) => {
+                State::Later(_) | State::Idle(..) => {
                     item.state = State::Ready;
-                    self.ready.insert((item.class, item.number, key));
+                    self.ready.of(item).insert((item.class, item.number, key));
                 }
                 State::Resting(_) => {
                     self.items.remove(&key);
@@ -257,7 +303,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
 
 impl Item {
     fn is_wanted(&self) -> bool {
-        !matches!(self.state, State::Resting(_) | State::Idle(_) | State::Working)
+        !matches!(self.state, State::Resting(_) | State::Idle(..) | State::Working)
     }
 }
 
@@ -265,10 +311,8 @@ impl Item {
 mod tests {
     use super::*;
 
-    const REST: Duration = Duration::from_millis(100);
-
     fn queue(keys: &[(&'static str, Class)], now: Instant) -> Queue<&'static str> {
-        let mut queue = Queue::new();
+        let mut queue = Queue::new(1);
         for (key, class) in keys {
             queue.add(*key, *class, now);
         }
@@ -367,16 +411,37 @@ mod tests {
     }
 
     #[test]
+    fn those_that_failed_never_take_every_place_and_take_turns_with_the_others() {
+        let now = Instant::now();
+        let mut queue = queue(&[("a", Class::Answers), ("b", Class::Answers), ("c", Class::Answers)], now);
+        for key in ["a", "b", "c"] {
+            assert_eq!(queue.pop(now), Some(key));
+            queue.retry(&key, Duration::ZERO, now);
+        }
+        queue.hurry(now);
+        assert_eq!(queue.pop(now), Some("a"));
+        assert_eq!((queue.pop(now), queue.due()), (None, None), "one place is theirs");
+        for key in ["s1", "s2"] {
+            queue.add(key, Class::Status, now);
+        }
+        assert_eq!([queue.pop(now), queue.pop(now)], [Some("s1"), Some("s2")]);
+        queue.add("s3", Class::Status, now);
+        queue.done(&"a", Duration::ZERO, now);
+        assert_eq!([queue.pop(now), queue.pop(now)], [Some("b"), Some("s3")]);
+    }
+
+    #[test]
     fn what_cannot_be_done_now_is_looked_at_again_then_or_when_it_changes() {
         let now = Instant::now();
         let mut queue = queue(&[("a", Class::Status), ("b", Class::Status)], now);
         for key in ["a", "b"] {
             queue.pop(now);
-            queue.postpone(&key, Duration::from_mins(10), now);
+            queue.postpone(&key, Duration::ZERO, Duration::from_mins(10), now);
         }
         assert_eq!((queue.pop(now), queue.oldest()), (None, None));
         queue.add("b", Class::Answers, now);
-        assert_eq!(queue.pop(now), Some("b"));
+        assert_eq!(queue.pop(now), None, "it may change a thousand times a second");
+        assert_eq!(queue.pop(now + REST), Some("b"));
         queue.done(&"b", Duration::ZERO, now);
         assert_eq!(queue.pop(now + Duration::from_mins(10)), Some("a"));
         assert_eq!(queue.pop(now + Duration::from_mins(10)), None);

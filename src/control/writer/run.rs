@@ -33,6 +33,10 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 /// Longest of these pauses: after an outage, nothing waits longer than this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// An object that the server does not accept is tried again after this time: its CRD or a quota may have changed.
+const REFUSED_PAUSE: Duration = Duration::from_mins(1);
+/// And after this time if something about it changes before.
+const REFUSED_REST: Duration = Duration::from_secs(5);
 /// Number of jobs that may end before the task yields the thread: about a millisecond.
 const JOBS_PER_YIELD: u64 = 16;
 /// Kinds that must be read from the host before anything is written, unless that takes too long.
@@ -76,12 +80,13 @@ impl Run {
         recorder: Recorder,
     ) -> Self {
         let rate_limiter = RateLimiter::new(options.writes_per_second);
+        let queue = Queue::new((options.in_flight / 2).max(1));
         let (host, state) = (Host::new(client), State::default().into());
         let shared = Arc::new(Shared { host, options, desired, leadership, recorder, rate_limiter, state });
         let now = Instant::now();
         Self {
             shared,
-            queue: Queue::new(),
+            queue,
             jobs: FuturesUnordered::new(),
             term: 0,
             holds: None,
@@ -340,9 +345,11 @@ impl Run {
                 }
                 self.queue.done(task, rest, now);
             }
-            End::Later(pause) => self.queue.postpone(task, pause, now),
+            End::Later(pause) => self.queue.postpone(task, Duration::ZERO, pause, now),
             // The term is over; the next one looks at everything.
             End::Failed(ApiError::NotHolder) => self.queue.retry(task, Duration::ZERO, now),
+            // One object of several may be refused, and a change may be about the others.
+            End::Failed(ApiError::Invalid { .. }) => self.queue.postpone(task, REFUSED_REST, REFUSED_PAUSE, now),
             End::Failed(error) => {
                 let is_first = matches!(error, ApiError::TimedOut { .. })
                     && self.timed_out.replace(task.clone()).is_none_or(|before| before == *task);
@@ -351,7 +358,7 @@ impl Run {
                     let pause = longer.max(error.after().unwrap_or_default());
                     self.outage = Some((now + pause, longer));
                 }
-                self.queue.retry(task, End::pause(&error), now);
+                self.queue.retry(task, error.after().unwrap_or_default(), now);
             }
         }
     }
