@@ -190,6 +190,8 @@ fn the_settings_that_the_chart_renders_are_accepted() {
         match Settings::resolve(Some(&file), std::iter::empty(), &Flags::default()) {
             Ok(settings) => {
                 assert!(settings.state_dir.value.is_some(), "{}", golden.display());
+                // Else SkyDNS keys that somebody adds would switch it off.
+                assert!(settings.kubernetes.is_mentioned, "{}", golden.display());
                 accepted += 1;
             }
             // Files that a Secret brings are not here.

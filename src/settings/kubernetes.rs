@@ -17,6 +17,8 @@ const SHORTEST_LEASE: Duration = Duration::from_secs(3);
 /// `sources.kubernetes`, except what a federation directory needs too.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubernetesSettings {
+    /// Whether anything was said about `sources.kubernetes`, if only `{}`.
+    pub is_mentioned: bool,
     /// `kubeconfig`: how the host is reached; none: as one of its pods, or as `kubectl` would reach it.
     pub kubeconfig: Setting<Option<PathBuf>>,
     /// `context`: context of the kubeconfig; none: its current one.
@@ -95,6 +97,7 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> KubernetesSettings
     let lease_duration =
         layers.value("sources.kubernetes.lease.duration", None, Duration::from_secs(15), lease_duration, show_time);
     KubernetesSettings {
+        is_mentioned: layers.mentions("sources.kubernetes"),
         kubeconfig,
         context,
         host_only,

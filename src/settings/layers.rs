@@ -198,6 +198,13 @@ impl<'a> Layers<'a> {
         });
     }
 
+    /// Whether the file, a variable or a flag says anything about a section. Only settings that were read count.
+    pub(super) fn mentions(&self, section: &str) -> bool {
+        let in_file = self.file.as_ref().is_some_and(|(_, root)| root.at(section).is_some());
+        let is_below = |path: &str| path.strip_prefix(section).is_some_and(|rest| rest.starts_with('.'));
+        in_file || self.rows.iter().any(|row| is_below(&row.path) && row.origin != Origin::Default)
+    }
+
     /// Records the value of a setting for the table of settings.
     pub(super) fn row(&mut self, path: &str, value: String, origin: Origin) {
         self.rows.push(Row { path: path.to_owned(), value, origin });

@@ -472,3 +472,24 @@ fn no_text_makes_it_panic() {
         let _ = plain(&format!("{}{}", &FULL[..at], &FULL[at + 1..]));
     }
 }
+
+/// SkyDNS keys are answered alone unless Kubernetes is mentioned.
+#[test]
+fn kubernetes_is_mentioned_by_anything_that_is_said_about_it() {
+    let mentioned = |text, environment: &[_], flags: &_| {
+        resolve(text, environment, flags).expect("settings").kubernetes.is_mentioned
+    };
+    let none = Flags::default();
+    for text in [
+        "",
+        "sources:\n  kubernetes:\n",
+        "sources: {skydns: {endpoints: ['http://127.0.0.1:2379'], zones: [example.org]}}",
+    ] {
+        assert!(!mentioned(text, &[], &none), "{text}");
+    }
+    for text in ["sources: {kubernetes: {}}", "sources: {kubernetes: {systemNamespace: federation}}"] {
+        assert!(mentioned(text, &[], &none), "{text}");
+    }
+    assert!(mentioned("", &[("MCDNS_SOURCES_KUBERNETES_HEALTH_MODE", "own")], &none));
+    assert!(mentioned("", &[], &Flags { context: Some("host".to_owned()), ..none }));
+}

@@ -225,11 +225,9 @@ impl Program {
     }
 }
 
-/// Whether Kubernetes is observed. SkyDNS keys alone are enough to answer from; then the settings have to say how to
-/// reach the host cluster.
+/// Whether Kubernetes is observed. SkyDNS keys alone are enough to answer from; then the settings have to mention it.
 fn observes_host(settings: &Settings, has_keys: bool) -> bool {
-    let names_host = settings.kubernetes.kubeconfig.value.is_some() || settings.kubernetes.context.value.is_some();
-    settings.directory.value.is_none() && (!has_keys || names_host)
+    settings.directory.value.is_none() && (!has_keys || settings.kubernetes.is_mentioned)
 }
 
 /// Prints what is served and how to query it.
