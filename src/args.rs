@@ -237,8 +237,9 @@ pub struct Check {
 
 /// Query every server of a name's zone, compare the answers and print them.
 ///
-/// Without --server, asks the servers listed in the settings, else in the Domain, else in the zone's NS records. Exit
-/// code 1 means that answers differ or that a server does not answer.
+/// Without --server, asks what `serve.listen` of a settings file names; else, with --context or --kubeconfig, the name
+/// server of the Domain; else those in the zone's NS records. Exit code 1 means that answers differ or that a server does
+/// not answer.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = LOOKUP_EXAMPLES)]
 pub struct Lookup {

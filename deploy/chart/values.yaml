@@ -89,7 +89,8 @@ service:
   externalTrafficPolicy: Local
   # -- For instance those of a network load balancer on EKS; see the manual.
   annotations: {}
-  # -- Implementation of the load balancer, where there are several.
+  # -- Implementation of the load balancer, where there are several. Kubernetes lets nobody change it later; the manual's
+  # page "Installing" has the way round.
   loadBalancerClass: ""
   # -- Networks that may ask, where the load balancer can tell.
   loadBalancerSourceRanges: []
@@ -102,9 +103,10 @@ service:
 
 state:
   # -- emptyDir: what was observed survives a restart of the container, not a new pod. persistent: a StatefulSet with a
-  # volume for each pod, so that a pod that starts while members are out of reach answers for them.
+  # volume for each pod, so that a pod that starts while members are out of reach answers for them. Before changing it
+  # later, read "Upgrade and rollback" on the manual's page "Installing".
   kind: emptyDir
-  # -- Size of it.
+  # -- Size of it. Kubernetes lets nobody change size and class of persistent state later; the same page has the way round.
   size: 1Gi
   # -- Storage class of persistent state; empty is the cluster's default.
   storageClass: ""

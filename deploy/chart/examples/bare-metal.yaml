@@ -25,4 +25,3 @@ settings:
     rateLimit: {responsesPerSecond: 200}
 state:
   kind: persistent
-serviceMonitor: {enabled: true}

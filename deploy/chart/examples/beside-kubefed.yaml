@@ -11,7 +11,3 @@ dnsEndpoints:
 service:
   type: ClusterIP
   clusterIP: 10.96.0.53
-# The Prometheus operator finds the alert rules by this label.
-prometheusRule:
-  enabled: true
-  labels: {release: kube-prometheus-stack}

@@ -24,5 +24,3 @@ state:
   # EKS brings no class of this name: the manual's page "Installing" has it.
   storageClass: gp3
 priorityClassName: system-cluster-critical
-serviceMonitor: {enabled: true}
-prometheusRule: {enabled: true}

@@ -1,6 +1,6 @@
 # On EKS with the AWS Load Balancer Controller: one network load balancer with fixed addresses for UDP and TCP, with pods
-# as its targets, so that the client's address arrives. Label the namespace first, so that an update waits until the load
-# balancer uses a new pod: elbv2.k8s.aws/pod-readiness-gate-inject=enabled
+# as its targets, so that the client's address arrives. Make and label the namespace first, so that an update waits until the
+# load balancer uses a new pod: elbv2.k8s.aws/pod-readiness-gate-inject=enabled
 advertise: [198.51.100.10, 198.51.100.11]
 service:
   loadBalancerClass: service.k8s.aws/nlb
@@ -33,5 +33,3 @@ state:
   # EKS brings no class of this name: the manual's page "Installing" has it.
   storageClass: gp3
 priorityClassName: system-cluster-critical
-serviceMonitor: {enabled: true}
-dashboard: {enabled: true}

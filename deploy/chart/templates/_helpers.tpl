@@ -64,7 +64,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- /* The settings file: what the chart knows, and over it what `settings` says. */ -}}
 {{- define "mcdns.settings" -}}
 {{- $values := .Values }}
-{{- $own := deepCopy $values.settings }}
+{{- $own := $values.settings | default dict | deepCopy }}
 {{- include "mcdns.withoutEmpty" $own }}
 {{- range $part, $why := dict "serve" "listenAddresses and ports" "admin" "ports.admin" }}
 {{- if dig $part "listen" "" $own }}

@@ -25,7 +25,11 @@ const REFUSED: &[(&str, &str)] = &[
     ("state.kind=disk", "kind"),
     ("dnsEndpoints.groups[0]=example.com", "groups"),
     ("ports.dns=70000", "dns"),
+    ("image=null", "missing property 'image'"),
 ];
+
+/// Settings without lines, which are no settings.
+const EMPTY: &[&str] = &["settings=null", "settings.sources=null", "settings.sources.kubernetes=null"];
 
 /// Settings that the chart must refuse, because it could not follow them.
 const NOT_FOLLOWED: &[&str] = &["settings.admin.listen=0.0.0.0:9090", "settings.serve.listen[0]=0.0.0.0:53"];
@@ -72,6 +76,10 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     for value in NOT_FOLLOWED {
         let refused = helm.template(top, CHART, &[], &[value]).err().map(|error| format!("{error:#}"));
         ensure!(refused.is_some_and(|text| text.contains("; set ")), "the chart takes {value}, which it cannot follow");
+    }
+    let default = helm.template(top, CHART, &[], &[])?;
+    for set in EMPTY {
+        ensure!(helm.template(top, CHART, &[], &[set])? == default, "{set} changes the objects");
     }
     for (set, said, times) in FOLLOWED {
         let found = helm.template(top, CHART, &[], set)?.matches(said).count();

@@ -11,13 +11,16 @@ use e2e::{
 use serde_json::Value;
 
 const DEPLOYMENT: Kind = Kind { group: "apis/apps/v1", plural: "deployments", namespaced: true };
+const STATEFUL_SET: Kind = Kind { group: "apis/apps/v1", plural: "statefulsets", namespaced: true };
 
 /// Helm 3 merges ports by number, so of two with the same one it would lose one without a word.
 #[test]
 fn an_upgrade_that_changes_ports_keeps_every_transport() {
     let world = World::with_members(0);
     let kubeconfig = world.kubeconfig("host", ADMINISTRATOR);
-    helm(&kubeconfig, "install", &["--skip-crds"]);
+    let told = helm(&kubeconfig, "install", &["--skip-crds"]);
+    // The shell ends a text at a line that is this and nothing else.
+    assert!(told.contains("<<EOF\n") && told.contains("\nEOF\n"), "{told}");
     let ports = |kind: Kind, list: &str, number: &str| -> Vec<String> {
         let object = world.host().read(kind, "default/upgraded").expect("it is installed");
         let ports = object.pointer(list).and_then(Value::as_array).expect("ports");
@@ -42,13 +45,52 @@ fn an_upgrade_that_changes_ports_keeps_every_transport() {
     helm(&kubeconfig, "uninstall", &[]);
 }
 
+/// The ways round of the manual's table of what cannot be changed in place.
+#[test]
+fn what_kubernetes_fixes_is_changed_by_the_ways_round_of_the_manual() {
+    let world = World::with_members(0);
+    let kubeconfig = world.kubeconfig("host", ADMINISTRATOR);
+    helm(&kubeconfig, "install", &["--skip-crds", "--set", "state.kind=persistent"]);
+
+    let class = "state.kind=persistent,service.loadBalancerClass=example.com/balancer";
+    refused(&kubeconfig, &["--set", class], "may not change once set");
+    helm(&kubeconfig, "upgrade", &["--set", "state.kind=persistent,service.type=ClusterIP"]);
+    helm(&kubeconfig, "upgrade", &["--set", class]);
+    let service = world.host().read(kinds::SERVICE, "default/upgraded").expect("it is installed");
+    assert_eq!(service["spec"]["loadBalancerClass"], "example.com/balancer");
+
+    let larger = format!("{class},state.size=2Gi");
+    refused(&kubeconfig, &["--set", &larger], "updates to statefulset spec");
+    let mut kubectl = Command::new(programs::kubectl());
+    kubectl.args(["delete", "statefulset", "upgraded", "--cascade=orphan", "--namespace", "default", "--kubeconfig"]);
+    programs::output(kubectl.arg(&kubeconfig));
+    helm(&kubeconfig, "upgrade", &["--set", &larger]);
+    let set = world.host().read(STATEFUL_SET, "default/upgraded").expect("it is made anew");
+    let size = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
+    assert_eq!(set.pointer(size), Some(&Value::from("2Gi")));
+    helm(&kubeconfig, "uninstall", &[]);
+}
+
 /// Runs a command of Helm on a release beside the one that every world has.
 #[track_caller]
-fn helm(kubeconfig: &Path, command: &str, more: &[&str]) {
+fn helm(kubeconfig: &Path, command: &str, more: &[&str]) -> String {
+    programs::output(&mut helm_command(kubeconfig, command, more))
+}
+
+/// Upgrades in vain; the message has these words.
+#[track_caller]
+fn refused(kubeconfig: &Path, more: &[&str], words: &str) {
+    let output = helm_command(kubeconfig, "upgrade", more).output().expect("a program that starts");
+    let told = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && told.contains(words), "{told}");
+}
+
+fn helm_command(kubeconfig: &Path, command: &str, more: &[&str]) -> Command {
     let mut helm = Command::new(programs::helm());
     helm.args([command, "upgraded", "--namespace", "default", "--kubeconfig"]).arg(kubeconfig);
     if command != "uninstall" {
         helm.arg(programs::repository().join("deploy/chart")).args(["--set", "fullnameOverride=upgraded"]);
     }
-    programs::output(helm.args(more));
+    helm.args(more);
+    helm
 }

@@ -46,6 +46,10 @@ fn what_external_dns_publishes_is_kept_in_the_host_and_answered_by_every_replica
     until_equal("everything is kept", &4, || kept(&world));
     let other = start(&world, second);
     other.until_data("www.example.net", &["192.0.2.1", "192.0.2.2"]);
+    // The manual's way to keep clients apart from pods that an external-dns may take down.
+    let zone = json!({"serve": {"zones": [{"apex": "example.net"}]}});
+    let apart = Wanted::new(&world).settings(&zone).argument("--host-only").start();
+    apart.until_data("www.example.net", &["192.0.2.1", "192.0.2.2"]);
     mcdns.kill();
     mcdns.revive();
     mcdns.until_data("mail.example.net", &["192.0.2.3"]);
