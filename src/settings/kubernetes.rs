@@ -52,13 +52,8 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> KubernetesSettings
     let optional = |text: &str| parse::not_empty(text).map(Some);
     let show_optional = |text: &Option<String>| text.clone().unwrap_or_default();
     let show_time = |time: &Duration| parse::show_duration(*time);
-    let kubeconfig = layers.value(
-        "sources.kubernetes.kubeconfig",
-        flags.kubeconfig.clone().map(|path| ("--kubeconfig", Some(path))),
-        None,
-        |text| parse::not_empty(text).map(|text| Some(PathBuf::from(text))),
-        |path| path.as_ref().map_or_else(String::new, |path| path.display().to_string()),
-    );
+    let kubeconfig =
+        layers.location("sources.kubernetes.kubeconfig", flags.kubeconfig.clone().map(|path| ("--kubeconfig", path)));
     let context = layers.value(
         "sources.kubernetes.context",
         flags.context.clone().map(|context| ("--context", Some(context))),

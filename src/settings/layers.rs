@@ -6,13 +6,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ffi::{OsStr, OsString},
     fmt,
+    path::PathBuf,
     sync::Arc,
 };
 
 use mcdns_core::check::{Finding, FindingCode, nearest};
 
 use super::{
-    parse::Misfit,
+    parse::{self, Misfit},
     schema,
     tree::{Content, Node},
 };
@@ -113,6 +114,17 @@ impl<'a> Layers<'a> {
             flag.or(from_variable).or(from_file).unwrap_or(Setting { value: default, origin: Origin::Default });
         self.row(path, show(&setting.value), setting.origin.clone());
         setting
+    }
+
+    /// A setting that names a file or a folder, and by default none.
+    pub(super) fn location(&mut self, path: &str, flag: Option<(&'static str, PathBuf)>) -> Setting<Option<PathBuf>> {
+        self.value(
+            path,
+            flag.map(|(name, location)| (name, Some(location))),
+            None,
+            |text| parse::not_empty(text).map(|text| Some(PathBuf::from(text))),
+            |location| location.as_ref().map_or_else(String::new, |location| location.display().to_string()),
+        )
     }
 
     /// A setting that is a list; in the environment, with commas between.

@@ -336,14 +336,10 @@ impl Settings {
     }
 
     fn read(layers: &mut Layers<'_>, flags: &Flags) -> Self {
-        let path = |text: &str| parse::not_empty(text).map(|text| Some(PathBuf::from(text)));
-        let show_path =
-            |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |path| path.display().to_string());
-        let flag = |name, path: &Option<PathBuf>| path.clone().map(|path| (name, Some(path)));
-
-        let state_dir = layers.value("stateDir", flag("--state-dir", &flags.state_dir), None, path, show_path);
-        let directory = layers.value("sources.directory", flag("DIR", &flags.directory), None, path, show_path);
-        let hosts = layers.value("sources.hosts", flag("--hosts", &flags.hosts), None, path, show_path);
+        let flag = |name, path: &Option<PathBuf>| path.clone().map(|path| (name, path));
+        let state_dir = layers.location("stateDir", flag("--state-dir", &flags.state_dir));
+        let directory = layers.location("sources.directory", flag("DIR", &flags.directory));
+        let hosts = layers.location("sources.hosts", flag("--hosts", &flags.hosts));
         let system_namespace = layers.value(
             "sources.kubernetes.systemNamespace",
             flags.system_namespace.clone().map(|namespace| ("--kubefed-namespace", namespace)),

@@ -86,15 +86,7 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> SkyDnsSettings {
         |text| parse::not_empty(text).map(Some),
         |text| text.clone().unwrap_or_default(),
     );
-    let mut path = |key: &str| {
-        layers.value(
-            &format!("sources.skydns.{key}"),
-            None,
-            None,
-            |text| parse::not_empty(text).map(|text| Some(PathBuf::from(text))),
-            |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |path| path.display().to_string()),
-        )
-    };
+    let mut path = |key: &str| layers.location(&format!("sources.skydns.{key}"), None);
     let (password_file, ca, certificate, key) = (path("passwordFile"), path("ca"), path("certificate"), path("key"));
     let settings = SkyDnsSettings {
         endpoints,
