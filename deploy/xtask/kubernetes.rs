@@ -1,6 +1,6 @@
-//! The programs that tests run and Debian has too old or not at all: an API server, `kubectl`, `helm`, CoreDNS and
-//! external-dns. They are built with Go from pinned sources and kept in the user's cache folder, so that only the first run
-//! on a machine builds them, whatever happens to target folders.
+//! The programs that tests run and Debian has too old or not at all: an API server, `kubectl`, `helm`, CoreDNS,
+//! external-dns and the OpenTelemetry Collector. They are built with Go from pinned sources and kept in the user's cache
+//! folder, so that only the first run on a machine builds them, whatever happens to target folders.
 //!
 //! ```text
 //!   <cache>/mcdns/tools/kube-apiserver-1.35.4/kube-apiserver
@@ -8,6 +8,7 @@
 //!   <cache>/mcdns/tools/helm-3.22.0/helm
 //!   <cache>/mcdns/tools/coredns-1.14.7/coredns               a foreign server that tests compare with
 //!   <cache>/mcdns/tools/external-dns-0.21.0/external-dns     whose objects, records and protocol we share
+//!   <cache>/mcdns/tools/otelcol-0.165.0/otelcol              takes our spans
 //!   <cache>/mcdns/tools/go-1.26.8/bin/go                     only where no other Go is new enough
 //! ```
 //!
@@ -82,6 +83,15 @@ const EXTERNAL_DNS: Program = Program {
     purpose: "reads our objects, and writes what we adopt",
 };
 
+const COLLECTOR: Program = Program {
+    name: "otelcol",
+    version: "0.165.0",
+    package: ".",
+    module: Some("deploy/xtask/tools/otelcol"),
+    minutes: "2 minutes",
+    purpose: "takes our spans",
+};
+
 const PROGRAMS: &[Program] = &[
     Program {
         name: "kube-apiserver",
@@ -95,6 +105,7 @@ const PROGRAMS: &[Program] = &[
     HELM,
     COREDNS,
     EXTERNAL_DNS,
+    COLLECTOR,
 ];
 
 /// The oldest Go that fetches the one that a module asks for by itself.
@@ -173,7 +184,7 @@ impl Program {
             build.env("GOBIN", draft);
             return build;
         };
-        // A server and a client tell each other their versions, which come from here alone.
+        // Programs of Kubernetes tell each other their versions, which come from here alone. Others ignore them.
         let mut parts = self.version.split('.');
         let (major, minor) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
         let version =
@@ -297,9 +308,11 @@ mod tests {
     #[test]
     fn the_pinned_sources_are_those_of_the_version() {
         let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let pinned = fs::read_to_string(top.join(KUBERNETES).join("go.mod")).expect("a module");
-        for program in PROGRAMS.iter().filter(|program| program.module.is_some()) {
-            assert!(pinned.contains(&format!("require k8s.io/kubernetes v{}\n", program.version)), "{}", program.name);
+        for program in PROGRAMS {
+            let Some(module) = program.module else { continue };
+            let pinned = fs::read_to_string(top.join(module).join("go.mod")).expect("a module");
+            let source = if module == KUBERNETES { "k8s.io/kubernetes" } else { program.name };
+            assert!(pinned.contains(&format!("{source} v{}\n", program.version)), "{}", program.name);
         }
     }
 }

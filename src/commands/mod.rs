@@ -42,7 +42,7 @@ use crate::{
     faults,
     output::Output,
     settings::{Settings, ZoneSettings},
-    telemetry,
+    telemetry::{self, Traces},
 };
 use zone_files::ZoneFiles;
 
@@ -74,20 +74,10 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
         }
         _ => match Settings::resolve(arguments.settings_file(), std::env::vars_os(), &arguments.flags()) {
             Ok(settings) => {
-                // One-shot commands report errors themselves; a server logs the details.
-                let serves = matches!(arguments.command, Command::Run(_) | Command::Serve(_));
-                let level = &settings.log_level.value;
-                let level = if serves { level.clone() } else { format!("{level},kube_client=off") };
-                let log = telemetry::start(settings.log_format.value, &level, output.colours_stderr());
-                log.map_err(anyhow::Error::msg).and_then(|()| {
-                    if serves {
-                        faults::catch_panics();
-                    }
-                    if settings.log_format.value == LineFormat::Json {
-                        output = output.for_programs();
-                    }
-                    with_settings(arguments, settings, output)
-                })
+                if settings.log_format.value == LineFormat::Json {
+                    output = output.for_programs();
+                }
+                with_telemetry(arguments, settings, output)
             }
             Err(refused) => {
                 output.findings(&refused.findings);
@@ -103,6 +93,27 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
             ExitCode::from(2)
         }
     }
+}
+
+fn with_telemetry(arguments: &Arguments, settings: Settings, output: Output) -> Result<Outcome> {
+    // One-shot commands report errors themselves; a server logs the details.
+    let serves = matches!(arguments.command, Command::Run(_) | Command::Serve(_));
+    let level = &settings.log_level.value;
+    let level = if serves { level.clone() } else { format!("{level},kube_client=off") };
+    let traces = if matches!(arguments.command, Command::Run(_)) { Traces::start(&settings.tracing) } else { Ok(None) };
+    let started = traces.as_ref().ok().and_then(Option::as_ref);
+    telemetry::start(settings.log_format.value, &level, output.colours_stderr(), started)
+        .map_err(anyhow::Error::msg)?;
+    // Only now, because a program that reads JSON is told of errors by the log.
+    let traces = traces?;
+    if serves {
+        faults::catch_panics();
+    }
+    let outcome = with_settings(arguments, settings, output);
+    if let Some(traces) = traces {
+        traces.end();
+    }
+    outcome
 }
 
 fn with_settings(arguments: &Arguments, settings: Settings, output: Output) -> Result<Outcome> {

@@ -17,6 +17,7 @@ use mcdns_core::{
     dns::OwnerName,
     plan::{Change, ManagerId, Standing},
 };
+use tracing::Instrument;
 
 use crate::{Batch, Leadership, Outcome, PublishError, Publisher};
 
@@ -59,7 +60,10 @@ pub async fn apply_changes(
         applied.calls += 1;
         let (apex, manager, leadership) = (apex.clone(), manager.clone(), leadership.clone());
         let batch = Batch { apex, manager, changes, leadership };
-        match publisher.apply(&batch).await {
+        let names = batch.changes.len();
+        let span = tracing::debug_span!("apply", publisher = publisher.name(), zone = %batch.apex, names);
+        let call = async { publisher.apply(&batch).await.inspect_err(|error| tracing::debug!(%error)) };
+        match call.instrument(span).await {
             Ok(report) => {
                 applied.receipts.extend(report.receipt);
                 let mut outcomes = report.outcomes;

@@ -20,6 +20,7 @@ mod section;
 mod selector;
 mod server;
 mod skydns;
+mod traces;
 mod transfer;
 mod tree;
 mod webhook;
@@ -65,6 +66,7 @@ pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettin
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
 pub(crate) use skydns::zones_of as skydns_zones_of;
 pub use skydns::{SkyDnsSettings, SkyDnsZones};
+pub use traces::TracingSettings;
 pub use transfer::TransferSettings;
 pub use webhook::WebhookSettings;
 pub use zones::ZoneSettings;
@@ -127,6 +129,8 @@ pub struct Settings {
     pub log_format: Setting<LineFormat>,
     /// `log.level`: `error`, `warn`, `info`, `debug` or `trace`.
     pub log_level: Setting<String>,
+    /// `tracing`: where spans go.
+    pub tracing: TracingSettings,
     /// What is doubtful about the settings but not refused.
     pub warnings: Vec<Finding>,
     rows: Vec<Row>,
@@ -318,6 +322,7 @@ impl Settings {
         keep(&mut changed, "admin.listen", &mut self.admin, &running.admin);
         keep(&mut changed, "history", &mut self.history, &running.history);
         keep(&mut changed, "log.format", &mut self.log_format, &running.log_format);
+        self.tracing.keep(&running.tracing, &mut changed);
         changed
     }
 
@@ -435,6 +440,7 @@ impl Settings {
             history,
             log_format,
             log_level,
+            tracing: traces::read(layers),
             warnings: found.warnings,
             rows: Vec::new(),
             source: Source::default(),

@@ -164,6 +164,7 @@ const TOP: Shape = Map(&[
     ("admin", Map(&[("listen", Value)])),
     ("history", Map(&[("changes", Value), ("memory", Value), ("disk", Value)])),
     ("log", Map(&[("format", Value), ("level", Value)])),
+    ("tracing", Map(&[("endpoint", Value), ("ca", Value), ("sample", Value)])),
 ]);
 
 /// `transfer` of a zone.

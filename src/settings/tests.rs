@@ -150,6 +150,9 @@ history.memory                              8MiB                        default
 history.disk                                16MiB                       default
 log.format                                  text                        default
 log.level                                   info                        default
+tracing.endpoint                            -                           default
+tracing.ca                                  -                           default
+tracing.sample                              1                           default
 "
     );
     assert_eq!(settings.advertised(), ["127.0.0.1".parse::<IpAddr>().expect("an address")]);

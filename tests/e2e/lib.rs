@@ -21,6 +21,7 @@
 pub mod api;
 pub mod asker;
 pub mod authority;
+pub mod collector;
 pub mod dns;
 pub mod keeper;
 pub mod manifests;

@@ -28,6 +28,12 @@ pub fn helm() -> PathBuf {
     kept("helm-3.22.0/helm")
 }
 
+/// The OpenTelemetry Collector, kept by `cargo xtask`.
+#[track_caller]
+pub fn otelcol() -> PathBuf {
+    kept("otelcol-0.165.0/otelcol")
+}
+
 /// `etcd`, from Debian.
 #[track_caller]
 pub fn etcd() -> PathBuf {

@@ -223,7 +223,7 @@ impl ApiServer {
 }
 
 /// Sends both streams to a file.
-fn logged<'a>(command: &'a mut Command, log: &Path) -> &'a mut Command {
+pub(crate) fn logged<'a>(command: &'a mut Command, log: &Path) -> &'a mut Command {
     let file = fs::File::options().create(true).append(true).open(log).expect("a file that can be written");
     let copy = file.try_clone().expect("a file");
     command.stdin(Stdio::null()).stdout(file).stderr(copy)

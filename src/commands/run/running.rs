@@ -20,6 +20,7 @@ use mcdns_serve::{Condition, Server};
 use mcdns_sources::{directory::Batch, kubernetes, resolver::Wanted};
 use mcdns_state::StateDirectory;
 use tokio::sync::watch;
+use tracing::field::Empty;
 
 use super::{
     change_log::ChangeLog,
@@ -113,7 +114,8 @@ impl Running {
         word: Option<&HostWord>,
         since: Option<Instant>,
     ) -> Result<()> {
-        let _span = tracing::debug_span!("observe", observations = observations.len()).entered();
+        let span =
+            tracing::debug_span!("observe", observations = observations.len(), names = Empty, reason = Empty).entered();
         let started = Instant::now();
         let update = match word {
             Some(word) => self.federation().observe_with(observations, word)?,
@@ -122,6 +124,9 @@ impl Running {
         let elapsed = started.elapsed();
         self.admin.metrics().updated(since.unwrap_or(started).elapsed().as_secs_f64(), update.changes.len());
         self.change_log.add(&update, elapsed);
+        if !span.is_disabled() && !update.changes.is_empty() {
+            span.record("names", update.changes.len()).record("reason", update.reason());
+        }
         // Held observations cause no change, but must be reported all the same.
         if !observations.is_empty() {
             self.tell_at.get_or_insert(Instant::now() + TELL);

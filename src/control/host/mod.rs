@@ -208,6 +208,13 @@ impl Host {
         self.ask(Verb::Delete, place, Some(&body), limit).await
     }
 
+    #[tracing::instrument(
+        name = "request",
+        level = "debug",
+        skip_all,
+        fields(?verb, resource = place.rbac_resource(), namespace = place.namespace, name = place.name),
+        err(level = "debug")
+    )]
     async fn ask(
         &self,
         verb: Verb<'_>,

@@ -1,7 +1,7 @@
 //! The main loop of the writer: takes new work, starts jobs while this replica holds the lease, and handles their
 //! results.
 
-use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fmt, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures::{
     FutureExt, StreamExt,
@@ -51,6 +51,17 @@ enum Task {
     Record(RecordKey),
     /// DNSEndpoints in a group that is not wanted.
     Left(StandingKind),
+}
+
+impl fmt::Display for Task {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cluster(name) => write!(f, "KubeFedCluster {name}"),
+            Self::Domain(name) => write!(f, "Domain {name}"),
+            Self::Record(key) => key.fmt(f),
+            Self::Left(_) => f.write_str("DNSEndpoints of a group that is not wanted"),
+        }
+    }
 }
 
 pub(super) struct Run {
@@ -306,7 +317,7 @@ impl Run {
             let (shared, term) = (self.shared.clone(), self.term);
             self.jobs.push(
                 async move {
-                    let span = tracing::debug_span!("write", ?task);
+                    let span = tracing::debug_span!("write", %task);
                     let reconcile = async {
                         match &task {
                             Task::Record(key) => record::reconcile(&shared, key).await,

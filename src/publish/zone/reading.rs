@@ -164,6 +164,13 @@ fn renewed(mut read: CurrentZone, known: Option<&CurrentZone>, since: &BTreeSet<
 }
 
 /// Reads a zone without the names that belong to other zones.
+#[tracing::instrument(
+    name = "read",
+    level = "debug",
+    skip_all,
+    fields(publisher = publisher.name(), zone = %apex),
+    err(level = "debug")
+)]
 async fn read_own(
     publisher: &dyn Publisher,
     apex: &OwnerName,

@@ -14,7 +14,8 @@ use super::{
 const MAX_ANSWER: u64 = 64 << 10;
 
 /// Requests `/readyz`, and `/healthz` if there is no such path (before Kubernetes 1.16), both within `timeout`.
-pub(super) async fn probe(client: &Client, timeout: Duration) -> ProbeOutcome {
+#[tracing::instrument(level = "debug", skip(client, timeout))]
+pub(super) async fn probe(cluster: &str, client: &Client, timeout: Duration) -> ProbeOutcome {
     let ask = async {
         match ask::whole(client, "/readyz", Form::Objects, timeout, MAX_ANSWER).await {
             Err(Fault::NotFound) => ask::whole(client, "/healthz", Form::Objects, timeout, MAX_ANSWER).await,
@@ -22,11 +23,15 @@ pub(super) async fn probe(client: &Client, timeout: Duration) -> ProbeOutcome {
         }
     };
     let answer = tokio::time::timeout(timeout, ask).await.unwrap_or(Err(Fault::Timeout));
-    match answer {
+    let outcome = match answer {
         Ok(text) if text.trim_ascii().eq_ignore_ascii_case(b"ok") => ProbeOutcome::Ready,
         Ok(text) => ProbeOutcome::NotReady(format!("it answers \"{}\"", said(&String::from_utf8_lossy(&text)))),
         Err(fault) => outcome(fault, timeout),
+    };
+    if outcome != ProbeOutcome::Ready {
+        tracing::debug!(error = ?outcome);
     }
+    outcome
 }
 
 fn outcome(fault: Fault, timeout: Duration) -> ProbeOutcome {

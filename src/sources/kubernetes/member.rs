@@ -244,7 +244,7 @@ impl Member {
         cluster.spawn(common.resources.clone(), adopted, &start, &mut tasks);
         let keeper = Keeper::new(name, common, &link, sender);
         tasks.spawn(keeper.run(reaches, Arc::clone(&secret_changed)));
-        tasks.spawn(probe(links, common.health, sender.clone(), Arc::clone(&secret_changed)));
+        tasks.spawn(probe(name.clone(), links, common.health, sender.clone(), Arc::clone(&secret_changed)));
         let thresholds =
             Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
         Self {
@@ -314,11 +314,17 @@ impl Member {
 }
 
 /// Probes a member once per period, starting at once, and again when its client changes.
-async fn probe(mut link: watch::Receiver<Link>, options: HealthOptions, sender: Sender, secret_changed: Arc<Notify>) {
+async fn probe(
+    name: ClusterName,
+    mut link: watch::Receiver<Link>,
+    options: HealthOptions,
+    sender: Sender,
+    secret_changed: Arc<Notify>,
+) {
     loop {
         let client = link.borrow_and_update().client.clone();
         let outcome = match &client {
-            Some(client) => Some(health::probe(client, options.timeout).await),
+            Some(client) => Some(health::probe(&name, client, options.timeout).await),
             None => None,
         };
         if matches!(outcome, Some(ProbeOutcome::Unauthorized(_))) {

@@ -16,5 +16,6 @@ mod outages;
 mod publishing;
 mod refusals;
 mod replicas;
+mod traces;
 mod versions;
 mod webhook;

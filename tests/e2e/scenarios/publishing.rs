@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::common::{GLOBAL, ONE, TWO, galactic};
 
 /// Publishes the zone.
-fn publishing() -> Value {
+pub(crate) fn publishing() -> Value {
     json!({"publish": {"manager": "prod", "to": [{"name": "tries", "zones": ["example.com"], "memory": {}}]}})
 }
 

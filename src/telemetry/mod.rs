@@ -1,4 +1,6 @@
-//! Logs on standard error.
+//! Logs on standard error, and spans for a collector.
+
+mod traces;
 
 use std::{io, sync::OnceLock};
 
@@ -6,6 +8,8 @@ use tracing_subscriber::{EnvFilter, Registry, fmt, prelude::*, reload};
 
 use mcdns_core::check::Finding;
 use mcdns_serve::LineFormat;
+
+pub use traces::Traces;
 
 /// Changes the log level while the program runs.
 static LEVEL: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
@@ -18,21 +22,20 @@ fn filter(level: &str) -> Result<EnvFilter, String> {
 }
 
 /// Starts logging. `level` is a level or a filter in the syntax of `tracing-subscriber` (`info,mcdns_serve=debug`);
-/// `colours` are for the text format only.
+/// `colours` are for the text format only. `traces` get their spans at every level.
 ///
 /// # Errors
 ///
 /// What is wrong with the filter.
-pub fn start(format: LineFormat, level: &str, colours: bool) -> Result<(), String> {
+pub fn start(format: LineFormat, level: &str, colours: bool, traces: Option<&Traces>) -> Result<(), String> {
     let filter = filter(level)?;
     let (filter, handle) = reload::Layer::new(filter);
-    let registry = tracing_subscriber::registry().with(filter);
-    let result = match format {
-        LineFormat::Json => registry.with(fmt::layer().json().with_writer(io::stderr)).try_init(),
-        LineFormat::Text => {
-            registry.with(fmt::layer().with_target(false).with_ansi(colours).with_writer(io::stderr)).try_init()
-        }
+    let lines = match format {
+        LineFormat::Json => fmt::layer().json().with_writer(io::stderr).boxed(),
+        LineFormat::Text => fmt::layer().with_target(false).with_ansi(colours).with_writer(io::stderr).boxed(),
     };
+    let result =
+        tracing_subscriber::registry().with(lines.with_filter(filter)).with(traces.map(Traces::layer)).try_init();
     result.map_err(|error| format!("logging cannot start: {error}"))?;
     // A second start was refused above.
     let _ = LEVEL.set(handle);

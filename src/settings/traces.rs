@@ -1,0 +1,89 @@
+//! `tracing`: where spans go.
+
+use std::path::PathBuf;
+
+use http::{Uri, uri::Scheme};
+
+use super::{
+    Fixed, keep,
+    layers::{Layers, Setting},
+    parse::{self, Misfit},
+};
+
+/// `tracing`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TracingSettings {
+    /// `endpoint`: a collector that takes OTLP over gRPC; none: nothing is exported.
+    pub endpoint: Setting<Option<Uri>>,
+    /// `ca`: trusted certificate authorities, in PEM format; none: those of the system.
+    pub ca: Setting<Option<PathBuf>>,
+    /// `sample`: one of this many traces is exported; at least 1.
+    pub sample: Setting<u32>,
+}
+
+/// Reads everything under `tracing`.
+pub(super) fn read(layers: &mut Layers<'_>) -> TracingSettings {
+    let faults = layers.findings.len();
+    let endpoint = layers.value(
+        "tracing.endpoint",
+        None,
+        None,
+        |text| collector(text).map(Some),
+        |endpoint| endpoint.as_ref().map_or_else(String::new, ToString::to_string),
+    );
+    let ca = layers.location("tracing.ca", None);
+    let is_encrypted = endpoint.value.as_ref().is_some_and(|endpoint| endpoint.scheme() == Some(&Scheme::HTTPS));
+    if ca.value.is_some() && !is_encrypted && layers.findings.len() == faults {
+        let misfit =
+            Misfit::new("is set, but no endpoint has TLS", "begin tracing.endpoint with https://, or take this out");
+        layers.refuse("tracing.ca", &ca.origin, misfit);
+    }
+    let sample =
+        layers.value("tracing.sample", None, 1, |text| parse::small(parse::positive(text)?), ToString::to_string);
+    TracingSettings { endpoint, ca, sample }
+}
+
+impl TracingSettings {
+    /// Resets everything to the values of `running`, and adds what differed to `changed`.
+    pub(super) fn keep(&mut self, running: &Self, changed: &mut Vec<Fixed>) {
+        keep(changed, "tracing.endpoint", &mut self.endpoint, &running.endpoint);
+        keep(changed, "tracing.ca", &mut self.ca, &running.ca);
+        keep(changed, "tracing.sample", &mut self.sample, &running.sample);
+    }
+}
+
+/// Scheme, host and port.
+fn collector(text: &str) -> Result<Uri, Misfit> {
+    if text.contains('@') {
+        return Err(Misfit::new("has credentials in it", "give them in the variable OTEL_EXPORTER_OTLP_HEADERS"));
+    }
+    let is_whole = |uri: &Uri| {
+        matches!(uri.scheme_str(), Some("http" | "https"))
+            && uri.port().is_some()
+            && uri.path_and_query().is_none_or(|path| path == "/")
+    };
+    text.parse().ok().filter(is_whole).ok_or_else(|| {
+        let help = "write http://collector:4317 or https://…, with the port of OTLP over gRPC and without a path";
+        Misfit::new(format!("`{text}` is not the address of a collector"), help)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use rstest::rstest;
+
+    use crate::settings::tests::refused;
+
+    #[rstest]
+    #[case("endpoint: 'collector:4317'", "write http://collector:4317")]
+    #[case("endpoint: 'http://collector'", "with the port")]
+    #[case("endpoint: 'http://collector:99999'", "with the port")]
+    #[case("endpoint: 'http://collector:4318/v1/traces'", "without a path")]
+    #[case("endpoint: 'https://me:hush@collector:4317'", "OTEL_EXPORTER_OTLP_HEADERS")]
+    #[case("endpoint: 'http://collector:4317', ca: ca.pem", "begin tracing.endpoint with https://")]
+    #[case("sample: 0", "tracing.sample")]
+    fn what_cannot_work_is_refused_with_what_would(#[case] section: &str, #[case] help: &str) {
+        let error = refused(&format!("version: 1\ntracing: {{{section}}}\n"));
+        assert!(error.contains(help) && !error.contains("hush"), "{error}");
+    }
+}
