@@ -536,9 +536,12 @@ impl Running {
 
     /// How long until the engine has to compute again.
     fn until_deadline(&self) -> Duration {
+        let federation = self.federation();
+        if federation.engine().is_set_back(now()) {
+            return Duration::ZERO;
+        }
         // Without a grace period there is nothing to wait for; a day is as good as for ever.
-        let deadline = self.federation().engine().next_deadline();
-        deadline.map_or(Duration::from_hours(24), until)
+        federation.engine().next_deadline().map_or(Duration::from_hours(24), until)
     }
 
     /// Copies changed zones of master files into the state directory.

@@ -60,9 +60,9 @@ pub struct Engine {
     /// Records that wait for a resolver, and their names, once somebody has asked for them.
     pub(super) waiting: BTreeSet<RecordKey>,
     pub(super) waiting_names: Option<Arc<WaitingNames>>,
-    waits: Waits,
+    pub(super) waits: Waits,
     /// The time of the last observation; none without a clock.
-    now: Option<Timestamp>,
+    pub(super) now: Option<Timestamp>,
     snapshot: Snapshot,
     /// False until the zones of the options were put into the snapshot.
     started: bool,
@@ -129,13 +129,6 @@ impl Engine {
         &self.snapshot
     }
 
-    /// When to call [`Engine::observe`] again even if nothing is observed: the end of a grace period, of the wait for held
-    /// objects to come back, or of that for a resolver.
-    pub fn next_deadline(&self) -> Option<Timestamp> {
-        let deadlines = [self.clusters.next_deadline(), self.holds.next_deadline(), self.waits.next_deadline()];
-        deadlines.into_iter().flatten().min()
-    }
-
     /// Host names among the targets of all records: what a resolver must look up.
     pub fn host_names(&self) -> impl Iterator<Item = &Arc<str>> {
         self.host_users.names()
@@ -160,7 +153,7 @@ impl Engine {
     /// Like [`Engine::observe`], for a source that also has news of clusters from elsewhere than the host: `word` says
     /// what the host itself reported.
     pub fn observe_with(&mut self, observations: &[Observation], word: &HostWord, now: Option<Timestamp>) -> Update {
-        self.now = now;
+        let is_set_back = self.set_clock(now);
         let first = !std::mem::replace(&mut self.started, true);
         let mut accepted = self.holds.filter(observations, &word.left, &mut self.counts, &self.model, now);
         keep_zones(&mut accepted, &self.model);
@@ -170,7 +163,8 @@ impl Engine {
         // Clusters are examined only when one of them is touched or a grace period ends, so that the many changes of
         // endpoints in between do not cost more with more clusters.
         let overruled = self.overrule_cordons(&word.heard);
-        let clusters_touched = overruled || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
+        let clusters_touched =
+            overruled || is_set_back || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
         let grace_over = match (self.clusters.next_deadline(), now) {
             (Some(deadline), Some(now)) => deadline <= now,
             (Some(_), None) => true,
@@ -203,7 +197,8 @@ impl Engine {
 
     /// Replaces the options, for instance when a master file has changed; everything is recomputed.
     pub fn set_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
-        (self.options, self.now) = (options, now);
+        self.options = options;
+        self.set_clock(now);
         self.clusters.refresh(&self.model, &self.options, now);
         self.zones = Zones::build(&self.model, &self.options, &self.clusters.levels);
         self.recompute_everything();

@@ -184,6 +184,11 @@ impl Holds {
         self.held.iter().filter_map(|hold| hold.until).min()
     }
 
+    /// When each of what waits is gone.
+    pub(super) fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
+        self.held.iter_mut().filter_map(|hold| hold.until.as_mut())
+    }
+
     /// True if the object is in force only because its loss is held.
     pub fn is_held(&self, key: &ObjectKey) -> bool {
         self.held.iter().any(|hold| hold.keys.contains(key))

@@ -19,12 +19,14 @@
 //! | why a name has its answer | `explain.rs` |
 //! | what publishers are told about a name | `wanted.rs` |
 //! | names whose contents are not settled yet | `unsettled.rs` |
+//! | deadlines, and a clock that is set back | `clock.rs` |
 //! | what is kept of a computed record | `record_state.rs` |
 //! | what depends on what | `engine.rs` |
 
 mod accept;
 mod causes;
 mod claims;
+mod clock;
 mod clusters;
 mod compose;
 mod compute;

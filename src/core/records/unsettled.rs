@@ -100,10 +100,8 @@ impl Waits {
             self.ends.remove(&(before.earliest_end, key.clone()));
         }
         let (Some(Unsettled { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
-        let latest = now.plus_seconds(PATIENCE);
-        let mut wait = before.unwrap_or_else(|| Wait { earliest_end: latest, unchanged: Some(known.clone()) });
-        // The clock may have been set back meanwhile.
-        wait.earliest_end = wait.earliest_end.min(latest);
+        let begin = || Wait { earliest_end: now.plus_seconds(PATIENCE), unchanged: Some(known.clone()) };
+        let mut wait = before.unwrap_or_else(begin);
         wait.unchanged.take_if(|first| first != known);
         let has_news = wait.unchanged.is_none() && !known.is_empty();
         let is_over = has_news && wait.earliest_end <= now;
@@ -112,6 +110,15 @@ impl Waits {
         }
         self.records.insert(key.clone(), wait);
         unsettled.filter(|_| !is_over)
+    }
+
+    /// Moves the end of every wait.
+    pub(super) fn shift(&mut self, shift: impl Fn(&mut Timestamp)) {
+        self.records.values_mut().for_each(|wait| shift(&mut wait.earliest_end));
+        for (mut end, key) in std::mem::take(&mut self.ends) {
+            shift(&mut end);
+            self.ends.insert((end, key));
+        }
     }
 
     /// Forgets the records that are gone.

@@ -24,6 +24,9 @@ const ENOUGH: usize = 1000;
 /// Where the first cluster's load balancer goes during an outage.
 const MOVED: &str = "192.0.2.11";
 
+/// Seconds.
+const DAY: i64 = 86_400;
+
 #[test]
 fn a_replica_that_has_never_seen_the_host_denies_no_name_of_a_zone_in_its_settings() {
     let mut world = galactic();
@@ -213,27 +216,13 @@ fn mcdns_that_starts_while_a_member_is_down_follows_the_others() {
 #[test]
 fn a_clock_that_jumps_a_day_ahead_and_two_back_changes_no_answer() {
     let world = galactic();
-    let wanted = Wanted::new(&world).impatient();
-    // The library moves the wall clock alone, as a person or a time server does; what measures spans goes on.
-    let clock = world.folder("clock").join("offset");
-    std::fs::write(&clock, "+0").expect("a file that can be written");
-    let mut mcdns = wanted
-        .variable("LD_PRELOAD", &programs::faketime().to_string_lossy())
-        .variable("FAKETIME_TIMESTAMP_FILE", &clock.to_string_lossy())
-        .variable("FAKETIME_NO_CACHE", "1")
-        .variable("FAKETIME_DONT_FAKE_MONOTONIC", "1")
-        .start();
+    let (mut mcdns, clock) = start_with_clock(&world, Wanted::new(&world).impatient());
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     let asker = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[ONE, TWO], &[MOVED, TWO]]), (SECOND, &[&[TWO]])]);
-    for (round, offset) in ["+86400", "-86400", "+0"].into_iter().enumerate() {
-        let before = probed(&world);
-        std::fs::write(&clock, offset).expect("a file that can be written");
+    for (round, offset) in [DAY, -DAY, 0].into_iter().enumerate() {
         // Probing goes on, the lease is kept and what changes is written.
-        wait_for("c2 is probed at the new time", || {
-            let now = probed(&world);
-            if now == before || world.host().list(kinds::LEASE).is_err() { Err(now.to_string()) } else { Ok(()) }
-        });
+        set_clock(&world, &clock, offset);
         let address = if round % 2 == 0 { MOVED } else { ONE };
         world.api(1).balance(kinds::SERVICE, "test/nginx", &[address]);
         mcdns.until_data(FIRST, &[address]);
@@ -243,6 +232,20 @@ fn a_clock_that_jumps_a_day_ahead_and_two_back_changes_no_answer() {
     }
     asker.finish(0);
     // The library tidies up after a program that ends by itself.
+    mcdns.stop();
+}
+
+#[test]
+fn a_clock_that_is_set_back_during_a_grace_does_not_keep_a_lost_member() {
+    let mut world = galactic();
+    let grace = json!({"sources": {"kubernetes": {"health": {"grace": "10s"}}}});
+    let (mut mcdns, clock) = start_with_clock(&world, Wanted::new(&world).settings(&grace));
+    mcdns.until_data(GLOBAL, &[ONE, TWO]);
+    world.member(2).kill();
+    world.until_reason("c2", "ClusterNotReachable");
+    world.until_condition(kinds::SERVICE_RECORD, "test/nginx", "Degraded", "True", "ClusterUnready");
+    set_clock(&world, &clock, -DAY);
+    mcdns.until_data(GLOBAL, &[ONE]);
     mcdns.stop();
 }
 
@@ -293,11 +296,28 @@ fn probed_ready(world: &e2e::World, cluster: &str) -> Option<jiff::Timestamp> {
     ready["lastProbeTime"].as_str()?.parse().ok()
 }
 
-/// When c2 was last probed, as the host knows it.
-fn probed(world: &e2e::World) -> serde_json::Value {
-    let status = world.status(kinds::CLUSTER, &format!("{SYSTEM}/c2"));
-    let conditions = status["conditions"].as_array().into_iter().flatten();
-    conditions.map(|condition| condition["lastProbeTime"].clone()).next().unwrap_or_default()
+/// Starts it with a file that sets its clock.
+fn start_with_clock(world: &e2e::World, wanted: Wanted) -> (Mcdns, std::path::PathBuf) {
+    // The library moves the wall clock alone, as a person or a time server does; what measures spans goes on.
+    let clock = world.folder("clock").join("offset");
+    std::fs::write(&clock, "+0").expect("a file that can be written");
+    let wanted = wanted
+        .variable("LD_PRELOAD", &programs::faketime().to_string_lossy())
+        .variable("FAKETIME_TIMESTAMP_FILE", &clock.to_string_lossy())
+        .variable("FAKETIME_NO_CACHE", "1")
+        .variable("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    (wanted.start(), clock)
+}
+
+/// Sets its clock this many seconds ahead, and waits until the host shows a probe at that time.
+#[track_caller]
+fn set_clock(world: &e2e::World, clock: &std::path::Path, offset: i64) {
+    let draft = clock.with_extension("draft");
+    std::fs::write(&draft, format!("{offset:+}")).and_then(|()| std::fs::rename(draft, clock)).expect("a file");
+    wait_for("c1 is probed at the new time", || {
+        let ahead = probed_ready(world, "c1").map(|at| at.as_second() - jiff::Timestamp::now().as_second());
+        ahead.filter(|ahead| (ahead - offset).abs() < DAY / 2).ok_or_else(|| format!("{ahead:?} s ahead"))
+    });
 }
 
 /// Waits until the record's status has this load balancer for c2, whose region stays.
