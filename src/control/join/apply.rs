@@ -121,6 +121,10 @@ async fn look(
         let found = found.map_err(ControlError::api(format!("read {object}"), place))?;
         let is_checked = options.existing != Existing::TakeOver && object.kind() != "Namespace";
         let Some(found) = found else { continue };
+        if place == Place::Host && objects::is_of_another_member(&found, request.member.as_str()) {
+            let help = "it belongs to another member, which would lose its token; choose another --secret-name";
+            return Err(ControlError::Exists { object: object.to_string(), place, ours: true, help });
+        }
         let (ours, is_member) = (is_ours(&found), object.kind() == "KubeFedCluster");
         let is_foreign = place == Place::Member && is_of_another_host(&found, host);
         let is_same = is_member && is_same_cluster(&found, request);

@@ -176,6 +176,11 @@ pub(crate) fn is_of_another_host(object: &DynamicObject, host: &str) -> bool {
     object.metadata.annotations.as_ref().and_then(|all| all.get(HOST_ANNOTATION)).is_some_and(|other| other != host)
 }
 
+/// True for a Secret that was made for another member.
+pub(crate) fn is_of_another_member(object: &DynamicObject, member: &str) -> bool {
+    account_of(object).is_some() && object.annotations().get(MEMBER_ANNOTATION).is_some_and(|other| other != member)
+}
+
 /// Namespace and name of the `ServiceAccount` that the token in a member's Secret is of.
 pub(crate) fn account_of(secret: &DynamicObject) -> Option<(&str, &str)> {
     secret.annotations().get(SERVICE_ACCOUNT_ANNOTATION)?.split_once('/')
