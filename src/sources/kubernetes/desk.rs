@@ -139,7 +139,7 @@ impl Desk {
         report: watch::Sender<Arc<Report>>,
     ) -> Self {
         let (inbox, messages) = mpsc::channel(INBOX);
-        let (link, links) = watch::channel(Link { client: Some(client.clone()), server: 0 });
+        let (link, links) = watch::channel(Link { client: Some(client.clone()), ..Link::default() });
         let (has_adopted, started) = (!adopted.is_empty(), Instant::now());
         let mut of_host = BTreeMap::new();
         let mut of_members: BTreeMap<ClusterName, BTreeMap<ObjectKey, Arc<Object>>> = BTreeMap::new();
@@ -438,7 +438,13 @@ impl Desk {
         };
         let moved = match member.written {
             Some((before, _)) if before == probed => return,
-            Some(_) => true,
+            Some((_, seen)) => {
+                // A host that hangs breaks no watch; that it can be written to again is all that shows its return.
+                if seen.elapsed() >= fresh {
+                    self.pending.word.heard.insert(Arc::clone(name));
+                }
+                true
+            }
             // When it is seen for the first time, only its age can tell.
             None => now().0.abs_diff(probed.0) < u64::try_from(fresh.as_millis()).unwrap_or(u64::MAX),
         };
@@ -469,8 +475,13 @@ impl Desk {
     /// Takes the result of a probe.
     fn probed(&mut self, name: &ClusterName, outcome: ProbeOutcome, at: Timestamp) {
         let Some(member) = self.members.get_mut(name) else { return };
-        let unreachable = matches!(outcome, ProbeOutcome::NotReachable(_));
-        if std::mem::replace(&mut member.unreachable, unreachable) && !unreachable {
+        // Watches may be on dead connections, or in a long pause after their faults.
+        let is_back = match member.last_probe.replace(outcome.clone()) {
+            Some(ProbeOutcome::NotReachable(_)) => !matches!(outcome, ProbeOutcome::NotReachable(_)),
+            Some(ProbeOutcome::Ready) | None => false,
+            Some(_) => outcome == ProbeOutcome::Ready,
+        };
+        if is_back {
             member.renew_watches();
         }
         member.probed = Some(at);

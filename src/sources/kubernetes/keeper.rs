@@ -189,7 +189,9 @@ impl Keeper {
         if self.digest.replace(access.digest).is_some() {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");
         }
-        self.link.send_replace(Link { client: Some(access.client), server: access.server });
+        self.link.send_modify(|link| {
+            *link = Link { client: Some(access.client), server: access.server, epoch: link.epoch + 1 }
+        });
         Ok(())
     }
 

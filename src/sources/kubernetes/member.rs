@@ -182,7 +182,6 @@ impl Cluster {
 }
 
 /// A member and what is known of its health.
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own about the member")]
 pub(super) struct Member {
     /// Distinguishes this member from earlier ones of the same name.
     pub(super) epoch: u64,
@@ -190,8 +189,8 @@ pub(super) struct Member {
     pub(super) monitor: Monitor,
     /// What is wrong with its KubeFedCluster or Secret.
     pub(super) misconfigured: Option<String>,
-    /// True if the last probe could not reach it.
-    pub(super) unreachable: bool,
+    /// What the last probe found, whatever the thresholds make of it.
+    pub(super) last_probe: Option<ProbeOutcome>,
     /// What cannot be read, as last reported; `None` until everything was tried.
     pub(super) unreadable: Option<BTreeMap<Kind, Unreadable>>,
     /// True once it was read and reported as observed.
@@ -252,7 +251,7 @@ impl Member {
             cluster,
             monitor: Monitor::new(thresholds),
             misconfigured: None,
-            unreachable: false,
+            last_probe: None,
             unreadable: None,
             observed: false,
             known_before,
@@ -322,7 +321,7 @@ async fn probe(
     secret_changed: Arc<Notify>,
 ) {
     loop {
-        let client = link.borrow_and_update().client.clone();
+        let Link { client, epoch, server: _ } = link.borrow_and_update().clone();
         let outcome = match &client {
             Some(client) => Some(health::probe(&name, client, options.timeout).await),
             None => None,
@@ -337,7 +336,7 @@ async fn probe(
         // The period varies by up to a tenth, so that members are not all probed at once.
         let pause = options.period.mul_f32(0.8) + jittered(options.period.mul_f32(0.3));
         tokio::select! {
-            changed = link.changed() => if changed.is_err() { return },
+            changed = link.wait_for(|link| link.epoch != epoch) => if changed.is_err() { return },
             () = tokio::time::sleep(pause) => {}
         }
     }

@@ -85,6 +85,8 @@ pub(super) struct Link {
     pub(super) client: Option<Client>,
     /// Identifies the server; resource versions are meaningless on another one.
     pub(super) server: u64,
+    /// Counts the clients. It stays when watches are only asked to connect again.
+    pub(super) epoch: u64,
 }
 
 /// Whether a cluster's server streams lists, shared by all watches there.
@@ -138,7 +140,7 @@ impl<S: Sink> Watch<S> {
             Reader { cluster: whose, resource: &resource, streaming: &streaming, meter: &meter, sender: &sender, sink };
         let mut place = Position::default();
         loop {
-            let Link { client, server } = link.borrow_and_update().clone();
+            let Link { client, server, epoch: _ } = link.borrow_and_update().clone();
             if server != place.server {
                 place = Position { server, settled: place.settled, logged: place.logged, ..Position::default() };
             }

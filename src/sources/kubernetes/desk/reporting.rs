@@ -50,7 +50,13 @@ impl Desk {
             {
                 // Whoever writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
                 let message = format!("mcdns cannot read this cluster: {}", verdict.ready.message);
-                findings.push(Finding::new(FindingCode::Unreadable, message).about(object));
+                findings.push(Finding::new(FindingCode::Unreadable, &message).about(object));
+                // Its targets stand still, and nothing else would say so on the records.
+                let why = Unreadable { reason: verdict.ready.reason.into(), message: message.into() };
+                let all = BTreeMap::from([Kind::Service, Kind::Ingress].map(|kind| (kind, why.clone())));
+                if member.unreadable.as_ref() != Some(&all) {
+                    changed.push((Arc::clone(name), all));
+                }
             }
             of_member.misconfigured = member.unasked().cloned();
             of_member.health = Some(self.health(member));

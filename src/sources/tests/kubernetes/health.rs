@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use mcdns_core::model::{ClusterName, ConditionStatus, Timestamp};
+use mcdns_core::model::{ClusterName, ConditionStatus, Kind, ObjectKey, Timestamp};
 use mcdns_sources::kubernetes::HealthMode;
 use serde_json::{Value, json};
 use support::api_server::Fault;
 use tokio::time::Instant;
 
-use crate::world::{SYSTEM, View, World, cluster};
+use crate::world::{SYSTEM, View, World, cluster, service};
 
 fn us() -> ClusterName {
     "us".into()
@@ -211,4 +211,70 @@ async fn a_member_whose_secret_is_gone_stays_ready_while_it_answers() {
     // What it is itself counts as ever.
     member.set_readyz(Some((500, "no")));
     view.until("it is lost", |view| view.verdicts[&us()].ready.status == ConditionStatus::False).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_success_that_the_threshold_asks_for_takes_a_period() {
+    let mut world = World::new(&["us"]);
+    world.options.health.success_threshold = 2;
+    let member = world.member("us");
+    member.fail("/readyz", Fault::Hang);
+    let mut view = world.observe();
+    view.until("it is judged", |view| view.verdicts.contains_key(&us())).await;
+    let before = member.requests("/readyz");
+    member.mend();
+    while member.requests("/readyz") == before {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let first = Instant::now();
+    view.until("it is back", |view| view.verdicts[&us()].ready.status == ConditionStatus::True).await;
+    assert!(first.elapsed() > world.options.health.period / 2, "{:?}", first.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_is_well_again_is_read_at_once() {
+    let mut world = World::new(&["us"]);
+    world.options.health.period = Duration::from_secs(1);
+    let member = world.member("us");
+    let mut view = world.observe();
+    view.next().await;
+    member.fail("/", Fault::Status(500));
+    member.cut_watches();
+    // By then the longest pause has just begun.
+    while member.requests("/services") < 15 {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    member.put(service("web", "192.0.2.1"));
+    member.mend();
+    let mended = Instant::now();
+    view.until("it is read", |view| view.has(&ObjectKey::member(&us(), Kind::Service, "shop", "web"))).await;
+    assert!(mended.elapsed() < Duration::from_secs(3), "{:?}", mended.elapsed());
+}
+
+#[tokio::test]
+async fn a_member_that_only_its_writer_reaches_is_unreadable() {
+    let mut world = World::new(&["us"]);
+    world.options.health.mode = HealthMode::Observe;
+    world.options.health.period = Duration::from_millis(50);
+    let mut view = world.observe();
+    view.next().await;
+    let is_unreadable = |view: &View| view.cluster("us").is_some_and(|us| us.unreadable.contains_key(&Kind::Service));
+    world.member("us").fail("/", Fault::Status(401));
+    view.until("records can say so", is_unreadable).await;
+    world.member("us").mend();
+    view.until("they no longer do", |view| !is_unreadable(view)).await;
+}
+
+#[tokio::test]
+async fn health_that_is_written_again_after_a_long_time_shows_that_the_host_is_back() {
+    let world = World::new(&["us"]);
+    world.host.put(written("True", &now_and(-600)));
+    let mut view = world.observe();
+    view.next().await;
+    world.host.put(written("True", &now_and(0)));
+    let mut batch = view.next().await;
+    while batch.standings.is_empty() {
+        batch = view.next().await;
+    }
+    assert!(batch.word.heard.contains("us"), "it ends a cordon that was asked of this replica");
 }
