@@ -218,10 +218,11 @@ pub struct Unreadable {
 impl Unreadable {
     /// The conditions of a KubeFedCluster that report it, by kind. [`Kind::Cluster`] stands for its own connection
     /// settings: new ones that are of no use, while the connection from before still works.
-    pub const CONDITIONS: [(Kind, &str); 5] = [
+    pub const CONDITIONS: [(Kind, &str); 6] = [
         (Kind::Cluster, "SettingsUnreadable"),
         (Kind::Service, "ServiceUnreadable"),
         (Kind::EndpointSlice, "EndpointSliceUnreadable"),
+        (Kind::Endpoints, "EndpointsUnreadable"),
         (Kind::Ingress, "IngressUnreadable"),
         (Kind::Node, "NodeUnreadable"),
     ];

@@ -98,6 +98,13 @@ pub(super) fn is_of(group: &(Scope, Kind), observation: &Observation) -> bool {
     (&observation.key.scope, observation.key.kind) == (&group.0, group.1)
 }
 
+/// True for the Endpoints of a member that has EndpointSlices. They may all go without a fault: Kubernetes gives them up.
+fn is_superseded((scope, kind): &(Scope, Kind), counts: &Counts, batch: &[Observation]) -> bool {
+    let slices = (scope.clone(), Kind::EndpointSlice);
+    let has_slices = counts.get(&slices).is_some_and(|count| *count > 0);
+    *kind == Kind::Endpoints && (has_slices || batch.iter().any(|one| is_of(&slices, one) && one.object.is_some()))
+}
+
 /// How many objects of each kind there are in each place.
 pub(super) type Counts = BTreeMap<(Scope, Kind), usize>;
 
@@ -142,7 +149,9 @@ impl Holds {
             let vanished = none_left && at_once.max(dependants(&group, counts)) >= GUARDED_FROM;
             let is_held = match &group.0 {
                 Scope::Member(cluster) if removed > 0 && self.is_lost(cluster) => true,
-                Scope::Member(cluster) => vanished && is_there(cluster, model, &result),
+                Scope::Member(cluster) => {
+                    vanished && is_there(cluster, model, &result) && !is_superseded(&group, counts, batch)
+                }
                 Scope::Host => vanished,
                 Scope::World => false,
             };

@@ -297,6 +297,7 @@ impl Desk {
                 self.has_progress = true;
                 self.settled(&from);
             }
+            Message::Missing(from) => self.missing(&from),
             Message::Again(from) => self.heard_again(&from),
             Message::Secrets(names) => {
                 for name in &names {

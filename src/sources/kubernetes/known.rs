@@ -288,15 +288,13 @@ impl Sink for ObjectSink {
     }
 }
 
-/// True if a complete list of `listed` means that an object of `kind` that it lacks is gone. If there are
-/// EndpointSlices, Endpoints are no longer read; the status of a record goes with the record.
+/// True if a complete list of `listed` means that an object of `kind` that it lacks is gone. The status of a record
+/// goes with the record.
 fn is_answered_by(listed: Kind, kind: Kind) -> bool {
     listed == kind
         || matches!(
             (listed, kind),
-            (Kind::EndpointSlice, Kind::Endpoints)
-                | (Kind::ServiceRecord, Kind::ServiceStatus)
-                | (Kind::IngressRecord, Kind::IngressStatus)
+            (Kind::ServiceRecord, Kind::ServiceStatus) | (Kind::IngressRecord, Kind::IngressStatus)
         )
 }
 

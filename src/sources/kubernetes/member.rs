@@ -13,7 +13,7 @@ use mcdns_core::{
     model::{ClusterName, Kind, Object, ObjectKey, Scope, Timestamp, Unreadable},
 };
 use tokio::{
-    sync::{Notify, watch},
+    sync::{Notify, oneshot, watch},
     task::JoinSet,
 };
 
@@ -50,8 +50,19 @@ pub(super) struct Watched {
     pub(super) settled: bool,
     /// True once it was listed, and everything of that was reported to the desk.
     pub(super) read: bool,
-    /// True once the server has said that it does not have this kind.
-    missing: bool,
+    missing: Missing,
+    /// Set while the watch waits for its turn; dropping it lets the watch begin.
+    turn: Option<oneshot::Sender<()>>,
+}
+
+/// Whether the server lacks a kind.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Missing {
+    No,
+    /// It has said so, as one that is starting, or a proxy in its place, does too.
+    Said,
+    /// It has said so while it served the kinds that are required.
+    Certainly,
 }
 
 impl Watched {
@@ -61,17 +72,19 @@ impl Watched {
         let report = self.meter.report();
         self.settled = true;
         self.read |= report.synced;
-        self.missing |= report.missing;
+        if report.missing {
+            self.missing = self.missing.max(Missing::Said);
+        }
     }
 
     /// True once all objects of the kind are known. A server that does not have the kind has none.
     pub(super) fn is_known(&self) -> bool {
-        self.read || (self.missing && !self.is_required())
+        self.read || self.missing == Missing::Certainly || (self.missing == Missing::Said && !self.is_required())
     }
 
-    /// True if this watch decides about objects of the kind. EndpointSlices replace Endpoints.
-    pub(super) fn holds(&self, kind: Kind) -> bool {
-        self.kind == kind || (self.kind == Kind::EndpointSlice && kind == Kind::Endpoints)
+    /// True if nobody need wait for it: it is settled, or waits for a watch that is asked in its place.
+    fn is_settled(&self) -> bool {
+        self.settled || self.turn.is_some()
     }
 
     /// True for a kind without which there are no names or no targets. A server that seems to lack it is not ready yet, or
@@ -134,6 +147,7 @@ impl Cluster {
             let known = Known::adopted(mine);
             let meter = Arc::new(Meter::new(&resource.name));
             let sender = sender.at(index);
+            let (turn, begins) = oneshot::channel();
             self.watches.push(Watched {
                 kind,
                 standing,
@@ -142,7 +156,8 @@ impl Cluster {
                 meter: Arc::clone(&meter),
                 settled: false,
                 read: false,
-                missing: false,
+                missing: Missing::No,
+                turn: (kind == Kind::Endpoints).then_some(turn),
             });
             let sink = ObjectSink::new(scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
             let watch = Watch {
@@ -154,23 +169,52 @@ impl Cluster {
                 sender,
                 sink,
             };
-            tasks.spawn(watch.run());
+            tasks.spawn(async move {
+                let _ = begins.await;
+                watch.run().await;
+            });
         }
+    }
+
+    /// Lets Endpoints be read once the slices are known. They count only for a Service without any, and their first list
+    /// ends what was assumed from the statuses of records.
+    pub(super) fn begin_endpoints(&mut self) {
+        if self.watches.iter().any(|watched| watched.kind == Kind::EndpointSlice && watched.is_known()) {
+            self.watches.iter_mut().for_each(|watched| watched.turn = None);
+        }
+    }
+
+    /// Takes the server's word that it lacks a kind which it need not have and was never seen to have, if it is well
+    /// otherwise. Returns the watch the one time that it does so.
+    pub(super) fn confirm_missing(&mut self, index: usize) -> Option<&Watched> {
+        let is_served = |watched: &Watched| {
+            let report = watched.meter.report();
+            watched.read && report.error.is_none() && !report.missing
+        };
+        let mut required = self.watches.iter().filter(|one| one.is_required() && one.kind != Kind::EndpointSlice);
+        let is_well = required.all(is_served);
+        let watched = self.watches.get_mut(index)?;
+        if !is_well || watched.read || watched.wanted.is_some() || watched.missing == Missing::Certainly {
+            return None;
+        }
+        watched.missing = Missing::Certainly;
+        Some(watched)
     }
 
     /// True once everything was listed, or will not be soon.
     pub(super) fn is_settled(&self) -> bool {
-        self.watches.iter().all(|watched| watched.settled)
+        self.watches.iter().all(Watched::is_settled)
     }
 
     /// True once each kind was listed, or could not be.
     pub(super) fn is_tried(&self) -> bool {
-        self.watches.iter().all(|watched| watched.settled || watched.meter.report().error.is_some())
+        self.watches.iter().all(|watched| watched.is_settled() || watched.meter.report().error.is_some())
     }
 
     /// True once enough is known of the host to answer: every required kind, or that it has no Domains at all.
     pub(super) fn can_answer(&self) -> bool {
-        let is_without_zones = |watched: &Watched| watched.kind == Kind::Domain && watched.missing && !watched.read;
+        let is_without_zones =
+            |watched: &Watched| watched.kind == Kind::Domain && watched.missing != Missing::No && !watched.read;
         self.watches.iter().any(is_without_zones)
             || self.watches.iter().all(|watched| watched.is_known() || !watched.is_required())
     }
@@ -297,11 +341,12 @@ impl Member {
         self.misconfigured.as_ref().filter(|_| !self.has_client())
     }
 
-    /// True once everything in it was read, or known from before. Nodes that may not be read do not affect targets.
+    /// True once everything in it was read, or known from before. Nodes and Endpoints that may not be read are not
+    /// waited for: few targets depend on them, if any.
     pub(super) fn is_read(&self) -> bool {
         let is_read = |watched: &Watched| {
             let is_forbidden = || watched.meter.report().error.is_some_and(|error| error.reason == "Forbidden");
-            watched.is_known() || (watched.kind == Kind::Node && is_forbidden())
+            watched.is_known() || (matches!(watched.kind, Kind::Node | Kind::Endpoints) && is_forbidden())
         };
         self.known_before || self.cluster.watches.iter().all(is_read)
     }

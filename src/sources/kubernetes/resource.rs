@@ -7,6 +7,8 @@ use mcdns_core::model::{Kind, LabelOperator, LabelSelector};
 const DNS: &str = "multiclusterdns.kubefed.io";
 /// Group of external-dns' own DNSEndpoints.
 pub(super) const EXTERNAL_DNS: &str = "externaldns.k8s.io";
+/// Leaves out the Endpoints that Kubernetes makes itself and marks so since 1.33 (KEP-4974): their Services have slices.
+const NOT_OF_CONTROLLER: &str = "endpoints.kubernetes.io/managed-by notin (endpoint-controller)";
 
 /// Something to watch in one cluster.
 #[derive(Debug, Clone)]
@@ -105,8 +107,6 @@ pub(super) fn secrets(system_namespace: &str) -> Resource {
 pub(super) fn of_member(selector: &LabelSelector) -> Vec<Resource> {
     let paths = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect::<Vec<_>>();
     let slices = paths(&["/apis/discovery.k8s.io/v1/endpointslices", "/apis/discovery.k8s.io/v1beta1/endpointslices"]);
-    let mut slices = resource("EndpointSlice", slices, Kind::EndpointSlice, None, None);
-    slices.choices.push(Choice { path: "/api/v1/endpoints".to_owned(), kind: Kind::Endpoints, standing: None });
     let ingresses = paths(&[
         "/apis/networking.k8s.io/v1/ingresses",
         "/apis/networking.k8s.io/v1beta1/ingresses",
@@ -114,13 +114,17 @@ pub(super) fn of_member(selector: &LabelSelector) -> Vec<Resource> {
     ]);
     let mut resources = vec![
         resource("Service", paths(&["/api/v1/services"]), Kind::Service, None, None),
-        slices,
+        resource("EndpointSlice", slices, Kind::EndpointSlice, None, None),
         resource("Ingress", ingresses, Kind::Ingress, None, None),
     ];
     let labels = label_query(selector);
     for selected in &mut resources {
         selected.labels.clone_from(&labels);
     }
+    let mut endpoints = resource("Endpoints", paths(&["/api/v1/endpoints"]), Kind::Endpoints, None, None);
+    endpoints.labels =
+        if labels.is_empty() { NOT_OF_CONTROLLER.to_owned() } else { format!("{labels},{NOT_OF_CONTROLLER}") };
+    resources.push(endpoints);
     resources.push(resource("Node", paths(&["/api/v1/nodes"]), Kind::Node, None, None));
     resources
 }

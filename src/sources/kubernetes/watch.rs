@@ -193,6 +193,7 @@ impl<S: Sink> Watch<S> {
                         Next::Missing => {
                             place.tell_settled |= meter.missing();
                             place.settle();
+                            sender.message(Message::Missing(sender.from())).await;
                             MISSING_PAUSE
                         }
                     }

@@ -27,6 +27,8 @@ pub(in crate::kubernetes) enum Message {
     News(From, News),
     /// A watch has listed everything, or will not be able to soon.
     Settled(From),
+    /// The server says, perhaps once more, that it does not have the kind.
+    Missing(From),
     /// A watch works again after a failure; what it has read since was sent before.
     Again(From),
     /// Secrets with these names have changed.

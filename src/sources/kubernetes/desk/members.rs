@@ -81,7 +81,7 @@ impl Desk {
         let mut recalled = BTreeSet::new();
         for (name, key, object) in std::mem::take(&mut self.held) {
             let Some(member) = self.members.get(&name).filter(|member| !member.known_before) else { continue };
-            let watched = member.cluster.watches.iter().find(|watched| watched.holds(key.kind));
+            let watched = member.cluster.watches.iter().find(|watched| watched.kind == key.kind);
             if watched.is_some_and(|watched| lock(&watched.known).recall(&key, &object)) {
                 self.pending.observations.insert(key, Some(object));
                 recalled.insert(name);
@@ -114,10 +114,25 @@ impl Desk {
         if let Some(watched) = member.cluster.watches.get_mut(from.index) {
             watched.settle();
         }
-        let read = member.cluster.is_synced(Kind::Service) && member.cluster.is_synced(Kind::EndpointSlice);
+        member.cluster.begin_endpoints();
+        let is_synced = |kind| member.cluster.is_synced(kind);
+        let read = is_synced(Kind::Service) && (is_synced(Kind::EndpointSlice) || is_synced(Kind::Endpoints));
         if read && !std::mem::replace(&mut member.observed, true) {
             let object = Arc::new(Object::new(Fact::Member));
             self.pending.observations.insert(ObjectKey::observed_member(&name), Some(object));
+        }
+    }
+
+    /// A kind is missing. Where that is certain, a member does without slices, and what a state directory has of KubeFed's
+    /// kinds is gone: KubeFed was uninstalled meanwhile.
+    pub(super) fn missing(&mut self, from: &From) {
+        if from.member.is_none() {
+            let gone = self.host.confirm_missing(from.index).map(|watched| lock(&watched.known).drain());
+            self.pending.observations.extend(gone.into_iter().flatten().map(|(key, _)| (key, None)));
+        } else if let Some((_, member)) = self.member(from)
+            && member.cluster.confirm_missing(from.index).is_some()
+        {
+            member.cluster.begin_endpoints();
         }
     }
 

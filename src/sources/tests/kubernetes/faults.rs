@@ -360,3 +360,50 @@ async fn a_secret_that_is_missing_is_told_with_the_next_step() {
     world.secret("us", "first");
     view.until("it is ready", |view| view.verdicts[&ClusterName::from("us")].ready.reason == "ClusterReady").await;
 }
+
+#[tokio::test]
+async fn what_statuses_say_of_a_member_gives_way_to_its_slices_without_a_gap_or_a_hold() {
+    const DNS: &str = "multiclusterdns.kubefed.io/v1alpha1";
+    let world = World::new(&["us"]);
+    let us = world.member("us");
+    let place = json!({"name": "example", "namespace": SYSTEM});
+    world.host.put(json!({"apiVersion": DNS, "kind": "Domain", "metadata": place, "domain": "example.com"}));
+    let status = json!({"dns": [{"cluster": "us", "loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}]});
+    for name in (0..12).map(|number| format!("web-{number}")) {
+        let labels = json!({"kubefed.io/managed": "true", "kubernetes.io/service-name": name});
+        let metadata = json!({"name": name, "namespace": "shop", "labels": labels});
+        world.host.put(json!({"apiVersion": DNS, "kind": "ServiceDNSRecord", "metadata": metadata,
+            "spec": {"domainRef": "example"}, "status": status}));
+        us.put(service(&name, "192.0.2.1"));
+        us.put(json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": metadata,
+            "addressType": "IPv4", "endpoints": [{"addresses": ["10.0.0.1"]}]}));
+    }
+    us.fail("/endpointslices", Fault::Status(403));
+    let mut view = world.observe();
+    view.next().await;
+    us.mend();
+    view.until("it was read", |view| {
+        assert_eq!(view.addresses("web-0.shop.example.svc.example.com"), ["192.0.2.1"]);
+        view.progress.unread.is_empty()
+    })
+    .await;
+    assert!(view.engine.held_members().is_empty());
+}
+
+#[tokio::test]
+async fn placements_from_before_go_when_kubefed_was_uninstalled_meanwhile() {
+    let world = World::new(&["us"]);
+    world.host.put(json!({"apiVersion": "types.kubefed.io/v1beta1", "kind": "FederatedService",
+        "metadata": {"name": "web", "namespace": "shop"}, "spec": {"placement": {"clusters": []}}}));
+    let placement = ObjectKey::host(Kind::ServicePlacement, "shop", "web");
+    let mut view = world.observe();
+    view.next().await;
+
+    world.host.fail("/", Fault::Status(404));
+    let mut view = world.observe_after(view.objects.into_iter().collect());
+    view.next().await;
+    assert!(view.has(&placement), "a server that has nothing at all is not believed");
+    world.host.mend();
+    world.host.fail("/federatedservices", Fault::Status(404));
+    view.until("it is gone", |view| !view.has(&placement)).await;
+}

@@ -147,9 +147,22 @@ async fn where_there_are_no_slices_endpoints_count() {
         "metadata": {"name": "web", "namespace": "shop", "labels": {"kubefed.io/managed": "true"}},
         "subsets": [{"addresses": [{"ip": "10.0.0.1"}]}]}));
     let mut view = world.observe();
-    view.next().await;
+    view.until("it is observed", |view| view.has(&ObjectKey::observed_member(&"us".into()))).await;
     assert!(view.has(&member_key("us", Kind::Endpoints, "web")));
-    assert!(view.has(&ObjectKey::observed_member(&"us".into())));
+}
+
+#[tokio::test]
+async fn beside_slices_endpoints_are_read_unless_kubernetes_made_them() {
+    let world = World::new(&["us"]);
+    for maker in ["endpoint-controller", "somebody"] {
+        let labels = json!({"kubefed.io/managed": "true", "endpoints.kubernetes.io/managed-by": maker});
+        world.member("us").put(json!({"apiVersion": "v1", "kind": "Endpoints",
+            "metadata": {"name": maker, "namespace": "shop", "labels": labels}}));
+    }
+    let mut view = world.observe();
+    view.next().await;
+    assert!(view.has(&member_key("us", Kind::Endpoints, "somebody")));
+    assert!(!view.has(&member_key("us", Kind::Endpoints, "endpoint-controller")));
 }
 
 #[tokio::test]
