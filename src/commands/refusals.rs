@@ -29,6 +29,12 @@ pub(super) fn refused(finding: &Finding) -> Option<RecordKey> {
     Some(RecordKey { kind, name: NamespacedName::new(namespace, name) })
 }
 
+/// The Domain that a finding refuses as a whole; `None` for any other finding.
+pub(super) fn refused_domain(finding: &Finding) -> Option<NamespacedName> {
+    let (namespace, name) = refused_object(finding)?.strip_prefix("Domain ")?.split_once('/')?;
+    Some(NamespacedName::new(namespace, name))
+}
+
 /// What is wrong, with the field and the next step.
 pub(super) fn told(finding: &Finding) -> String {
     let field = finding.field.as_ref().map_or_else(String::new, |field| format!("{field}: "));

@@ -139,6 +139,21 @@ pub fn refused_record(objects: Option<RecordObjects>, key: &RecordKey, reason: &
     objects
 }
 
+/// Says in the conditions of a Domain that it cannot be understood. It has none yet if it never could be.
+pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &str) {
+    let stays = if conditions.is_empty() { "" } else { "; its last valid state stays in force" };
+    let ready = Condition {
+        last_transition_time: None,
+        message: format!("{message}{stays}"),
+        observed_generation: None,
+        reason: reason.to_owned(),
+        status: "False".to_owned(),
+        kind: "Ready".to_owned(),
+    };
+    conditions.retain(|one| one.kind != ready.kind);
+    conditions.insert(0, ready);
+}
+
 /// Conditions of every Domain, without times.
 pub fn domain_conditions(engine: &Engine) -> BTreeMap<NamespacedName, Vec<Condition>> {
     let domains = engine.domain_conditions().into_iter();

@@ -41,7 +41,7 @@ pub mod writer;
 
 pub use desired::{
     Desired, HostObject, RecordObjects, Warning, dns_endpoint, domain_conditions, host_objects, member_conditions,
-    record_objects, refused_record,
+    record_objects, refuse_domain, refused_record,
 };
 pub use events::{EventCounts, Notice, Recorder, Regarding, recorder};
 pub use host::ApiError;

@@ -19,7 +19,7 @@ use anyhow::Result;
 use mcdns_api::{Condition, StandingKind};
 use mcdns_control::{
     Desired, Leadership, LeaseHandle, LeaseOptions, Notice, RecordObjects, Regarding, Stage, domain_conditions, events,
-    lease, member_conditions, record_objects, refused_record,
+    lease, member_conditions, record_objects, refuse_domain, refused_record,
     tokens::{self, SecretRef},
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
 };
@@ -41,7 +41,7 @@ use crate::{
         Admin,
         host_metrics::{collect_sources, collect_writer},
     },
-    commands::refusals::{refused, told},
+    commands::refusals::{refused, refused_domain, told},
     federation::{Federation, now},
     generations::Published,
     settings::Settings,
@@ -221,7 +221,12 @@ impl Host {
     /// Hands changed conditions to the writer: those of Domains, and those of members beside their health.
     pub(super) fn tell_conditions(&mut self, federation: &Federation) {
         let Some(Writing { writer, .. }) = &self.writing else { return };
-        let domains = conditions_of_domains(federation);
+        let mut domains = conditions_of_domains(federation);
+        for finding in &self.reports.borrow().findings {
+            if let Some(name) = refused_domain(finding) {
+                refuse_domain(domains.entry(name).or_default(), &reason(finding.code), &told(finding));
+            }
+        }
         let changes = changes(&self.domains, &domains);
         if !changes.is_empty() {
             writer.domains(changes);
@@ -335,6 +340,9 @@ impl Host {
             () = reported => {}
             () = led => {}
         }
+        if self.reports.borrow().host.is_refused() {
+            self.gate.refused();
+        }
     }
 
     /// True if this replica has begun to write since the last call, even if its previous term lapsed only for a moment
@@ -363,7 +371,7 @@ impl Host {
         self.has_begun && domains.is_some_and(|domains| domains.synced || domains.missing)
     }
 
-    /// One line for each cluster whose data is not up to date.
+    /// One line for each cluster whose data is not up to date, and for what cannot be written.
     pub(super) fn stale(&self) -> Vec<String> {
         let report = self.reports.borrow();
         let mut lines = Vec::new();
@@ -374,6 +382,16 @@ impl Host {
         let missing: Vec<&str> = report.host.missing().collect();
         if !missing.is_empty() {
             lines.push(format!("the host cluster has no {}; install the CRDs that are missing", missing.join(", ")));
+        }
+        if let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.is_shut() && !report.host.is_lost()) {
+            match &*writing.leadership.borrow() {
+                Leadership::Unknown(why) => lines.push(format!("nothing is written without the lease: {why}")),
+                Leadership::Holder { .. } => {
+                    let problems = writing.writer.report().borrow().problems.clone();
+                    lines.extend(problems.iter().map(|(kind, why)| format!("{kind} cannot be written: {why}")));
+                }
+                Leadership::Follower { .. } => {}
+            }
         }
         lines
     }

@@ -8,7 +8,8 @@
 //!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
 //! ```
 //!
-//! Until then, the lease is left to replicas that may be further along.
+//! Until then, the lease is left to replicas that may be further along. A replica to which the host refuses a kind counts
+//! as Listed, and gets no further: somebody has to say so in an Event, and to renew the tokens of members.
 //!
 //! Answers come from what is known, however old: that is better than none. What is written is read by others, so it
 //! must not be older than what is there already: no contents of a state directory while the host cannot be read. A
@@ -59,6 +60,18 @@ impl Gate {
             self.listed = Some(now);
             self.stage.send_replace(Stage::Listed);
         }
+    }
+
+    /// Notes that the host cannot be listed until a person adds a CRD or a permission.
+    pub(super) fn refused(&self) {
+        if self.is_shut() {
+            self.stage.send_replace(Stage::Listed);
+        }
+    }
+
+    /// True while nothing at all may be written.
+    pub(super) fn is_shut(&self) -> bool {
+        *self.stage.borrow() == Stage::Shut
     }
 
     /// Opens the gate if it is time to; true if it did.

@@ -309,6 +309,9 @@ impl Running {
             }
             // Their statuses say so, or no longer.
             host.touch_statuses(findings.symmetric_difference(&self.told_of_host).filter_map(refused));
+            if findings != self.told_of_host {
+                self.tell_at.get_or_insert(Instant::now() + TELL);
+            }
             self.told_of_host = findings;
         }
         self.tell_sources();

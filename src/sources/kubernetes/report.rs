@@ -106,6 +106,12 @@ impl ClusterReport {
         self.kinds.iter().filter(|kind| kind.missing && kind.needed).map(|kind| kind.name.as_str())
     }
 
+    /// True if a kind that is needed is missing, or any may not be read.
+    pub fn is_refused(&self) -> bool {
+        let mut errors = self.kinds.iter().filter_map(|kind| kind.error.as_ref());
+        self.missing().next().is_some() || errors.any(|error| error.reason == "Forbidden")
+    }
+
     /// What is out of date in the cluster and why: the first problem, and the number of others. `None` if all is well.
     pub fn trouble(&self) -> Option<String> {
         if let Some(why) = &self.misconfigured {

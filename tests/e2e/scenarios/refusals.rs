@@ -2,10 +2,10 @@
 
 use e2e::{
     Asker, Mcdns, World,
-    api::kinds,
+    api::{Kind, kinds},
     authority::Authority,
     manifests,
-    objects::{SYSTEM, service_record},
+    objects::{SYSTEM, domain, service_record},
     wait_for,
 };
 use serde_json::json;
@@ -46,6 +46,10 @@ fn members_that_cannot_be_read_say_why_and_the_others_are_not_touched() {
         let message = world.until_reason(name, reason);
         assert!(message.len() > 20, "{name}: the next step for a person: {message}");
         world.until_warning(name, &[]);
+        let metric = |metric| mcdns.metric(metric, &format!("cluster=\"{name}\""));
+        e2e::until_equal("metrics say so", &(Some(0.0), true), || {
+            (metric("mcdns_member_probe_ok"), metric("mcdns_source_errors_total") > Some(0.0))
+        });
     }
     // Mended, a cluster is well without a restart.
     for name in ["wrong-token", "unreachable"] {
@@ -104,19 +108,7 @@ fn a_member_that_grants_too_little_says_what_is_missing() {
 #[test]
 fn a_host_that_grants_too_little_is_still_read_as_far_as_it_goes() {
     let world = galactic();
-    let account = world.chart().account();
-    let role = world.host().list(kinds::CLUSTER_ROLE).expect("roles").into_iter().find(|role| {
-        role["rules"].as_array().into_iter().flatten().any(|rule| rule.to_string().contains("ingressdnsrecords"))
-    });
-    let role = role.unwrap_or_else(|| panic!("no role of {account}"));
-    let name = role["metadata"]["name"].as_str().expect("a name").to_owned();
-    let mut rules = role["rules"].clone();
-    for rule in rules.as_array_mut().expect("rules") {
-        if let Some(resources) = rule["resources"].as_array_mut() {
-            resources.retain(|resource| resource != "ingressdnsrecords");
-        }
-    }
-    world.host().patch(kinds::CLUSTER_ROLE, &name, "", &json!({"rules": rules}));
+    let allow = forbid(&world, kinds::CLUSTER_ROLE, "ingressdnsrecords");
     let mut mcdns = Mcdns::start(&world);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
@@ -128,7 +120,7 @@ fn a_host_that_grants_too_little_is_still_read_as_far_as_it_goes() {
     mcdns.revive();
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     mcdns.until_code(&GLOBAL.replace("nginx", "other"), "SERVFAIL");
-    world.host().patch(kinds::CLUSTER_ROLE, &name, "", &json!({"rules": role["rules"]}));
+    allow();
     mcdns.until_page("/readyz", |code, body| code == 200 && !body.contains("ingressdnsrecords"));
     mcdns.until_code(&GLOBAL.replace("nginx", "other"), "NXDOMAIN");
 }
@@ -161,16 +153,11 @@ fn a_kind_that_the_host_does_not_have_hurts_nothing_and_is_used_when_it_comes() 
 #[test]
 fn an_object_of_the_wrong_shape_is_left_out_alone_and_told_so() {
     let world = galactic();
-    // As the kinds of an older installation, which check nothing.
-    let plural = "servicednsrecords.multiclusterdns.kubefed.io";
-    let mut definition = world.host().read(kinds::DEFINITION, plural).expect("a definition");
-    let versions = definition["spec"]["versions"].as_array_mut().expect("versions");
-    for version in versions.iter_mut() {
-        version["schema"] =
-            json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
-    }
-    let versions = json!({"spec": {"versions": versions}});
-    world.host().patch(kinds::DEFINITION, plural, "", &versions);
+    check_nothing(&world, "servicednsrecords");
+    check_nothing(&world, "domains");
+    let mut bad_zone = domain("bad-zone", "example.org");
+    bad_zone["domain"] = json!(5);
+    wait_for("a Domain that was refused before", || world.host().try_create(kinds::DOMAIN, &bad_zone));
     let bad = |name: &str, spec: serde_json::Value| {
         let record = json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "ServiceDNSRecord",
             "metadata": {"name": name, "namespace": "test"}, "spec": spec});
@@ -188,7 +175,9 @@ fn an_object_of_the_wrong_shape_is_left_out_alone_and_told_so() {
     world.until_condition(kinds::SERVICE_RECORD, "test/bad-ttl", "Accepted", "False", "TtlOutOfRange");
     world.until_condition(kinds::SERVICE_RECORD, "test/bad-domain", "Accepted", "False", "DomainMissing");
     world.until_condition(kinds::SERVICE_RECORD, "test/bad-shape", "Accepted", "False", "WrongObject");
-    for name in ["bad-shape", "bad-ttl", "bad-domain"] {
+    world.until_condition(kinds::DOMAIN, &format!("{SYSTEM}/bad-zone"), "Ready", "False", "WrongObject");
+    assert!(mcdns.metric("mcdns_findings", "severity=\"error\"") > Some(0.0));
+    for name in ["bad-shape", "bad-ttl", "bad-domain", "bad-zone"] {
         world.until_warning(name, &[]);
     }
     world.host().apply(kinds::SERVICE_RECORD, &service_record("test/bad-shape", "galactic", &json!({})));
@@ -206,4 +195,65 @@ fn mcdns_without_a_right_to_anything_starts_and_says_what_it_lacks() {
     let mut mcdns = e2e::mcdns::Wanted::new(&world).kubeconfig(&world.kubeconfig("host", &token)).start();
     mcdns.until_page("/readyz", |code, _| code == 503);
     mcdns.until_log_has("domains");
+}
+
+#[test]
+fn a_kind_that_everything_waits_for_is_named_in_an_event_and_nothing_is_taken_away() {
+    let world = galactic();
+    let mut first = Mcdns::start(&world);
+    world.until_endpoints("test/service-nginx", &ENDPOINTS);
+    first.stop();
+    let written = || world.host().read(kinds::DNS_ENDPOINT, "test/service-nginx").expect("it stays");
+    let before = written();
+    for plural in ["servicednsrecords", "federatedservices"] {
+        let allow = forbid(&world, kinds::CLUSTER_ROLE, plural);
+        let mut mcdns = Mcdns::start(&world);
+        world.until_warning("mcdns", &[plural]);
+        allow();
+        mcdns.until_data(GLOBAL, &[ONE, TWO]);
+        mcdns.stop();
+        assert_eq!(written(), before);
+    }
+}
+
+#[test]
+fn readiness_says_what_may_not_be_written() {
+    let world = galactic();
+    let denied = [(kinds::ROLE, "leases"), (kinds::CLUSTER_ROLE, "servicednsrecords/status")];
+    let denied = denied.map(|(kind, resource)| (resource, forbid(&world, kind, resource)));
+    let mut mcdns = Mcdns::start(&world);
+    mcdns.until_data(GLOBAL, &[ONE, TWO]);
+    for (resource, allow) in denied {
+        mcdns.until_page("/readyz", |code, body| code == 200 && body.contains(resource));
+        allow();
+    }
+    mcdns.until_page("/readyz", |_, body| !body.contains("written"));
+}
+
+/// Takes a resource out of the chart's role of this kind; the result puts it back.
+fn forbid<'w>(world: &'w World, kind: Kind, resource: &str) -> impl FnOnce() + use<'w> {
+    let quoted = format!("\"{resource}\"");
+    let is_ours = |role: &serde_json::Value| role["metadata"]["labels"]["app.kubernetes.io/name"] == "mcdns";
+    let mut roles = world.host().list(kind).expect("roles").into_iter().filter(is_ours);
+    let role = roles.find(|role| role["rules"].to_string().contains(&quoted)).expect("a role that grants it");
+    let name = role["metadata"]["name"].as_str().expect("a name");
+    let name = if kind.namespaced { format!("{SYSTEM}/{name}") } else { name.to_owned() };
+    let whole = json!({"rules": role["rules"]});
+    let less = serde_json::from_str(&whole.to_string().replace(&quoted, "\"nothing\"")).expect("rules");
+    world.host().patch(kind, &name, "", &less);
+    move || {
+        world.host().patch(kind, &name, "", &whole);
+    }
+}
+
+/// Makes a kind as those of an older installation are, which take objects of any shape.
+fn check_nothing(world: &World, plural: &str) {
+    let name = format!("{plural}.multiclusterdns.kubefed.io");
+    let mut definition = world.host().read(kinds::DEFINITION, &name).expect("a definition");
+    let versions = definition["spec"]["versions"].as_array_mut().expect("versions");
+    for version in versions.iter_mut() {
+        version["schema"] =
+            json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    }
+    world.host().patch(kinds::DEFINITION, &name, "", &json!({"spec": {"versions": versions}}));
 }
