@@ -550,26 +550,3 @@ spec:
       resources:
         requests:
           storage: 1Gi
----
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
-metadata:
-  labels:
-    app.kubernetes.io/instance: mcdns
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: mcdns
-    app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
-  name: mcdns
-  namespace: kube-federation-system
-spec:
-  endpoints:
-  - interval: 30s
-    path: /metrics
-    port: admin
-  selector:
-    matchLabels:
-      app.kubernetes.io/component: admin
-      app.kubernetes.io/instance: mcdns
-      app.kubernetes.io/name: mcdns

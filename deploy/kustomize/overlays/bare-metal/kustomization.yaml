@@ -136,5 +136,4 @@ patches:
     }
 resources:
 - ../../base
-- servicemonitor.yaml
 - statefulset.yaml

@@ -156,4 +156,3 @@ patches:
     }
 resources:
 - ../../base
-- prometheusrule.yaml

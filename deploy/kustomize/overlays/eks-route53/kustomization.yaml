@@ -56,6 +56,4 @@ patches:
     }
 resources:
 - ../../base
-- prometheusrule.yaml
-- servicemonitor.yaml
 - statefulset.yaml

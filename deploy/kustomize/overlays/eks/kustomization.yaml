@@ -100,6 +100,4 @@ patches:
     }
 resources:
 - ../../base
-- configmap.yaml
-- servicemonitor.yaml
 - statefulset.yaml

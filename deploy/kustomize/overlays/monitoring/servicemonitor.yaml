@@ -7,6 +7,7 @@ metadata:
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
     app.kubernetes.io/version: "0.1.0"
+    release: kube-prometheus-stack
   name: mcdns
   namespace: kube-federation-system
 spec:
