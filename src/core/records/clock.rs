@@ -17,6 +17,11 @@ impl Engine {
         self.now.is_some_and(|before| now < before)
     }
 
+    /// True if a grace period has ended, as all have without a clock.
+    pub(super) fn is_grace_over(&self) -> bool {
+        self.clusters.next_deadline().is_some_and(|deadline| self.now.is_none_or(|now| deadline <= now))
+    }
+
     /// Notes the time; true if the clock was set back, so that clusters must be examined again.
     pub(super) fn set_clock(&mut self, now: Option<Timestamp>) -> bool {
         let times = std::mem::replace(&mut self.now, now).zip(now);

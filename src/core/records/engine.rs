@@ -165,11 +165,7 @@ impl Engine {
         let overruled = self.overrule_cordons(&word.heard);
         let clusters_touched =
             overruled || is_set_back || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
-        let grace_over = match (self.clusters.next_deadline(), now) {
-            (Some(deadline), Some(now)) => deadline <= now,
-            (Some(_), None) => true,
-            (None, _) => false,
-        };
+        let grace_over = self.is_grace_over();
         let (clusters, levels_changed) = if first || clusters_touched || grace_over {
             self.clusters.refresh(&self.model, &self.options, now)
         } else {

@@ -192,6 +192,10 @@ fn what_does_not_change_is_not_written() {
     mcdns.until_data("marker.test.galactic.svc.example.com", &["192.0.2.30"]);
     world.until_condition(kinds::SERVICE_RECORD, "test/marker", "Ready", "True", "Published");
     assert_eq!(versions(), before);
+    // A request that changes nothing moves no version.
+    let writes = |outcome| mcdns.metric("mcdns_writes_total", &format!("kind=\"dnsendpoint\",outcome=\"{outcome}\""));
+    until_equal("the marker is counted", &true, || writes("written") >= Some(2.0));
+    assert_eq!(writes("unchanged").unwrap_or_default().to_string(), "0");
 }
 
 #[track_caller]

@@ -41,6 +41,13 @@ fn a_member_that_is_joined_is_answered_for_and_one_that_is_unjoined_is_withdrawn
     let (fine, ..) = command(&strict);
     assert!(!fine, "a member that is there already");
 
+    let first = host.read(kinds::CLUSTER, &format!("{SYSTEM}/c1")).expect("a cluster");
+    let (secret, before) = (first["spec"]["secretRef"]["name"].as_str().expect("a Secret"), token(&world, "c1"));
+    let (fine, _, told) =
+        command(&["join", "c2", "--host-cluster-context", "host", "--kubeconfig", &config, "--secret-name", secret]);
+    assert!(!fine && told.contains("belongs to another member"), "{told}");
+    assert_eq!(token(&world, "c1"), before);
+
     let token = token(&world, "c2");
     run(&["unjoin", "c2", "--host-cluster-context", "host", "--kubeconfig", &config]);
     // Not later than the command ends are its targets gone.

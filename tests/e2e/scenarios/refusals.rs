@@ -13,6 +13,8 @@ use support::free_address;
 
 use crate::common::{ENDPOINTS, FIRST, GLOBAL, ONE, TWO, galactic};
 
+const ROLE: Kind = Kind { plural: "roles", namespaced: true, ..kinds::CLUSTER_ROLE };
+
 #[test]
 fn members_that_cannot_be_read_say_why_and_the_others_are_not_touched() {
     let mut world = galactic();
@@ -219,7 +221,7 @@ fn a_kind_that_everything_waits_for_is_named_in_an_event_and_nothing_is_taken_aw
 #[test]
 fn readiness_says_what_may_not_be_written() {
     let world = galactic();
-    let denied = [(kinds::ROLE, "leases"), (kinds::CLUSTER_ROLE, "servicednsrecords/status")];
+    let denied = [(ROLE, "leases"), (kinds::CLUSTER_ROLE, "servicednsrecords/status")];
     let denied = denied.map(|(kind, resource)| (resource, forbid(&world, kind, resource)));
     let mut mcdns = Mcdns::start(&world);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
