@@ -480,7 +480,7 @@ fn no_text_makes_it_panic() {
 #[test]
 fn kubernetes_is_mentioned_by_anything_that_is_said_about_it() {
     let mentioned = |text, environment: &[_], flags: &_| {
-        resolve(text, environment, flags).expect("settings").kubernetes.is_mentioned
+        resolve(&format!("version: 1\n{text}"), environment, flags).expect("settings").kubernetes.is_mentioned
     };
     let none = Flags::default();
     for text in [

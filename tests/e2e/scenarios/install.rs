@@ -8,7 +8,7 @@ use e2e::{
     programs,
     server::ADMINISTRATOR,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const DEPLOYMENT: Kind = Kind { group: "apis/apps/v1", plural: "deployments", namespaced: true };
 const STATEFUL_SET: Kind = Kind { group: "apis/apps/v1", plural: "statefulsets", namespaced: true };
@@ -63,7 +63,9 @@ fn what_kubernetes_fixes_is_changed_by_the_ways_round_of_the_manual() {
     refused(&kubeconfig, &["--set", &larger], "updates to statefulset spec");
     let mut kubectl = Command::new(programs::kubectl());
     kubectl.args(["delete", "statefulset", "upgraded", "--cascade=orphan", "--namespace", "default", "--kubeconfig"]);
-    programs::output(kubectl.arg(&kubeconfig));
+    programs::output(kubectl.arg(&kubeconfig).arg("--wait=false"));
+    // What the garbage collector does once it has orphaned the pods; there is none here.
+    world.host().patch(STATEFUL_SET, "default/upgraded", "", &json!({"metadata": {"finalizers": null}}));
     helm(&kubeconfig, "upgrade", &["--set", &larger]);
     let set = world.host().read(STATEFUL_SET, "default/upgraded").expect("it is made anew");
     let size = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
