@@ -42,6 +42,7 @@ impl Engine {
     /// Cordons or uncordons a cluster, whatever the annotation says, until the host reports the KubeFedCluster again;
     /// from then on the annotation counts.
     pub fn ask_cordon(&mut self, cluster: &ClusterName, cordoned: bool, now: Option<Timestamp>) -> Update {
+        self.set_clock(now);
         self.clusters.asked_cordons.insert(cluster.clone(), cordoned);
         let (clusters, _) = self.clusters.refresh(&self.model, &self.options, now);
         let (names, records) = self.recompute(&BTreeSet::new(), &clusters);
@@ -54,6 +55,7 @@ impl Engine {
     /// Restores what [`Engine::asked_cordons`] returned before a restart. To be called after the objects known then
     /// have been observed.
     pub fn remember_cordons(&mut self, asked: BTreeMap<ClusterName, bool>, now: Option<Timestamp>) -> Update {
+        self.set_clock(now);
         self.clusters.asked_cordons = asked;
         let (clusters, _) = self.clusters.refresh(&self.model, &self.options, now);
         let (names, records) = self.recompute(&BTreeSet::new(), &clusters);

@@ -13,7 +13,7 @@
 //!
 //! Some host names are never answered for: one that only its own cluster can resolve, for instance. Publishers must hear
 //! all the same that another cluster is gone. So a record does without such a host name once it has waited for [`PATIENCE`]
-//! *and* its other addresses have changed. A lost resolver alone changes nothing, however long it lasts, and a record
+//! *and* one of its other addresses has gone. A lost resolver alone changes nothing, however long it lasts, and a record
 //! that has nothing else waits for ever.
 
 use std::{
@@ -67,8 +67,8 @@ pub(super) struct Waits {
 #[derive(Debug)]
 struct Wait {
     earliest_end: Timestamp,
-    /// The addresses known when the wait began; none once they have changed.
-    unchanged: Option<BTreeSet<IpAddr>>,
+    /// The addresses known so far; none once one of them has gone. More of them are no news: first answers bring those.
+    intact: Option<BTreeSet<IpAddr>>,
 }
 
 impl Waits {
@@ -100,10 +100,10 @@ impl Waits {
             self.ends.remove(&(before.earliest_end, key.clone()));
         }
         let (Some(Unsettled { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
-        let begin = || Wait { earliest_end: now.plus_seconds(PATIENCE), unchanged: Some(known.clone()) };
+        let begin = || Wait { earliest_end: now.plus_seconds(PATIENCE), intact: Some(BTreeSet::new()) };
         let mut wait = before.unwrap_or_else(begin);
-        wait.unchanged.take_if(|first| first != known);
-        let has_news = wait.unchanged.is_none() && !known.is_empty();
+        wait.intact = wait.intact.filter(|before| before.is_subset(known)).map(|_| known.clone());
+        let has_news = wait.intact.is_none() && !known.is_empty();
         let is_over = has_news && wait.earliest_end <= now;
         if has_news && !is_over {
             self.ends.insert((wait.earliest_end, key.clone()));

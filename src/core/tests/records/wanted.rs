@@ -311,6 +311,8 @@ fn move_at(federation: &mut Federation, time: i64, addresses: &[&str]) {
 #[test]
 fn a_lost_resolver_alone_never_changes_what_is_published() {
     let mut federation = waiting();
+    // As when another host name has its first answer.
+    move_at(&mut federation, 10, &["10.20.30.2", "10.20.30.9"]);
     assert_eq!(federation.engine.next_deadline(), None);
     federation.engine.set_options(Options::default(), Some(second(86_400)));
     assert_eq!(unsettled(&federation).len(), 3);
