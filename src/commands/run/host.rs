@@ -220,7 +220,7 @@ impl Host {
 
     /// Hands changed conditions to the writer: those of Domains, and those of members beside their health.
     pub(super) fn tell_conditions(&mut self, federation: &Federation) {
-        let Some(Writing { writer, .. }) = &self.writing else { return };
+        let Some(Writing { writer, .. }) = self.writing.as_ref().filter(|_| self.gate.has_listed()) else { return };
         let mut domains = conditions_of_domains(federation);
         for finding in &self.reports.borrow().findings {
             if let Some(name) = refused_domain(finding) {

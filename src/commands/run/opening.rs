@@ -69,6 +69,11 @@ impl Gate {
         }
     }
 
+    /// True once what is known of the host comes from the host, and not from a state directory.
+    pub(super) fn has_listed(&self) -> bool {
+        self.listed.is_some()
+    }
+
     /// True while nothing at all may be written.
     pub(super) fn is_shut(&self) -> bool {
         *self.stage.borrow() == Stage::Shut

@@ -205,6 +205,9 @@ impl Running {
         // Whatever became of the observations, the rest of the batch comes only once.
         let Some(host) = &mut self.host else { return taken };
         let first = batch.first;
+        if batch.progress.host && !host.gate().has_listed() {
+            self.tell_at.get_or_insert(Instant::now() + TELL);
+        }
         let published = host.take(batch);
         let knows_names = host.knows_names();
         if !published.is_empty() {

@@ -425,16 +425,21 @@ impl State {
 
     /// Pauses a kind, in one namespace or in all. Returns for how long.
     fn close(&mut self, kind: StandingKind, namespace: &str, now: Instant) -> Duration {
-        // An entry that was not retried when it was due is no longer needed.
-        self.closed.retain(|_, until| now < *until + KIND_PAUSE);
+        self.forget_pauses(now);
         let others = self.closed.keys().filter(|(one, other)| *one == kind && other != namespace).count();
         let pause = KIND_PAUSE.max(NAMESPACE_SHARE * u32::try_from(others).unwrap_or(u32::MAX));
         self.closed.insert((kind, namespace.to_owned()), now + pause);
         pause
     }
 
+    /// An entry that was not retried when it was due is no longer needed.
+    fn forget_pauses(&mut self, now: Instant) {
+        self.closed.retain(|_, until| now < *until + KIND_PAUSE);
+    }
+
     /// Ends the pause of a kind after an object could be written.
     fn open(&mut self, key: &StandingKey) {
+        self.forget_pauses(Instant::now());
         self.closed
             .retain(|(kind, namespace), _| *kind != key.kind || (!namespace.is_empty() && *namespace != key.namespace));
         if self.closed.keys().all(|(kind, _)| *kind != key.kind) {

@@ -54,7 +54,7 @@ impl ClusterState {
     /// What a record of this kind needs but cannot be read in the cluster; `None` if everything can be.
     pub(crate) fn unreadable_for(&self, kind: RecordKind) -> Option<String> {
         let needed: &[Kind] = match kind {
-            RecordKind::Service => &[Kind::Service, Kind::EndpointSlice],
+            RecordKind::Service => &[Kind::Service, Kind::EndpointSlice, Kind::Endpoints],
             RecordKind::Ingress => &[Kind::Ingress],
         };
         let unreadable = &self.fact().unreadable;

@@ -51,8 +51,8 @@ pub(super) struct Watched {
     /// True once it was listed, and everything of that was reported to the desk.
     pub(super) read: bool,
     missing: Missing,
-    /// Set while the watch waits for its turn; dropping it lets the watch begin.
-    turn: Option<oneshot::Sender<()>>,
+    /// Set while the watch of Endpoints waits to hear whether the cluster has slices.
+    turn: Option<oneshot::Sender<bool>>,
 }
 
 /// Whether the server lacks a kind.
@@ -147,7 +147,7 @@ impl Cluster {
             let known = Known::adopted(mine);
             let meter = Arc::new(Meter::new(&resource.name));
             let sender = sender.at(index);
-            let (turn, begins) = oneshot::channel();
+            let (turn, has_slices) = oneshot::channel();
             self.watches.push(Watched {
                 kind,
                 standing,
@@ -160,7 +160,7 @@ impl Cluster {
                 turn: (kind == Kind::Endpoints).then_some(turn),
             });
             let sink = ObjectSink::new(scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
-            let watch = Watch {
+            let mut watch = Watch {
                 cluster: Arc::clone(&cluster),
                 resource,
                 link: link.clone(),
@@ -170,7 +170,10 @@ impl Cluster {
                 sink,
             };
             tasks.spawn(async move {
-                let _ = begins.await;
+                // Other kinds have nobody to wait for.
+                if has_slices.await == Ok(true) {
+                    watch.resource.narrow_beside_slices();
+                }
                 watch.run().await;
             });
         }
@@ -179,8 +182,11 @@ impl Cluster {
     /// Lets Endpoints be read once the slices are known. They count only for a Service without any, and their first list
     /// ends what was assumed from the statuses of records.
     pub(super) fn begin_endpoints(&mut self) {
-        if self.watches.iter().any(|watched| watched.kind == Kind::EndpointSlice && watched.is_known()) {
-            self.watches.iter_mut().for_each(|watched| watched.turn = None);
+        let slices = self.watches.iter().find(|watched| watched.kind == Kind::EndpointSlice && watched.is_known());
+        let Some(has_slices) = slices.map(|slices| slices.read) else { return };
+        for turn in self.watches.iter_mut().filter_map(|watched| watched.turn.take()) {
+            // A watch ends only with its cluster.
+            let _ = turn.send(has_slices);
         }
     }
 

@@ -38,6 +38,16 @@ pub(super) struct Choice {
     pub(super) standing: Option<StandingKind>,
 }
 
+impl Resource {
+    /// Narrows Endpoints to those that may count in a cluster that has slices.
+    pub(super) fn narrow_beside_slices(&mut self) {
+        if !self.labels.is_empty() {
+            self.labels.push(',');
+        }
+        self.labels.push_str(NOT_OF_CONTROLLER);
+    }
+}
+
 /// The resources of the host.
 pub(super) fn of_host(system_namespace: &str, endpoint_groups: &[String], host_only: bool) -> Vec<Resource> {
     let install = Some("install the CRDs of mcdns, for example with its Helm chart");
@@ -115,16 +125,13 @@ pub(super) fn of_member(selector: &LabelSelector) -> Vec<Resource> {
     let mut resources = vec![
         resource("Service", paths(&["/api/v1/services"]), Kind::Service, None, None),
         resource("EndpointSlice", slices, Kind::EndpointSlice, None, None),
+        resource("Endpoints", paths(&["/api/v1/endpoints"]), Kind::Endpoints, None, None),
         resource("Ingress", ingresses, Kind::Ingress, None, None),
     ];
     let labels = label_query(selector);
     for selected in &mut resources {
         selected.labels.clone_from(&labels);
     }
-    let mut endpoints = resource("Endpoints", paths(&["/api/v1/endpoints"]), Kind::Endpoints, None, None);
-    endpoints.labels =
-        if labels.is_empty() { NOT_OF_CONTROLLER.to_owned() } else { format!("{labels},{NOT_OF_CONTROLLER}") };
-    resources.push(endpoints);
     resources.push(resource("Node", paths(&["/api/v1/nodes"]), Kind::Node, None, None));
     resources
 }
@@ -208,7 +215,7 @@ mod tests {
         let selector = crate::objects::managed_selector();
         let resources = of_member(&selector);
         let labels: Vec<bool> = resources.iter().map(|resource| resource.labels.is_empty()).collect();
-        assert_eq!(labels, [false, false, false, true]);
+        assert_eq!(labels, [false, false, false, false, true]);
     }
 
     #[test]

@@ -42,21 +42,16 @@ impl Desk {
                 Finding::new(FindingCode::Unreadable, &*unreadable.message).about(object.to_string())
             };
             findings.extend(unreadable.values().map(about));
-            if let Some(why) = member.unasked() {
-                findings.push(Finding::new(FindingCode::Unreadable, why).about(object));
-            } else if !is_judged_here
-                && !matches!(member.monitor.outcome(), None | Some(ProbeOutcome::Ready))
-                && let Some(verdict) = member.monitor.verdict(None, Vec::new())
-            {
-                // Whoever writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
-                let message = format!("mcdns cannot read this cluster: {}", verdict.ready.message);
-                findings.push(Finding::new(FindingCode::Unreadable, &message).about(object));
-                // Its targets stand still, and nothing else would say so on the records.
-                let why = Unreadable { reason: verdict.ready.reason.into(), message: message.into() };
-                let all = BTreeMap::from([Kind::Service, Kind::Ingress].map(|kind| (kind, why.clone())));
-                if member.unreadable.as_ref() != Some(&all) {
-                    changed.push((Arc::clone(name), all));
-                }
+            // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
+            let lost = lost(member).filter(|_| !is_judged_here);
+            match member.unasked() {
+                Some(why) => findings.push(Finding::new(FindingCode::Unreadable, why).about(object)),
+                None => findings.extend(lost.as_ref().map(about)),
+            }
+            // Its targets stand still, and nothing else would say so on the records.
+            let all = lost.map(|why| BTreeMap::from([(Kind::Service, why.clone()), (Kind::Ingress, why)]));
+            if let Some(all) = all.filter(|all| member.unreadable.as_ref() != Some(all)) {
+                changed.push((Arc::clone(name), all));
             }
             of_member.misconfigured = member.unasked().cloned();
             of_member.health = Some(self.health(member));
@@ -154,6 +149,14 @@ fn about_secrets(report: &KindReport) -> Option<Finding> {
     let message = format!("{}; changed tokens of members are noticed later", error.message);
     let finding = Finding::new(FindingCode::Unreadable, message).about(format!("{} in the host", report.name));
     Some(Finding { severity: Severity::Warning, ..finding })
+}
+
+/// Why nothing can be read of a member, by our own probes; none while it is well.
+fn lost(member: &Member) -> Option<Unreadable> {
+    member.monitor.outcome().filter(|outcome| **outcome != ProbeOutcome::Ready)?;
+    let ready = member.monitor.verdict(None, Vec::new())?.ready;
+    let message = format!("mcdns cannot read this cluster: {}", ready.message);
+    Some(Unreadable { reason: ready.reason.into(), message: message.into() })
 }
 
 /// What cannot be read in a member and needs human attention.
