@@ -13,7 +13,7 @@ use e2e::{
 use mcdns_api::token::SERVICE_ACCOUNT_ANNOTATION;
 use serde_json::{Value, json};
 
-use crate::common::{FIRST, GLOBAL, ONE, SECOND, TWO, galactic};
+use crate::common::{ENDPOINTS, FIRST, GLOBAL, ONE, SECOND, TWO, galactic};
 
 #[test]
 fn a_member_that_is_joined_is_answered_for_and_one_that_is_unjoined_is_withdrawn_first() {
@@ -241,6 +241,31 @@ fn kubectl_shows_clusters_and_records_with_what_is_wrong_with_them() {
         if shown.contains("example.com") { Ok(shown) } else { Err(shown) }
     });
     assert!(columns.contains("nginx"), "{columns}");
+}
+
+#[test]
+fn kubectl_runs_the_plugin_against_a_live_host() {
+    let world = galactic();
+    world.host().patch(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "", &json!({"nameServer": "127.0.53.53"}));
+    let mcdns = Mcdns::start(&world);
+    world.until_endpoints("test/service-nginx", &ENDPOINTS);
+    let (folder, config) = (world.folder("plugins"), world.kubeconfig("host", ADMINISTRATOR));
+    std::os::unix::fs::symlink(e2e::programs::mcdns(), folder.join("kubectl-mcdns")).expect("a link");
+    let until_shown = |arguments: &[&str], part: &str| {
+        wait_for(&format!("kubectl mcdns {arguments:?} shows {part}"), || {
+            let mut kubectl = std::process::Command::new(e2e::programs::kubectl());
+            kubectl.env_clear().env("PATH", &folder).env("KUBECONFIG", &config).arg("mcdns").args(arguments);
+            let output = kubectl.output().expect("a program that starts");
+            let shown = String::from_utf8_lossy(&output.stdout);
+            if shown.contains(part) { Ok(()) } else { Err(format!("{output:?}")) }
+        });
+    };
+    until_shown(&["clusters"], "z2");
+    until_shown(&["records"], TWO);
+    until_shown(&["explain", FIRST], ONE);
+    until_shown(&["lookup", SECOND, "--server", &mcdns.server.to_string()], TWO);
+    // The Domain's name server is asked on port 53, which a test may not take.
+    until_shown(&["lookup", GLOBAL, "--table"], "127.0.53.53");
 }
 
 /// A kubeconfig with the administrator of each cluster in a context of its name.
