@@ -9,7 +9,6 @@ pub mod commands;
 pub mod faults;
 pub mod federation;
 pub mod generations;
-pub mod manual;
 pub mod output;
 pub mod settings;
 pub mod telemetry;

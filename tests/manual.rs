@@ -45,7 +45,7 @@ fn top() -> &'static Path {
 }
 
 fn page(name: &str) -> PathBuf {
-    top().join("src/manual").join(name)
+    top().join("docs").join(name)
 }
 
 fn read(path: &Path) -> String {
@@ -341,22 +341,4 @@ fn every_link_between_pages_leads_somewhere() {
         }
     }
     assert!(count > 20, "{count} links are too few to be all");
-}
-
-#[test]
-fn every_page_is_in_the_documentation() {
-    let index = read(&page("mod.rs"));
-    for (folder, prefix) in [(page(""), ""), (page("decisions"), "decisions/")] {
-        for entry in fs::read_dir(folder).expect("a folder") {
-            let path = entry.expect("an entry").path();
-            if path.extension().is_some_and(|extension| extension == "md") {
-                let name = path.file_name().and_then(|name| name.to_str()).expect("UTF-8");
-                assert!(index.contains(&format!("\"{prefix}{name}\"")), "{prefix}{name} is not in mod.rs");
-                // Rust is what rustdoc takes a block for that does not say what it is.
-                let text = read(&path);
-                let fences = text.lines().filter(|line| line.starts_with("```")).step_by(2);
-                assert_eq!(fences.filter(|line| *line == "```").count(), 0, "{name} has a block without a language");
-            }
-        }
-    }
 }

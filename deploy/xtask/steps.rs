@@ -155,7 +155,7 @@ pub(crate) fn golden(top: &Path, update: bool) -> anyhow::Result<()> {
     run(&mut command(
         top,
         "git",
-        &["--no-pager", "diff", "--stat", "--", "zones", "tests/golden", "src/manual", "*.snap"],
+        &["--no-pager", "diff", "--stat", "--", "zones", "tests/golden", "docs", "*.snap"],
     ))?;
     result.context("a test fails even with new expected results")
 }

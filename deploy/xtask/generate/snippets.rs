@@ -12,7 +12,7 @@ use anyhow::{Context, bail, ensure};
 use crate::kubernetes;
 
 /// The page with the snippets, and the line above each.
-const PAGE: &str = "src/manual/install.md";
+const PAGE: &str = "docs/install.md";
 const MARK: &str = "<!-- corefile -->\n```text\n";
 
 /// Has CoreDNS start with each of them, on free ports of the loopback interface.

@@ -17,7 +17,7 @@ use anyhow::{Context, ensure};
 use crate::generate::{BANNER, Made, yaml};
 
 /// The page with the table of metrics.
-const MANUAL: &str = "src/manual/commands.md";
+const MANUAL: &str = "docs/commands.md";
 
 /// A metric of the manual.
 #[derive(Debug, Clone, PartialEq, Eq)]
