@@ -1,6 +1,6 @@
 apiVersion: v2
 name: mcdns
-description: One DNS for federated Kubernetes clusters - observes members, answers for the federation zone, writes DNSEndpoints
+description: Authoritative DNS server and record publisher for services in multiple Kubernetes clusters
 type: application
 # The chart and the program are one; `cargo xtask generate` holds both against the workspace's version.
 version: 0.1.0

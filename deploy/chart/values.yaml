@@ -1,52 +1,53 @@
-# Values of the chart. Each is explained where it stands; values.schema.json refuses what is not here.
+# Default values. values.schema.json rejects unknown keys.
 
-# -- Part of the names of all objects, in place of the chart's name.
+# -- Replaces the chart name in object names.
 nameOverride: ""
-# -- The whole name of all objects, in place of release and chart.
+# -- Replaces the whole generated object name.
 fullnameOverride: ""
+# -- Labels added to the pods and to every object except CRDs and volume claims. They are never used in selectors and do
+# not override the chart's own labels.
+commonLabels: {}
 
 image:
-  # -- Where the image lies. deploy/image/Containerfile builds it, for amd64 and arm64.
+  # -- Image repository. The default is not a published image: build deploy/image/Containerfile (amd64 and arm64), push
+  # it to your registry and set this value.
   repository: mcdns
-  # -- Tag; empty is the chart's appVersion.
+  # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
-  # -- Digest (sha256:…), which wins over the tag.
+  # -- Image digest (sha256:…). Overrides the tag.
   digest: ""
   # -- IfNotPresent, Always or Never.
   pullPolicy: IfNotPresent
-  # -- Names of Secrets for the registry, in the namespace of the release.
+  # -- Names of image pull Secrets in the release namespace.
   pullSecrets: []
 
-# -- Pods. Every one observes and answers; one of them writes.
+# -- Number of pods. Every replica watches the clusters and answers queries; only the leader writes.
 replicas: 2
 
-# -- Where Domains, KubeFedClusters and the Secrets of members are. Install into the same namespace unless there is a
-# reason against it.
+# -- Namespace of Domains, KubeFedClusters and member Secrets. Normally also the release namespace.
 systemNamespace: kube-federation-system
 
 hostOnly:
-  # -- Only answer, from what another mcdns wrote into the records' status. Nothing is written, no Secret is read.
+  # -- Answer from the record status that another mcdns installation writes. Writes nothing and reads no Secrets.
   enabled: false
-  # -- Secret with the key `kubeconfig` that leads to the host, for a server in another cluster; empty is this cluster.
+  # -- Secret whose `kubeconfig` key points to the host cluster. Leave empty if this cluster is the host.
   kubeconfigSecret: ""
 
 hostReader:
-  # -- Also make a ServiceAccount, with a Secret for its token, that may read what a host-only server in another cluster
-  # needs.
+  # -- Create a read-only ServiceAccount and a token Secret for host-only servers in other clusters.
   create: false
-  # -- Its name.
+  # -- Name of that ServiceAccount and Secret.
   name: mcdns-reader
 
 dnsEndpoints:
-  # -- API groups that DNSEndpoints are written in. external-dns 0.21 and later read externaldns.k8s.io, whose CRD comes
-  # with external-dns.
+  # -- API groups in which DNSEndpoints are written. external-dns 0.21 and later reads externaldns.k8s.io and provides
+  # its CRD.
   groups: [multiclusterdns.kubefed.io]
 
-# Ports of the pods; the Service has the usual ones. Below 1024 they are opened with the sysctl
-# net.ipv4.ip_unprivileged_port_start, which the profile "restricted" allows, and not with a capability.
+# Container ports. The Service uses the standard ports. Ports below 1024 use the sysctl
+# net.ipv4.ip_unprivileged_port_start, which the "restricted" profile allows, instead of a capability.
 ports:
-  # -- DNS over UDP and TCP. To change it later, upgrade with `--force`: Helm 3 merges ports by number, and loses one of two
-  # with the same one.
+  # -- DNS over UDP and TCP. To change it later, upgrade with `--force` (see docs/upgrade.md).
   dns: 5300
   # -- DNS over TLS.
   tls: 8530
@@ -57,15 +58,15 @@ ports:
   # -- Health, readiness and metrics.
   admin: 8080
 
-# -- Addresses that the pods listen on. Add "::" where pods have IPv6 too; where they have nothing else, it is ["::"].
+# -- Listen addresses of the pods. Add "::" for dual-stack pods; use ["::"] for IPv6-only pods.
 listenAddresses: ["0.0.0.0"]
 
-# -- Addresses of ns1.<apex> where a Domain has no nameServer and settings name none: those of the load balancer.
+# -- Load balancer addresses, served as ns1.<apex> unless the Domain or the settings specify a name server.
 advertise: []
 
 encrypted:
-  # -- Secret of type kubernetes.io/tls (tls.crt, tls.key) in the namespace of the release; with it, the server also
-  # answers over TLS, QUIC and HTTPS. To add it later, upgrade with `--force`: Helm 3 merges ports of a Service by number.
+  # -- Secret of type kubernetes.io/tls in the release namespace. Enables DNS over TLS, QUIC and HTTPS. To add it later,
+  # upgrade with `--force` (see docs/upgrade.md).
   secretName: ""
   # -- DNS over TLS (RFC 7858) on 853/tcp.
   dot: true
@@ -74,7 +75,7 @@ encrypted:
   # -- DNS over HTTPS (RFC 8484) on 443/tcp.
   doh: true
 
-# -- Everything else of the settings file, as the manual's page "Settings" has it; it wins over what the chart renders.
+# -- Additional mcdns settings (see docs/settings.md). They override the settings that the chart generates.
 settings: {}
 # settings:
 #   sources: {kubernetes: {health: {grace: 60s}}}
@@ -83,115 +84,113 @@ settings: {}
 #     transfer: {keys: [transfer-key], notify: [192.0.2.53]}
 
 service:
-  # -- One Service for UDP and TCP: LoadBalancer, NodePort or ClusterIP.
+  # -- Type of the DNS Service (UDP and TCP): LoadBalancer, NodePort or ClusterIP.
   type: LoadBalancer
-  # -- Local keeps the client's address, which access rules, rate limits and the query log go by.
+  # -- Local preserves the client address for access rules, rate limits and the query log.
   externalTrafficPolicy: Local
-  # -- For instance those of a network load balancer on EKS; see the manual.
+  # -- Service annotations. See examples/eks.yaml for a Network Load Balancer.
   annotations: {}
-  # -- Implementation of the load balancer, where there are several. Kubernetes lets nobody change it later; the manual's
-  # page "Installing" has the way round.
+  # -- Load balancer implementation. Immutable; docs/upgrade.md has a workaround.
   loadBalancerClass: ""
-  # -- Networks that may ask, where the load balancer can tell.
+  # -- Client networks to allow, if the load balancer supports filtering.
   loadBalancerSourceRanges: []
-  # -- A fixed address inside the cluster, which stub domains of CoreDNS and NodeLocal DNS forward to.
+  # -- Fixed cluster IP, for use in CoreDNS and NodeLocal DNS stub domains.
   clusterIP: ""
-  # -- SingleStack, PreferDualStack or RequireDualStack; empty is the cluster's default.
+  # -- SingleStack, PreferDualStack or RequireDualStack. Empty uses the cluster default.
   ipFamilyPolicy: ""
-  # -- Ports on the nodes; empty leaves the choice to Kubernetes. To change them later, upgrade with `--force`.
+  # -- Node ports; null lets Kubernetes choose. To change them later, upgrade with `--force`.
   nodePorts: {dnsUdp: null, dnsTcp: null}
 
 state:
-  # -- emptyDir: what was observed survives a restart of the container, not a new pod. persistent: a StatefulSet with a
-  # volume for each pod, so that a pod that starts while members are out of reach answers for them. Before changing it
-  # later, read "Upgrade and rollback" on the manual's page "Installing".
+  # -- emptyDir: state survives a container restart, but not pod replacement. persistent: a StatefulSet with one volume
+  # per pod, so a new pod can answer for unreachable members. Read docs/upgrade.md before changing it.
   kind: emptyDir
-  # -- Size of it. Kubernetes lets nobody change size and class of persistent state later; the same page has the way round.
+  # -- Volume size. Size and class of persistent state are immutable; docs/upgrade.md has a workaround.
   size: 1Gi
-  # -- Storage class of persistent state; empty is the cluster's default.
+  # -- StorageClass of persistent state. Empty uses the cluster default.
   storageClass: ""
 
-# -- Resources of the container. 10,000 records with 20 members stay below 300 MB.
+# -- Container resources. See docs/benchmarks.md for measured memory use.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
   limits: {memory: 512Mi}
 
 serviceAccount:
-  # -- Its annotations, for instance a cloud's role.
+  # -- Name of the ServiceAccount that the chart creates for the pods. Defaults to the name of the workload.
+  name: ""
+  # -- ServiceAccount annotations, such as an IAM role.
   annotations: {}
 
 rbac:
-  # -- Make the roles. Without, somebody else has to: `helm template` shows what is needed.
+  # -- Create roles and bindings. If you manage them yourself, `helm template` shows the required rules.
   create: true
 
 podDisruptionBudget:
-  # -- Keep evictions from taking more than one pod at a time.
+  # -- Create a PodDisruptionBudget.
   enabled: true
-  # -- Pods that may be gone at a time.
+  # -- Number of pods that may be evicted at the same time.
   maxUnavailable: 1
 
 networkPolicy:
-  # -- Let in DNS from everywhere, and the admin port from where `adminFrom` says.
+  # -- Create a NetworkPolicy that allows DNS from anywhere and the admin port from `adminFrom`.
   enabled: true
-  # -- Peers (NetworkPolicyPeer) that may ask the admin port; an empty list is nobody but the kubelet's probes. They can
-  # look alone: it takes changes from loopback, where `kubectl exec` and `kubectl port-forward` come from.
+  # -- Peers (NetworkPolicyPeer) that may reach the admin port. An empty list allows only kubelet probes. Access is
+  # read-only: changes are accepted only from loopback (`kubectl exec`, `kubectl port-forward`).
   adminFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
-  # -- Rules (NetworkPolicyEgressRule) for what pods may reach; empty leaves it open, for members' API servers may be
-  # anywhere.
+  # -- Egress rules (NetworkPolicyEgressRule). Empty allows all egress, because member API servers can be anywhere.
   egress: []
 
 serviceMonitor:
-  # -- Have the Prometheus operator collect metrics.
+  # -- Create a ServiceMonitor for the Prometheus Operator.
   enabled: false
-  # -- How often.
+  # -- Scrape interval.
   interval: 30s
-  # -- Labels that the operator selects by.
+  # -- Labels that the operator selects.
   labels: {}
 
 prometheusRule:
   # -- Install deploy/grafana/alerts.yaml as a PrometheusRule.
   enabled: false
-  # -- Labels that the operator selects by.
+  # -- Labels that the operator selects.
   labels: {}
 
 dashboard:
-  # -- Install deploy/grafana/mcdns.json as a ConfigMap for Grafana's side car.
+  # -- Install deploy/grafana/mcdns.json as a ConfigMap for the Grafana sidecar.
   enabled: false
-  # -- Labels that the side car selects by.
+  # -- Labels that the sidecar selects.
   labels: {grafana_dashboard: "1"}
 
-# -- Seconds that a pod goes on answering after it was told to end, until load balancers have left it out. Kubernetes
-# before 1.30 cannot do that without a shell in the image, and ends it at once.
+# -- Seconds that a terminating pod keeps answering while load balancers deregister it. Ignored before Kubernetes 1.30.
 drainSeconds: 10
-# -- Seconds until it is killed, draining included.
+# -- Seconds before a terminating pod is killed, including drainSeconds.
 terminationGracePeriodSeconds: 40
 
-# -- Class of priority; system-cluster-critical is right where all else depends on this DNS.
+# -- PriorityClass. Use system-cluster-critical if other workloads depend on this DNS server.
 priorityClassName: ""
-# -- Labels of nodes to run on.
+# -- Node selector of the pods.
 nodeSelector: {kubernetes.io/os: linux}
-# -- Taints to tolerate.
+# -- Tolerations of the pods.
 tolerations: []
-# -- Affinity; empty spreads pods over availability zones and nodes where that is possible.
+# -- Affinity of the pods.
 affinity: {}
-# -- Constraints in place of the chart's own.
+# -- Replaces the default constraints, which spread pods across availability zones and nodes where possible.
 topologySpreadConstraints: []
-# -- More annotations of pods.
+# -- Additional pod annotations.
 podAnnotations: {}
-# -- More labels of pods.
+# -- Additional pod labels.
 podLabels: {}
-# -- User and group of the container.
+# -- User and group ID of the container.
 user: 65532
-# -- More containers of the pod, for instance external-dns that publishes through mcdns.
+# -- Additional containers, such as external-dns using the mcdns webhook.
 extraContainers: []
-# -- More volumes of the pod, for instance a Secret with TSIG keys.
+# -- Additional volumes, such as a Secret with TSIG keys.
 extraVolumes: []
-# -- Where they are mounted.
+# -- Additional volume mounts.
 extraVolumeMounts: []
-# -- More environment variables, for instance proxies.
+# -- Additional environment variables, such as proxy settings.
 extraEnv: []
-# -- More arguments of `mcdns run`.
+# -- Additional arguments for `mcdns run`.
 extraArgs: []
 log:
   # -- json or text.

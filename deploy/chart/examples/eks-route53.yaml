@@ -1,26 +1,25 @@
-# The Route 53 record syncer on EKS: mcdns observes the members, and Route 53 answers. The manual's page "Route 53 on EKS"
-# walks through it. Nobody has to ask the pods, so they have no load balancer; the policy and the trust of the role are in
-# deploy/aws.
+# Publishes to Route 53 from EKS; see docs/eks.md. Clients query Route 53, so the pods need no load balancer. The IAM
+# policies are in deploy/aws.
 serviceAccount:
   annotations:
-    # IAM roles for service accounts. With EKS Pod Identity the association says it, and this line goes.
+    # IAM roles for service accounts. Remove this annotation if you use EKS Pod Identity.
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/mcdns-route53
 service: {type: ClusterIP}
 settings:
   publish:
-    # Whose the records are: of this installation and no other, for as long as they stand there.
+    # Owner ID of the published records. Keep it stable and unique to this installation.
     manager: host
     to:
       - name: route53
         zones: [fed.example.com]
-        # To begin: nothing that stands there is changed. Then `sync`.
+        # Leaves existing records unchanged. Switch to `sync` after reviewing the plan.
         policy: create-only
         route53:
           zoneType: public
           zoneIds: [Z0123456789ABCDEFGHIJ]
-# A pod that starts while a member is out of reach still publishes what it last saw there.
+# Lets a new pod publish the last known targets of an unreachable member.
 state:
   kind: persistent
-  # EKS brings no class of this name: the manual's page "Installing" has it.
+  # EKS does not provide this StorageClass; see docs/install.md.
   storageClass: gp3
 priorityClassName: system-cluster-critical

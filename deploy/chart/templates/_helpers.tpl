@@ -12,7 +12,7 @@
 {{- end }}
 {{- end }}
 
-{{- /* Names of objects that belong to no namespace: two releases must not meet. */ -}}
+{{- /* Name of cluster-scoped objects. Releases in different namespaces must not collide. */ -}}
 {{- define "mcdns.clusterName" -}}
 {{- if eq .Release.Namespace "kube-federation-system" }}
 {{- include "mcdns.fullname" . }}
@@ -26,12 +26,33 @@ app.kubernetes.io/name: {{ include "mcdns.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
-{{- define "mcdns.labels" -}}
+{{- define "mcdns.standardLabels" -}}
 {{ include "mcdns.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/part-of: mcdns
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{- /*
+Labels of one object. Takes a list: the root context and the object's own labels. On a key collision the standard labels
+override commonLabels, so that selectors keep matching, and the object's own labels override both.
+*/ -}}
+{{- define "mcdns.labelsWith" -}}
+{{- $root := first . }}
+{{- $labels := dict }}
+{{- range list $root.Values.commonLabels (include "mcdns.standardLabels" $root | fromYaml) (last .) }}
+{{- range $key, $value := default (dict) . }}{{ $_ := set $labels $key $value }}{{ end }}
+{{- end }}
+{{- toYaml $labels }}
+{{- end }}
+
+{{- define "mcdns.labels" -}}
+{{- include "mcdns.labelsWith" (list . (dict)) }}
+{{- end }}
+
+{{- define "mcdns.serviceAccountName" -}}
+{{- default (include "mcdns.fullname" .) .Values.serviceAccount.name }}
 {{- end }}
 
 {{- define "mcdns.image" -}}
@@ -42,7 +63,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end }}
 
-{{- /* True where this cluster is the host, whose API the pods ask with their own ServiceAccount. */ -}}
+{{- /* True if the pods run in the host cluster and use their own ServiceAccount. */ -}}
 {{- define "mcdns.inHost" -}}
 {{- if not (and .Values.hostOnly.enabled .Values.hostOnly.kubeconfigSecret) }}true{{- end }}
 {{- end }}
@@ -52,7 +73,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if contains ":" .address }}{{ printf "[%s]:%v" .address .port }}{{ else }}{{ printf "%s:%v" .address .port }}{{ end }}
 {{- end }}
 
-{{- /* Takes out of a map, at any depth, what has no value: a section whose lines are all commented out is none. */ -}}
+{{- /* Removes null values recursively, such as a section whose lines are all commented out. */ -}}
 {{- define "mcdns.withoutEmpty" -}}
 {{- range $key, $value := . }}
 {{- if kindIs "invalid" $value }}{{ $_ := unset $ $key }}
@@ -61,14 +82,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end }}
 
-{{- /* The settings file: what the chart knows, and over it what `settings` says. */ -}}
+{{- /* The settings file: values derived by the chart, overridden by `settings`. */ -}}
 {{- define "mcdns.settings" -}}
 {{- $values := .Values }}
 {{- $own := $values.settings | default dict | deepCopy }}
 {{- include "mcdns.withoutEmpty" $own }}
 {{- range $part, $why := dict "serve" "listenAddresses and ports" "admin" "ports.admin" }}
 {{- if dig $part "listen" "" $own }}
-{{- fail (printf "settings.%s.listen would leave Service and probes behind; set %s" $part $why) }}
+{{- fail (printf "settings.%s.listen would not match the Service and probes; set %s" $part $why) }}
 {{- end }}
 {{- end }}
 {{- $ports := $values.ports }}

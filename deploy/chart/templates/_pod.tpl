@@ -3,11 +3,9 @@ metadata:
   annotations:
     checksum/settings: {{ include "mcdns.settings" . | sha256sum }}
     {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
-  labels:
-    {{- include "mcdns.labels" . | nindent 4 }}
-    {{- with .Values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- include "mcdns.labelsWith" (list . .Values.podLabels) | nindent 4 }}
 spec:
-  serviceAccountName: {{ include "mcdns.fullname" . }}
+  serviceAccountName: {{ include "mcdns.serviceAccountName" . | quote }}
   automountServiceAccountToken: {{ if include "mcdns.inHost" . }}true{{ else }}false{{ end }}
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}

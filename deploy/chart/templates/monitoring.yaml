@@ -4,9 +4,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ include "mcdns.fullname" . }}
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "mcdns.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- include "mcdns.labelsWith" (list . .Values.serviceMonitor.labels) | nindent 4 }}
 spec:
   endpoints:
     - {port: admin, path: /metrics, interval: {{ .Values.serviceMonitor.interval }}}
@@ -22,9 +20,7 @@ kind: PrometheusRule
 metadata:
   name: {{ include "mcdns.fullname" . }}
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "mcdns.labels" . | nindent 4 }}
-    {{- with .Values.prometheusRule.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- include "mcdns.labelsWith" (list . .Values.prometheusRule.labels) | nindent 4 }}
 spec:
   {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
 {{- end }}
@@ -35,9 +31,7 @@ kind: ConfigMap
 metadata:
   name: {{ include "mcdns.fullname" . | trunc 53 }}-dashboard
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "mcdns.labels" . | nindent 4 }}
-    {{- with .Values.dashboard.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- include "mcdns.labelsWith" (list . .Values.dashboard.labels) | nindent 4 }}
 data:
   mcdns.json: |
     {{- .Files.Get "files/mcdns.json" | nindent 4 }}

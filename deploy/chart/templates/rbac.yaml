@@ -50,7 +50,7 @@ metadata:
   labels: {{- include "mcdns.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "mcdns.fullname" . }}, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "mcdns.serviceAccountName" . | quote }}, namespace: {{ .Release.Namespace }}}
 ---
 # What the system namespace has alone: members, their Secrets, Domains, the Lease.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -90,7 +90,7 @@ metadata:
   labels: {{- include "mcdns.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "mcdns.fullname" . }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "mcdns.fullname" . }}, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "mcdns.serviceAccountName" . | quote }}, namespace: {{ .Release.Namespace }}}
 {{- end }}
 {{- if or .Values.hostOnly.enabled .Values.hostReader.create }}
 {{- if $writes }}
@@ -126,7 +126,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}-reader}
 subjects:
   {{- if .Values.hostOnly.enabled }}
-  - {kind: ServiceAccount, name: {{ include "mcdns.fullname" . }}, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "mcdns.serviceAccountName" . | quote }}, namespace: {{ .Release.Namespace }}}
   {{- end }}
   {{- if .Values.hostReader.create }}
   - {kind: ServiceAccount, name: {{ .Values.hostReader.name }}, namespace: {{ .Release.Namespace }}}

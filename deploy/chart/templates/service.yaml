@@ -60,9 +60,7 @@ kind: Service
 metadata:
   name: {{ include "mcdns.fullname" . | trunc 57 }}-admin
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "mcdns.labels" . | nindent 4 }}
-    app.kubernetes.io/component: admin
+  labels: {{- include "mcdns.labelsWith" (list . (dict "app.kubernetes.io/component" "admin")) | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

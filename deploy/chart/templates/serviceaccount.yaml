@@ -1,7 +1,10 @@
+{{- if and .Values.hostReader.create (eq .Values.hostReader.name (include "mcdns.serviceAccountName" .)) }}
+{{- fail "the read-only account cannot be the ServiceAccount of the pods; set serviceAccount.name and hostReader.name to different names" }}
+{{- end }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "mcdns.fullname" . }}
+  name: {{ include "mcdns.serviceAccountName" . | quote }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "mcdns.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}

@@ -25,14 +25,26 @@ const REFUSED: &[(&str, &str)] = &[
     ("state.kind=disk", "kind"),
     ("dnsEndpoints.groups[0]=example.com", "groups"),
     ("ports.dns=70000", "dns"),
+    ("serviceAccount.name=Not_A_Name", "serviceAccount"),
+    ("commonLabels.team=7", "commonLabels"),
     ("image=null", "missing property 'image'"),
 ];
 
-/// Settings without lines, which are no settings.
-const EMPTY: &[&str] = &["settings=null", "settings.sources=null", "settings.sources.kubernetes=null"];
+/// Null values, which must render the same objects as the defaults.
+const EMPTY: &[&str] = &[
+    "commonLabels=null",
+    "serviceAccount.name=null",
+    "settings=null",
+    "settings.sources=null",
+    "settings.sources.kubernetes=null",
+];
 
 /// Settings that the chart must refuse, because it could not follow them.
-const NOT_FOLLOWED: &[&str] = &["settings.admin.listen=0.0.0.0:9090", "settings.serve.listen[0]=0.0.0.0:53"];
+const NOT_FOLLOWED: &[&str] = &[
+    "settings.admin.listen=0.0.0.0:9090",
+    "settings.serve.listen[0]=0.0.0.0:53",
+    "hostReader.create=true,serviceAccount.name=mcdns-reader",
+];
 
 /// Values, with what the objects must say then, and how often.
 const FOLLOWED: &[(&[&str], &str, usize)] = &[
@@ -42,6 +54,9 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
         "apiGroups: [\"externaldns.k8s.io\"]",
         1,
     ),
+    // The account, the pod and every binding: two bindings normally, one for a host-only server.
+    (&["serviceAccount.name=custom"], "\"custom\"", 4),
+    (&["serviceAccount.name=custom", "hostOnly.enabled=true"], "\"custom\"", 3),
     // The lowest port that a pod opens, whichever that is.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
@@ -84,6 +99,35 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     for (set, said, times) in FOLLOWED {
         let found = helm.template(top, CHART, &[], set)?.matches(said).count();
         ensure!(found == *times, "with {set:?} the objects say `{}` {found} times, not {times}", said.trim());
+    }
+    check_common_labels(top, helm)
+}
+
+/// Checks that `commonLabels` reach every object and pod as strings and change nothing else, such as a selector.
+fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
+    const ALL_OBJECTS: &str = "hostReader.create=true,serviceMonitor.enabled=true,prometheusRule.enabled=true,\
+        dashboard.enabled=true,podLabels.team=pods,serviceMonitor.labels.team=metrics";
+    // One value that looks like a number, and three keys that collide with more specific labels.
+    const LABELS: [(&str, &str); 4] = [
+        ("revision", "1.10"),
+        ("team", "dns"),
+        ("app.kubernetes.io/name", "other"),
+        ("app.kubernetes.io/component", "dns"),
+    ];
+    let common = LABELS.map(|(key, value)| format!("commonLabels.{}={value}", key.replace('.', "\\."))).join(",");
+    for state in ["state.kind=emptyDir", "state.kind=persistent"] {
+        let plain = yaml::read_all(&helm.template(top, CHART, &[], &[ALL_OBJECTS, state])?)?;
+        let labelled = yaml::read_all(&helm.template(top, CHART, &[], &[ALL_OBJECTS, state, &common])?)?;
+        ensure!(plain.len() == labelled.len(), "commonLabels change the number of objects");
+        for (mut expected, found) in plain.into_iter().zip(labelled) {
+            for pointer in ["/metadata/labels", "/spec/template/metadata/labels"] {
+                let Some(labels) = expected.pointer_mut(pointer).and_then(Value::as_object_mut) else { continue };
+                for (key, value) in LABELS {
+                    labels.entry(key).or_insert_with(|| value.into());
+                }
+            }
+            ensure!(found == expected, "with commonLabels, expected {expected}\nbut found {found}");
+        }
     }
     Ok(())
 }
