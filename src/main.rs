@@ -3,12 +3,12 @@
 use std::process::ExitCode;
 
 use mcdns::{args::Arguments, commands};
-use tikv_jemallocator::Jemalloc;
 
 /// Keeps about a quarter less memory than that of glibc after 10,000 records were read by many threads. Its settings are in
-/// `.cargo/config.toml`.
+/// `allocator/options.c`.
+#[cfg(target_os = "linux")]
 #[global_allocator]
-static ALLOCATOR: Jemalloc = Jemalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     commands::execute(&Arguments::from_process())

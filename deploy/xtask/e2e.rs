@@ -1,57 +1,79 @@
-//! The scenarios on real API servers, with everything that they need.
+//! `cargo xtask e2e`: tests against real API servers, CoreDNS, external-dns and moto.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
+use tools::{COLLECTOR, COREDNS, EXTERNAL_DNS, HELM, KUBE_APISERVER, KUBECTL, LAST_RELEASE, MOTO, Tool};
 
-use crate::{console::say, kubernetes, process::cargo, tools};
+use crate::{
+    process::{self, cargo},
+    suite::{self, Counts},
+};
 
-/// Which scenarios, and how.
+/// Which tests to run, and against what.
 #[derive(Debug, Clone, Default, Args)]
-pub(crate) struct Wanted {
-    /// Only scenarios with one of these in their names, as in `outages::`; all when nothing is named.
+pub(crate) struct Options {
+    /// Run only tests whose names contain one of these, such as `outages::`.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// Scenarios that are played at the same time; each has a world of its own. As many as there are cores when not given.
+    /// Number of tests that run at once, each with its own clusters [default: two per core, at most 8].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
     at_once: Option<u8>,
-    /// Another build of mcdns, to play the scenarios of `versions::` with both.
+    /// Another build of mcdns, from which the tests in `versions::` upgrade.
     #[arg(long, value_name = "FILE")]
     other_version: Option<PathBuf>,
-    /// The kube-apiserver of another version of Kubernetes, for host and members.
+    /// The kube-apiserver of another Kubernetes version.
     #[arg(long, value_name = "FILE")]
     api_server: Option<PathBuf>,
-    /// Print the names of all scenarios and play none.
+    /// Make each outage last a minute.
+    #[arg(long)]
+    long_outages: bool,
+    /// List the tests and run none.
     #[arg(long)]
     list: bool,
 }
 
-/// Builds what is missing, and plays.
-pub(crate) fn run(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
-    if !wanted.list {
-        tools::provide(top)?;
-        kubernetes::provide(top)?;
-        // The program under test lies beside the tests.
-        crate::process::run(&mut cargo(top, &["build", "--package", "mcdns", "--bin", "mcdns"]))?;
+impl Options {
+    /// The options of `cargo xtask test --all`.
+    pub(crate) fn full() -> anyhow::Result<Self> {
+        Ok(Self { other_version: Some(LAST_RELEASE.provide()?), long_outages: true, ..Self::default() })
     }
-    say(format_args!("\nEach scenario has a host and members of its own; what fails says what it saw."));
-    let mut play = cargo(top, &["test", "--package", "e2e", "--test", "scenarios", "--"]);
-    let programs = [("MCDNS_E2E_OTHER_VERSION", &wanted.other_version), ("MCDNS_E2E_API_SERVER", &wanted.api_server)];
-    for (variable, file) in programs.into_iter().filter_map(|(variable, file)| Some((variable, file.as_ref()?))) {
-        let file = file.canonicalize().with_context(|| format!("there is no program {}", file.display()))?;
-        play.env(variable, file);
+
+    fn command(&self, top: &Path) -> anyhow::Result<std::process::Command> {
+        let mut tests =
+            suite::cargo_test(top, &["--test", "e2e"], self.at_once.map_or_else(suite::threads, usize::from));
+        tests.arg("--").args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
+        for (variable, file) in
+            [("MCDNS_E2E_OTHER_VERSION", &self.other_version), ("MCDNS_E2E_API_SERVER", &self.api_server)]
+        {
+            if let Some(file) = file {
+                tests.env(variable, file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?);
+            }
+        }
+        Ok(tests)
     }
-    crate::process::run(play.args(wanted.arguments()))
 }
 
-impl Wanted {
-    /// The same as arguments of the program that plays.
-    fn arguments(&self) -> Vec<String> {
-        let at_once = self.at_once.iter().map(|threads| format!("--test-threads={threads}"));
-        let list = self.list.then(|| "--list".to_owned());
-        self.names.iter().cloned().chain(at_once).chain(list).collect()
+/// Runs the selected tests.
+pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
+    let mut tests = options.command(top)?;
+    if options.list {
+        return process::run(tests.arg("--list")).map(|()| Counts::default());
     }
+    tools::debian::provide(top)?;
+    // A test installs the tools it needs. A full run needs all, and a Go build beside it would cause timeouts.
+    if options.names.is_empty() {
+        let all = [KUBE_APISERVER, KUBECTL, HELM, MOTO, COREDNS, EXTERNAL_DNS, COLLECTOR];
+        all.iter().map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
+    }
+    suite::count(&mut tests)
+}
+
+/// Compares mcdns with CoreDNS on many more random queries than the end-to-end tier sends.
+pub(crate) fn compare_with_coredns(top: &Path) -> anyhow::Result<()> {
+    tools::debian::provide(top)?;
+    process::run(cargo(top, &["test", "--package", "interop", "--test", "*"]).env("MCDNS_INTEROP_QUERIES", "2000"))
 }
 
 #[cfg(test)]
@@ -59,9 +81,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_to_play_is_handed_on() {
-        let wanted = Wanted { names: vec!["outages::".to_owned()], at_once: Some(3), ..Wanted::default() };
-        assert_eq!(wanted.arguments(), ["outages::", "--test-threads=3"]);
-        assert_eq!(Wanted::default().arguments(), Vec::<String>::new());
+    fn options_reach_the_test_runner() {
+        let options = Options { names: vec!["outages::".to_owned()], at_once: Some(3), ..Options::default() };
+        let command = options.command(Path::new("/")).unwrap();
+        assert_eq!(command.get_args().last().unwrap(), "outages::");
+        assert!(command.get_envs().any(|(name, value)| name == "RUST_TEST_THREADS" && value.unwrap() == "3"));
+        assert_eq!(Options::default().command(Path::new("/")).unwrap().get_args().last().unwrap(), "--");
     }
 }

@@ -1,7 +1,7 @@
 //! Fuzz targets run for long: built once, then in slices of some seconds each, with a line about how far it is.
 //!
 //! ```text
-//!   packages with a test program `fuzz` ──► built ──► asked for their targets ──► slice after slice of each
+//!   packages with a test module  `fuzz` ──► built ──► asked for their targets ──► slice after slice of each
 //!                                                                                      │
 //!                                         target/fuzz-findings/<target>.txt ◄── a slice that fails
 //! ```
@@ -26,8 +26,8 @@ use crate::{
 
 /// Packages that have targets.
 const PACKAGES: [&str; 3] = ["mcdns-core", "mcdns-serve", "mcdns-state"];
-/// What they are called in each.
-const PROGRAM: &str = "fuzz";
+/// The test binary whose module `fuzz` has the targets.
+const PROGRAM: &str = "integration";
 /// How they are built; see the workspace's manifest.
 const PROFILE: &str = "fuzz";
 /// How long a slice shall take, so that there is something new to read now and then.
@@ -194,8 +194,9 @@ fn targets(top: &Path) -> anyhow::Result<Vec<Target>> {
     let messages = output(cargo(top, &arguments).env_remove("CARGO_BOLERO_SELECT"))?;
     let mut targets = Vec::new();
     for program in messages.lines().filter_map(program) {
-        let said =
-            output(Command::new(&program).arg("--nocapture").env("CARGO_BOLERO_SELECT", "all").current_dir(top))?;
+        let said = output(
+            Command::new(&program).args(["fuzz::", "--nocapture"]).env("CARGO_BOLERO_SELECT", "all").current_dir(top),
+        )?;
         targets.extend(said.lines().filter_map(|line| described(line, &program)));
     }
     targets.sort_by_key(Target::name);
@@ -261,7 +262,7 @@ mod tests {
         let target = described(line, Path::new("/x")).expect("a target");
         assert_eq!((target.name().as_str(), target.folder().as_str()), ("mcdns-core::a::b", "src/core"));
         assert_eq!(described("running 3 tests", Path::new("/x")), None);
-        let message = r#"{"reason":"compiler-artifact","target":{"name":"fuzz"},"executable":"/x"}"#;
+        let message = r#"{"reason":"compiler-artifact","target":{"name":"integration"},"executable":"/x"}"#;
         assert_eq!(program(message), Some("/x".into()));
     }
 

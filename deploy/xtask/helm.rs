@@ -2,10 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{
-    kubernetes,
-    process::{command, output},
-};
+use crate::process::{command, output};
 
 /// The Kubernetes that a chart is rendered for where nobody is asked; Helm's own choice changes with its version.
 const KUBERNETES: &str = "1.35.0";
@@ -17,8 +14,8 @@ pub(crate) struct Helm(PathBuf);
 impl Helm {
     /// The one that is kept for this user, built now if it is not there. Another one that is on the path is not taken:
     /// goldens are what this one renders, and a difference between two Helms would look like a difference of the chart.
-    pub(crate) fn provide(top: &Path) -> anyhow::Result<Self> {
-        kubernetes::provide_helm(top).map(Self)
+    pub(crate) fn provide() -> anyhow::Result<Self> {
+        tools::HELM.provide().map(Self)
     }
 
     /// Fails where the chart is not as a chart should be, with these values.

@@ -48,16 +48,8 @@ pub(crate) fn run_image(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
         "a pod that may not run as root needs a user that is a number, not `{}`",
         stage.user
     );
-    let folder = Path::new(&target(top)?).join("image");
-    let (out, root) = (folder.join("out"), folder.join("root"));
-    let arch = match ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        other => bail!("there is no image for {other}"),
-    };
-    let profile = if wanted.check { "dev" } else { "dist" };
-    let mut build = command(top, "deploy/image/build.sh", &[arch, profile, &out.to_string_lossy()]);
-    run(build.env("CARGO_TARGET_DIR", &folder))?;
+    let out = build_static(top, if wanted.check { "dev" } else { "dist" })?;
+    let root = out.with_file_name("root");
     if root.exists() {
         fs::remove_dir_all(&root).with_context(|| format!("cannot empty {}", root.display()))?;
     }
@@ -72,6 +64,19 @@ pub(crate) fn run_image(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
     run(check.arg(&root).arg(&stage.entrypoint).arg(FEDERATION)).context("the program does not run as the image")?;
     say(format_args!("the image's files are in {}", root.display()));
     Ok(())
+}
+
+/// Builds the statically linked Linux binary, and returns the directory that contains it.
+pub(crate) fn build_static(top: &Path, profile: &str) -> anyhow::Result<PathBuf> {
+    let folder = Path::new(&target(top)?).join("image");
+    let out = folder.join("out");
+    let arch = match ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => bail!("there is no image for {other}"),
+    };
+    run(command(top, "deploy/image/build.sh", &[arch, profile]).arg(&out).env("CARGO_TARGET_DIR", &folder))?;
+    Ok(out)
 }
 
 /// Where a file of the build stage is on this machine.

@@ -4,7 +4,8 @@
 //! Everything runs from a clean clone with nothing but Rust; what else is needed is named in [`tools`] and installed
 //! where that is allowed. No step is ever skipped: a missing tool is a failure that says what to do.
 
-mod console;
+mod bench;
+mod dist;
 mod e2e;
 mod fuzz;
 mod generate;
@@ -12,14 +13,10 @@ mod grafana;
 mod helm;
 mod image;
 mod instructions;
-mod interop;
-mod kubernetes;
-mod moto;
-mod process;
 mod rooms;
 mod scan;
 mod steps;
-mod tools;
+mod suite;
 
 use std::{
     path::{Path, PathBuf},
@@ -29,7 +26,9 @@ use std::{
 use anyhow::Context;
 use clap::{Parser, Subcommand};
 
-use steps::{Benchmarks, Step};
+use bench::Benchmarks;
+use steps::Step;
+use tools::{console, process};
 
 /// Makes the generated parts of mcdns and runs its checks.
 #[derive(Debug, Parser)]
@@ -41,16 +40,19 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// The test command: installs what tests need, then format, lints, rooms, documentation, licences and all tests.
+    /// Check formatting, lints and generated files, and run the unit and integration tests.
     #[command(after_help = "Example:\n  cargo xtask test --only clippy --only rooms")]
     Test {
         /// Run this step alone; may be given several times.
         #[arg(long, value_enum, value_name = "STEP")]
         only: Vec<Step>,
+        /// Run every step: also end-to-end, load and upgrade tests, rustdoc, licences, instruction counts and the image.
+        #[arg(long, conflicts_with = "only")]
+        all: bool,
     },
-    /// Run mcdns against real API servers, which are built when they are missing, and break them.
+    /// Test against real API servers, CoreDNS, external-dns and moto, which are installed if missing.
     #[command(after_help = "Examples:\n  cargo xtask e2e\n  cargo xtask e2e outages::\n  cargo xtask e2e --list")]
-    E2e(e2e::Wanted),
+    E2e(e2e::Options),
     /// Run mcdns beside CoreDNS on the same keys in a real etcd, with many random questions.
     Interop,
     /// Write the generated parts anew: CRDs, Kustomize, what the chart renders, dashboard and alert rules.
@@ -62,6 +64,8 @@ enum Command {
     /// Build a static binary as the container file does, and run it with nothing around it.
     #[command(after_help = "Example:\n  cargo xtask image --check")]
     Image(image::Wanted),
+    /// Build the release archive, the packaged chart and their checksums.
+    Dist(dist::Options),
     /// Hold the packages' dependencies against the rules of the rooms.
     CheckRooms,
     /// Build for release, measure speed and memory, and compare with other name servers.
@@ -99,16 +103,17 @@ fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let top = top()?;
     match &arguments.command {
-        Command::Test { only } => steps::test(&top, only),
-        Command::E2e(wanted) => e2e::run(&top, wanted),
-        Command::Interop => interop::compare(&top),
+        Command::Test { only, all } => steps::test(&top, only, *all),
+        Command::E2e(wanted) => e2e::run(&top, wanted).map(|counts| console::say(format_args!("\n{counts}"))),
+        Command::Dist(options) => dist::build(&top, options),
+        Command::Interop => e2e::compare_with_coredns(&top),
         Command::Generate { check } => generate::run(&top, *check),
         Command::Image(wanted) => image::run_image(&top, wanted),
         Command::CheckRooms => rooms::run(&top),
-        Command::Bench(wanted) => steps::bench(&top, wanted),
+        Command::Bench(wanted) => bench::measure(&top, wanted),
         Command::Fuzz(wanted) => fuzz::run(&top, wanted),
         Command::Instructions { update } => instructions::check(&top, *update),
-        Command::Golden { update } => steps::golden(&top, *update),
+        Command::Golden { update } => suite::golden(&top, *update),
     }
 }
 

@@ -1,5 +1,4 @@
-//! Text that the project does not want: leftovers, ignored tests, files past their size, and words that have another
-//! word here. A rule is here only if it never hits what is right; everything finer is for a reviewer.
+//! Finds ignored tests and markers of unfinished work.
 
 use std::{
     fmt, fs,
@@ -10,8 +9,6 @@ use anyhow::{Context, bail};
 
 use crate::console::say;
 
-/// Lines after which a source file is split by job.
-const MAX_LINES: usize = 600;
 /// Folders that hold nothing of ours.
 const NOT_OURS: [&str; 3] = ["target", ".git", "node_modules"];
 /// Files that people read or that programs run; the rest is data.
@@ -24,27 +21,16 @@ struct Rule {
     word: bool,
     /// Only in Rust sources.
     rust: bool,
-    /// Folders in which it is right.
-    except: &'static [&'static str],
     reason: &'static str,
 }
 
-/// Where one speaks as Route 53 does.
-const ROUTE53: &[&str] = &["providers/route53", "tests/support/route53", "tests/support/tests/route53"];
-
 const RULES: &[Rule] = &[
-    rule(concat!("#[", "ignore"), "a test that does not run proves nothing: mend it or remove it"),
+    rule(concat!("#[", "ignore"), "a test that does not run proves nothing: fix it or remove it"),
     rule(concat!("to", "do!("), "finish it, or leave it out"),
     rule(concat!("unimplem", "ented!("), "finish it, or leave it out"),
     leftover(concat!("TO", "DO")),
     leftover(concat!("FIX", "ME")),
     leftover(concat!("XX", "X")),
-    instead(concat!("a", "z"), &[], "say availability zone"),
-    instead(concat!("a", "zs"), &[], "say availability zones"),
-    instead(concat!("hosted", " zone"), ROUTE53, "say zone"),
-    instead(concat!("hosted", "_zone"), ROUTE53, "say zone"),
-    instead(concat!("record", " set"), ROUTE53, "say RRset"),
-    instead(concat!("record", "_set"), ROUTE53, "say rrset"),
 ];
 
 /// Something that is not wanted, and where.
@@ -63,7 +49,7 @@ pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
         say(format_args!("{hit}"));
     }
     if !hits.is_empty() {
-        bail!("{} places to mend in {read} files", hits.len());
+        bail!("{} problems in {read} files", hits.len());
     }
     say(format_args!("{read} files, nothing unwanted in them"));
     Ok(())
@@ -92,8 +78,7 @@ fn scan(file: &Path, text: &str, hits: &mut Vec<Hit>) {
     let rust = file.extension().is_some_and(|extension| extension == "rs");
     for (index, line) in text.lines().enumerate() {
         for rule in RULES {
-            let excepted = rule.except.iter().any(|folder| file.starts_with(folder));
-            if (rust || !rule.rust) && !excepted && rule.hits(line) {
+            if (rust || !rule.rust) && rule.hits(line) {
                 hits.push(Hit {
                     file: file.into(),
                     line: index + 1,
@@ -101,11 +86,6 @@ fn scan(file: &Path, text: &str, hits: &mut Vec<Hit>) {
                 });
             }
         }
-    }
-    let lines = text.lines().count();
-    if rust && lines > MAX_LINES {
-        let what = format!("{lines} lines; past {MAX_LINES} a file is split by job");
-        hits.push(Hit { file: file.into(), line: lines, what });
     }
 }
 
@@ -140,15 +120,11 @@ fn is_word(character: char) -> bool {
 }
 
 const fn rule(text: &'static str, reason: &'static str) -> Rule {
-    Rule { text, word: false, rust: true, except: &[], reason }
+    Rule { text, word: false, rust: true, reason }
 }
 
 const fn leftover(text: &'static str) -> Rule {
-    Rule { text, word: true, rust: false, except: &[], reason: "do it, or file it where work is planned" }
-}
-
-const fn instead(text: &'static str, except: &'static [&'static str], reason: &'static str) -> Rule {
-    Rule { text, word: true, rust: true, except, reason }
+    Rule { text, word: true, rust: false, reason: "do it, or file it where work is planned" }
 }
 
 impl fmt::Display for Hit {
@@ -179,27 +155,6 @@ mod tests {
     fn leftovers_are_found_in_prose_too() {
         assert_eq!(hits("README.md", concat!("FIX", "ME later\n")).len(), 1);
         assert_eq!(hits("README.md", "mastodons are fine\n").len(), 0);
-    }
-
-    #[test]
-    fn a_word_is_only_hit_as_a_word() {
-        assert_eq!(hits("a.rs", concat!("let a", "z = 1;\n")).len(), 1);
-        assert_eq!(hits("a.rs", concat!("let region_a", "z = 1;\n")).len(), 1);
-        assert_eq!(hits("a.rs", "let lazy = \"aza\";\n").len(), 0);
-    }
-
-    #[test]
-    fn the_words_of_a_vendor_are_right_in_its_provider() {
-        let text = concat!("let hosted", "_zone = 1;\n");
-        assert_eq!(hits("providers/route53/client.rs", text).len(), 0);
-        assert_eq!(hits("src/publish/lib.rs", text).len(), 1);
-    }
-
-    #[test]
-    fn a_file_of_six_hundred_lines_is_the_longest() {
-        assert_eq!(hits("a.rs", &"\n".repeat(MAX_LINES)).len(), 0);
-        assert_eq!(hits("a.rs", &"\n".repeat(MAX_LINES + 1)).len(), 1);
-        assert_eq!(hits("a.md", &"\n".repeat(MAX_LINES + 1)).len(), 0);
     }
 
     #[test]

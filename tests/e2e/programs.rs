@@ -6,39 +6,35 @@ use std::{
     process::Command,
 };
 
-/// Where Debian keeps programs of administrators, which is not on everybody's path.
-const ADMINISTRATORS: &str = ":/usr/local/sbin:/usr/sbin:/sbin";
-
-/// The API server: what `MCDNS_E2E_API_SERVER` names, else the one kept by `cargo xtask`.
+/// The API server: what `MCDNS_E2E_API_SERVER` names, else the pinned one.
 #[track_caller]
 pub fn kube_apiserver() -> PathBuf {
     let other = env::var_os("MCDNS_E2E_API_SERVER").map(PathBuf::from);
-    other.unwrap_or_else(|| kept("kube-apiserver-1.35.4/kube-apiserver"))
+    other.unwrap_or_else(|| tools::KUBE_APISERVER.path())
 }
 
-/// `kubectl`, kept by `cargo xtask`.
+/// `kubectl`.
 #[track_caller]
 pub fn kubectl() -> PathBuf {
-    kept("kubectl-1.35.4/kubectl")
+    tools::KUBECTL.path()
 }
 
-/// `helm`, kept by `cargo xtask`.
+/// `helm`.
 #[track_caller]
 pub fn helm() -> PathBuf {
-    kept("helm-3.22.0/helm")
+    tools::HELM.path()
 }
 
-/// The OpenTelemetry Collector, kept by `cargo xtask`.
+/// The OpenTelemetry Collector.
 #[track_caller]
 pub fn otelcol() -> PathBuf {
-    kept("otelcol-0.165.0/otelcol")
+    tools::COLLECTOR.path()
 }
 
 /// `etcd`, from Debian.
 #[track_caller]
 pub fn etcd() -> PathBuf {
-    let path = env::var("PATH").unwrap_or_default() + ADMINISTRATORS;
-    let found = env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file());
+    let found = tools::process::find("etcd");
     found.unwrap_or_else(|| panic!("etcd is missing; `cargo xtask e2e` installs what the tests need"))
 }
 
@@ -82,13 +78,4 @@ pub fn output(command: &mut Command) -> String {
     let (stdout, stderr) = (told(&output.stdout), told(&output.stderr));
     assert!(output.status.success(), "{command:?}: {}\n{stdout}{stderr}", output.status);
     stdout
-}
-
-#[track_caller]
-fn kept(file: &str) -> PathBuf {
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = cache.or_else(|| env::var_os("HOME").map(|home| Path::new(&home).join(".cache")));
-    let file = cache.expect("a cache folder").join("mcdns/tools").join(file);
-    assert!(file.is_file(), "{} is missing; `cargo xtask e2e` builds it", file.display());
-    file
 }

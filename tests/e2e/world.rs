@@ -59,6 +59,8 @@ struct Inner {
     identity: Identity,
     scratch: Scratch,
     chart: Manifests,
+    /// Whether the chart is installed, and the world returns to the pool.
+    pooled: bool,
 }
 
 /// What a member is known by in the host.
@@ -77,7 +79,15 @@ impl World {
     #[track_caller]
     pub fn with_members(members: usize) -> Self {
         let kept = POOL.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        let mut inner = kept.unwrap_or_else(Inner::new);
+        let mut inner = kept.unwrap_or_else(|| Inner::new(true));
+        inner.grow(members);
+        Self(Some(inner))
+    }
+
+    /// New clusters with nothing installed. They are not reused.
+    #[track_caller]
+    pub fn empty(members: usize) -> Self {
+        let mut inner = Inner::new(false);
         inner.grow(members);
         Self(Some(inner))
     }
@@ -331,7 +341,7 @@ impl Drop for World {
             return;
         }
         let Some(mut inner) = self.0.take() else { return };
-        if inner.tidy_up().is_ok() {
+        if inner.pooled && inner.tidy_up().is_ok() {
             POOL.lock().unwrap_or_else(PoisonError::into_inner).push(inner);
         }
     }
@@ -339,15 +349,17 @@ impl Drop for World {
 
 impl Inner {
     #[track_caller]
-    fn new() -> Self {
+    fn new(pooled: bool) -> Self {
         let (etcd, authority) = (Etcd::start(), Authority::new("clusters of a test"));
         let identity = authority.server();
         let mut host = ApiServer::start("host", etcd.port(), &authority, &identity);
         let chart = Manifests::of_chart();
         host.until_ready();
-        chart.install(&host.api);
+        if pooled {
+            chart.install(&host.api);
+        }
         let scratch = Scratch::new("world");
-        Self { members: Vec::new(), host, etcd, authority, identity, scratch, chart }
+        Self { members: Vec::new(), host, etcd, authority, identity, scratch, chart, pooled }
     }
 
     #[track_caller]

@@ -11,10 +11,7 @@ use hickory_proto::rr::RecordType;
 use support::free_address;
 use tempfile::TempDir;
 
-use crate::{Etcd, Process, ask, kept, wait_for};
-
-/// The release that is compared with.
-const VERSION: &str = "1.14.7";
+use crate::{Etcd, Process, ask, wait_for};
 
 /// A CoreDNS that serves zones from keys.
 #[derive(Debug)]
@@ -51,7 +48,7 @@ impl CoreDns {
 
     /// The program, for who starts it in another way.
     pub fn program() -> PathBuf {
-        kept(&format!("coredns-{VERSION}/coredns"))
+        tools::COREDNS.path()
     }
 
     /// Where it answers, over UDP and TCP.

@@ -13,7 +13,7 @@ mod served;
 
 use std::{
     env,
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::Child,
     time::{Duration, Instant},
 };
@@ -84,17 +84,6 @@ fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 /// A Debian program, where administrators' programs are looked for too.
 #[track_caller]
 fn installed(name: &str) -> PathBuf {
-    let path = env::var("PATH").unwrap_or_default() + ":/usr/local/sbin:/usr/sbin:/sbin";
-    let found = env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file());
+    let found = tools::process::find(name);
     found.unwrap_or_else(|| panic!("{name} is missing; `cargo xtask interop` installs what the tests need"))
-}
-
-/// A program that is built once per user and kept.
-#[track_caller]
-fn kept(file: &str) -> PathBuf {
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = cache.or_else(|| env::var_os("HOME").map(|home| Path::new(&home).join(".cache")));
-    let file = cache.expect("a cache folder").join("mcdns/tools").join(file);
-    assert!(file.is_file(), "{} is missing; `cargo xtask interop` builds it", file.display());
-    file
 }

@@ -6,17 +6,13 @@
 #![allow(clippy::panic, reason = "a test fails by a panic")]
 
 use std::{
-    env,
     io::{Read, Write as _},
     net::{SocketAddr, TcpListener},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Command, Stdio},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
-
-/// The release that is tested with.
-pub const VERSION: &str = "0.21.0";
 
 /// How long a run may take on a busy machine; most take a second.
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -277,17 +273,13 @@ impl Finished {
     }
 }
 
-/// Where external-dns is, which `cargo xtask` builds and keeps.
+/// Where external-dns is.
 ///
 /// # Panics
 ///
-/// If it is not there.
+/// If it cannot be installed.
 pub fn program() -> PathBuf {
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = cache.or_else(|| env::var_os("HOME").map(|home| Path::new(&home).join(".cache")));
-    let file = cache.expect("a cache folder").join(format!("mcdns/tools/external-dns-{VERSION}/external-dns"));
-    assert!(file.is_file(), "{} is missing; `cargo xtask tools` builds it", file.display());
-    file
+    tools::EXTERNAL_DNS.path()
 }
 
 fn message(endpoints: &[Endpoint]) -> Vec<u8> {

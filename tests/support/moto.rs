@@ -4,17 +4,13 @@
 //! marks, and half of a batch. [`crate::route53`] is.
 
 use std::{
-    env,
     io::{BufRead, BufReader},
-    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::mpsc,
     thread,
     time::Duration,
 };
 
-/// The release that `cargo xtask test` keeps.
-const VERSION: &str = "5.2.1";
 /// A Python that starts on a busy machine takes its time.
 const START: Duration = Duration::from_mins(1);
 
@@ -31,10 +27,8 @@ impl Moto {
     ///
     /// If it is not installed, or does not say within a minute where it listens.
     pub fn start() -> Self {
-        let python = kept();
-        assert!(python.is_file(), "{} is missing; `cargo xtask test --only tools` installs it", python.display());
-        let mut child = Command::new(python)
-            .args(["-m", "moto.server", "-H", "127.0.0.1", "-p", "0"])
+        let mut child = Command::new(tools::MOTO.path())
+            .args(["-H", "127.0.0.1", "-p", "0"])
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
@@ -69,11 +63,4 @@ impl Drop for Moto {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
-}
-
-/// Where its Python is.
-fn kept() -> PathBuf {
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = cache.or_else(|| env::var_os("HOME").map(|home| Path::new(&home).join(".cache")));
-    cache.expect("a cache folder").join(format!("mcdns/tools/moto-{VERSION}/bin/python3"))
 }

@@ -6,10 +6,7 @@ use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use super::{BANNER, Made, chart::Rendered, patch, yaml};
-use crate::{
-    kubernetes,
-    process::{command, output},
-};
+use crate::process::{command, output};
 
 /// Where everything lives. The namespace is part of the base, because Helm makes it with a flag and not from a chart.
 const NAMESPACE: &str = "kube-federation-system";
@@ -55,7 +52,7 @@ pub(super) fn made(rendered: &Rendered, definitions: &[String]) -> anyhow::Resul
 
 /// Has `kubectl` put base and overlays together, and fails where that is not what the chart makes.
 pub(super) fn verify(top: &Path, rendered: &Rendered) -> anyhow::Result<()> {
-    let kubectl = kubernetes::provide_kubectl(top)?;
+    let kubectl = tools::KUBECTL.provide()?;
     for (name, objects) in rendered {
         let folder = if name == "default" { BASE.to_owned() } else { format!("{OVERLAYS}/{name}") };
         let text = output(&mut command(top, &kubectl.to_string_lossy(), &["kustomize", &folder]))?;

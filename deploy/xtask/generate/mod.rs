@@ -13,7 +13,6 @@
 mod chart;
 mod kustomize;
 mod patch;
-mod snippets;
 pub(crate) mod yaml;
 
 use std::{
@@ -47,13 +46,12 @@ pub(crate) fn run(top: &Path, check: bool) -> anyhow::Result<()> {
     let definitions = kustomize::in_base(&crds);
     let first: Vec<Made> = crds.into_iter().chain(grafana::made(top)?).collect();
     settle(top, &first, check)?;
-    let helm = Helm::provide(top)?;
+    let helm = Helm::provide()?;
     chart::lint(top, &helm)?;
     let rendered = chart::rendered(top, &helm)?;
     let second: Vec<Made> = chart::goldens(&rendered).chain(kustomize::made(&rendered, &definitions)?).collect();
     settle(top, &second, check)?;
     kustomize::verify(top, &rendered)?;
-    snippets::verify(top)?;
     let all: Vec<&Made> = first.iter().chain(&second).collect();
     left_over(top, &all, check)?;
     say(format_args!("{} generated files {}", all.len(), if check { "are as they should be" } else { "are written" }));

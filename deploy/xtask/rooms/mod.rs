@@ -134,7 +134,9 @@ fn check_form(package: &Package, workspace: &Workspace, breaches: &mut Vec<Breac
         ("license", "all packages have one licence"),
         ("publish", "no package goes to a registry by accident"),
     ] {
-        if !inherits(package.manifest.get("package").and_then(|table| table.get(key))) {
+        // A `[patch]` has the version of the crate that it replaces.
+        let exempt = key == "version" && package.name == "tonic-prost-build";
+        if !exempt && !inherits(package.manifest.get("package").and_then(|table| table.get(key))) {
             breaches.push(breach(package, format!("does not say `{key}.workspace = true`"), reason));
         }
     }

@@ -2,11 +2,9 @@
 
 #![allow(clippy::panic, reason = "the battery says what failed")]
 
-mod etcd;
-
 use std::sync::Arc;
 
-use etcd::{Proxy, Server};
+use crate::etcd::{Proxy, Server};
 use futures::future::BoxFuture;
 use mcdns_core::{
     dns::{OwnerName, RecordType},

@@ -2,15 +2,13 @@
 
 #![allow(clippy::panic, reason = "helpers of tests fail so")]
 
-mod etcd;
-
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use etcd::{PATIENCE, Proxy, Server};
+use crate::etcd::{PATIENCE, Proxy, Server};
 use etcd_client::{DeleteOptions, GetOptions};
 use mcdns_core::{
     dns::OwnerName,

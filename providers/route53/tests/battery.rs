@@ -1,7 +1,5 @@
 //! The battery over the strict Route 53 of tests.
 
-mod common;
-
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -16,7 +14,7 @@ use mcdns_publish::{
 use serde_json::json;
 use support::route53::{self, Fault};
 
-use common::{APEX, Place, name, ours};
+use crate::common::{APEX, Place, name, ours};
 
 struct InProcess(Place);
 

@@ -1,7 +1,5 @@
 //! How many calls are made, how fast, and what happens while the service says "not now".
 
-mod common;
-
 use std::{
     collections::BTreeSet,
     sync::{Arc, Mutex},
@@ -20,7 +18,7 @@ use rstest::rstest;
 use serde_json::json;
 use support::route53::{Action, Fault};
 
-use common::{APEX, Place, manager, name, wishes};
+use crate::common::{APEX, Place, manager, name, wishes};
 
 /// Longest time that a test waits for an event.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -112,8 +110,8 @@ async fn publishers_of_one_account_stay_below_its_rate_together() {
     let section = json!({"requestsPerSecond": 20, "batchRecords": 8});
     let (one, two) = (place.publisher(&section), place.publisher(&section));
     let names = many(60);
-    let mut writer = common::Writer::new(one, name(APEX));
-    let mut other = common::Writer::new(two, name("example.net"));
+    let mut writer = crate::common::Writer::new(one, name(APEX));
+    let mut other = crate::common::Writer::new(two, name("example.net"));
     let nothing = Wishes::default();
     let (step, ()) = tokio::join!(writer.step(&names, Scope::Zone), async {
         for _ in 0..20 {

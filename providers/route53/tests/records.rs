@@ -1,13 +1,11 @@
 //! Aliases, routing policies, ownership: what stands in the zone, in the end and on the way.
 
-mod common;
-
 use mcdns_core::plan::{Ownership, PlanOptions};
 use mcdns_publish::{Scope, battery::Wishes};
 use serde_json::json;
 use support::route53::{Action, RecordSet, Routing};
 
-use common::{APEX, Place, name, targeted, wishes};
+use crate::common::{APEX, Place, name, targeted, wishes};
 
 const OHIO: &str = "shop-1.us-east-2.elb.amazonaws.com";
 const TOKYO: &str = "shop-2.elb.ap-northeast-1.amazonaws.com";
@@ -150,7 +148,7 @@ async fn what_is_adopted_is_replaced_as_it_is_spelled_whatever_its_routing() {
     let guard = mcdns_core::plan::GuardOptions { percent: 100, ..Default::default() };
     writer.zone = mcdns_publish::PublishedZone::new(
         writer.publisher.clone(),
-        common::manager(),
+        crate::common::manager(),
         name(APEX),
         options,
         guard,

@@ -1,14 +1,12 @@
 //! What is refused, denied, away or nonsense: who is to blame, in whose words, and that nobody else suffers.
 
-mod common;
-
 use mcdns_core::plan::SkipReason;
 use mcdns_publish::{PublishError, Scope, battery::Wishes};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Fault, RecordSet};
 
-use common::{APEX, Place, Writer, name, wishes};
+use crate::common::{APEX, Place, Writer, name, wishes};
 
 fn forty() -> Wishes {
     let lines: Vec<String> = (0..40).map(|index| format!("n{index} 60 A 10.0.0.{index}")).collect();
@@ -259,7 +257,8 @@ async fn a_service_that_is_away_is_unavailable() {
     let place = Place::new();
     let section = place.section(&json!({}));
     let _credentials = place.stop();
-    let publisher = mcdns_route53::publisher("aws", &[name(APEX)], &common::manager(), &section).expect("a publisher");
+    let publisher =
+        mcdns_route53::publisher("aws", &[name(APEX)], &crate::common::manager(), &section).expect("a publisher");
     let error = Writer::new(publisher, name(APEX)).step(&Wishes::default(), Scope::Zone).await.error;
     assert!(matches!(&error, Some(PublishError::Unavailable { .. })), "{error:?}");
 }

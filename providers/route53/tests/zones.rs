@@ -1,7 +1,5 @@
 //! Which hosted zone is read and written, and how many calls that costs.
 
-mod common;
-
 use std::collections::BTreeSet;
 
 use mcdns_core::plan::Infrastructure;
@@ -10,7 +8,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Fault, RecordSet};
 
-use common::{APEX, Place, Writer, name, wishes};
+use crate::common::{APEX, Place, Writer, name, wishes};
 
 /// A private zone beside the public one, and one below it.
 fn account() -> (Place, String, String) {
@@ -149,7 +147,7 @@ async fn tags_are_asked_for_ten_at_a_time_and_only_where_they_decide() {
 async fn a_zone_leaves_alone_what_a_zone_below_it_keeps_in_the_same_hosted_zone() {
     let (place, apex, child) = (Place::new(), name(APEX), name("eu.example.com"));
     let zones = [apex.clone(), child.clone()];
-    let publisher = mcdns_route53::publisher("aws", &zones, &common::manager(), &place.section(&json!({})));
+    let publisher = mcdns_route53::publisher("aws", &zones, &crate::common::manager(), &place.section(&json!({})));
     let publisher = publisher.expect("a publisher");
     let [mut above, mut below] = zones.map(|apex| Writer::of(publisher.clone(), apex, &[name(APEX), child.clone()]));
     // The parent delegates: the names of the child would be hidden by that.

@@ -1,9 +1,11 @@
 //! Statuses of KubeFedClusters, annotations of Domains, tokens, and Events.
 
-mod support;
-
 use std::{sync::Arc, time::Duration};
 
+use crate::support::{
+    ApiServer, Fault,
+    stage::{Stage, endpoint_path, holder, holder_again, wall},
+};
 use mcdns_api::{
     Condition,
     token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION},
@@ -17,10 +19,6 @@ use mcdns_core::{
     model::{ClusterName, ConditionStatus, NamespacedName, Timestamp},
 };
 use serde_json::{Value, json};
-use support::{
-    ApiServer, Fault,
-    stage::{Stage, endpoint_path, holder, holder_again, wall},
-};
 use tokio::sync::watch;
 
 const CLUSTER: &str = "/apis/core.kubefed.io/v1beta1/namespaces/fed/kubefedclusters/c1";

@@ -3,16 +3,14 @@
 // Other tests of this crate use more of it.
 #![allow(dead_code, reason = "support is shared")]
 
-mod support;
-
 use std::time::Duration;
 
-use mcdns_control::WriterOptions;
-use serde_json::json;
-use support::{
+use crate::support::{
     ApiServer, Fault,
     stage::{ALL, Stage, endpoint_path, holder},
 };
+use mcdns_control::WriterOptions;
+use serde_json::json;
 
 const OTHER: &str = "/apis/externaldns.k8s.io/v1alpha1/namespaces/shop/dnsendpoints";
 

@@ -3,12 +3,10 @@
 // Other tests of this crate use more of it.
 #![allow(dead_code, reason = "support is shared")]
 
-mod support;
-
+use crate::support::{ApiServer, Fault, stage::holder};
 use mcdns_api::EndpointItem;
 use mcdns_control::{Leadership, writer::KeptEndpoints};
 use serde_json::json;
-use support::{ApiServer, Fault, stage::holder};
 use tokio::sync::watch;
 
 const PATH: &str = "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/fed/dnsendpoints";

@@ -1,12 +1,10 @@
 //! The Lease against an API server in the process, in simulated time.
 
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{ApiServer, Fault};
 use mcdns_control::{Leadership, LeaseHandle, LeaseOptions, Stage, lease};
 use serde_json::{Value, json};
-use support::{ApiServer, Fault};
 use tokio::{
     sync::watch,
     time::{Instant, timeout},

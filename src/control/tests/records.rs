@@ -1,15 +1,13 @@
 //! Statuses and DNSEndpoints of records: written once, healed, cleaned up, and never more than that.
 
-mod support;
-
 use std::{sync::Arc, time::Duration};
 
-use mcdns_control::{Leadership, Notice, Regarding, Urgency, WriterOptions};
-use serde_json::json;
-use support::{
+use crate::support::{
     ApiServer, Fault,
     stage::{ALL, DNS, Stage, endpoint_path, holder, holder_again, key, record_path},
 };
+use mcdns_control::{Leadership, Notice, Regarding, Urgency, WriterOptions};
+use serde_json::json;
 
 #[tokio::test(start_paused = true)]
 async fn a_record_is_written_once_its_dnsendpoint_first() {

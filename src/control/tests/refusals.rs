@@ -3,15 +3,13 @@
 // Other tests of this crate use more of it.
 #![allow(dead_code, reason = "support is shared")]
 
-mod support;
-
 use std::time::Duration;
 
-use serde_json::{Value, json};
-use support::{
+use crate::support::{
     Fault,
     stage::{Stage, endpoint_path},
 };
+use serde_json::{Value, json};
 
 fn forbidden(message: &str) -> Fault {
     let status: Value = json!({"kind": "Status", "code": 403, "reason": "Forbidden", "message": message});

@@ -1,10 +1,8 @@
 //! The hot path allocates nothing.
 
-mod support;
-
 use mcdns_serve::{Answer, CookieSecrets, Counters, Policy, Responder, SnapshotStore, Transport};
 
-use support::{client, query, snapshot, with_edns};
+use crate::support::{client, query, snapshot, with_edns};
 
 #[test]
 fn a_udp_query_allocates_nothing() {

@@ -1,12 +1,10 @@
 //! Answers, case by case, with the sentence of the RFC that requires them.
 
-mod support;
-
 use hickory_proto::op::Message;
 use mcdns_serve::{Policy, Responder, Transport};
 use rstest::rstest;
 
-use support::{ask, client, lines, name, query, reply, respond, show, snapshot, with_edns};
+use crate::support::{ask, client, lines, name, query, reply, respond, show, snapshot, with_edns};
 
 const PARENT: &str = "
     @ NS ns1

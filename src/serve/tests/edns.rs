@@ -1,14 +1,12 @@
 //! EDNS options and other requests outside the plain path, by RFC.
 
-mod support;
-
 use std::time::Duration;
 
 use mcdns_core::answer::Snapshot;
 use mcdns_serve::{Client, Clock, Condition, CookieSecrets, ListenerOptions, Policy, Responder, Transport};
 use rstest::rstest;
 
-use support::{client, query, reply, show, snapshot, with_edns};
+use crate::support::{client, query, reply, show, snapshot, with_edns};
 
 const ZONE: &str = "
     @ NS ns1

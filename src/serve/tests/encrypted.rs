@@ -1,7 +1,5 @@
 //! Encrypted transports as foreign clients see them: kdig, curl and openssl.
 
-mod support;
-
 use std::{
     collections::BTreeMap,
     fs,
@@ -13,6 +11,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use crate::support::{name, query, show, snapshot, with_edns};
 use mcdns_serve::{
     AccessList, AccessRule, Algorithm, AnswerCheck, BindError, CertificateFiles, Key, KeyRing, Listener,
     ListenerOptions, Policy, PolicyStore, Server, Service, SnapshotStore, ZonePolicy,
@@ -23,7 +22,6 @@ use rustls::{
     crypto::ring,
     pki_types::{CertificateDer, pem::PemObject as _},
 };
-use support::{name, query, show, snapshot, with_edns};
 
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 const PATH: &str = "/dns-query";

@@ -1,7 +1,5 @@
 //! BIND, NSD and Knot as secondaries: they are notified, fetch differences, and end up with the same zone.
 
-mod support;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -23,7 +21,7 @@ use mcdns_serve::{
     AccessList, Algorithm, Key, KeyRing, Listener, Policy, PolicyStore, Secondary, Server, SnapshotStore, ZonePolicy,
 };
 
-use support::{name, snapshot};
+use crate::support::{name, snapshot};
 
 const APEX: &str = "example.com";
 const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";

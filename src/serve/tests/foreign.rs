@@ -1,7 +1,5 @@
 //! EDNS options as `dig` (BIND) and `kdig` (Knot) send and read them.
 
-mod support;
-
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
     process::Command,
@@ -10,7 +8,7 @@ use std::{
 
 use mcdns_serve::{CookieSecrets, Listener, Policy, PolicyStore, Server, SnapshotStore};
 
-use support::snapshot;
+use crate::support::snapshot;
 
 fn server() -> Server {
     let zone = snapshot(&[(

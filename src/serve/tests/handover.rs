@@ -1,9 +1,5 @@
 //! Hand-over of the sockets from one server to the next.
 
-mod support;
-#[path = "support/traffic.rs"]
-mod traffic;
-
 use std::{
     fs, io,
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket},
@@ -19,8 +15,8 @@ use mcdns_serve::{
 use rstest::rstest;
 use tempfile::TempDir;
 
-use support::{query, show, snapshot};
-use traffic::Traffic;
+use crate::support::{query, show, snapshot};
+use crate::traffic::Traffic;
 
 /// The calls to the old process, in order.
 #[derive(Clone, Default)]

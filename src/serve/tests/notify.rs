@@ -1,7 +1,5 @@
 //! Secondaries are notified of changes (RFC 1996).
 
-mod support;
-
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
     sync::Arc,
@@ -17,7 +15,7 @@ use mcdns_serve::{
     SnapshotStore, Transport, ZonePolicy,
 };
 
-use support::{name, show, snapshot};
+use crate::support::{name, show, snapshot};
 
 const WAIT: Duration = Duration::from_secs(20);
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
@@ -195,7 +193,7 @@ fn with_a_key_the_notification_is_signed_and_only_a_signed_answer_counts() {
     let zones = snapshot(&[("example.com", "@ NS ns1")]);
     let client = Client { address: from, transport: Transport::Udp };
     let mut responder = Responder::default();
-    let reply = support::reply(responder.respond(&zones, &policy, &second, &client)).expect("an answer");
+    let reply = crate::support::reply(responder.respond(&zones, &policy, &second, &client)).expect("an answer");
     assert_eq!(reply.rcode, 5);
     secondary.send_to(reply.octets, from).expect("sent");
     eventually(&server, |totals| totals.failed == 1);

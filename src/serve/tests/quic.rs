@@ -1,20 +1,18 @@
 //! DNS over QUIC (RFC 9250), with a client that also breaks the rules.
 
-mod support;
-
 use std::{
     net::{Ipv4Addr, SocketAddr},
     sync::Arc,
     time::{Duration, Instant},
 };
 
+use crate::support::{query, show, snapshot, with_edns};
 use mcdns_serve::{CertificateFiles, Listener, ListenerOptions, PolicyStore, Server, Service, SnapshotStore};
 use quinn::{
     ClientConfig, Connection, ConnectionError, Endpoint, VarInt,
     crypto::rustls::{HandshakeData, QuicClientConfig},
 };
 use rustls::{RootCertStore, crypto::ring, version::TLS13};
-use support::{query, show, snapshot, with_edns};
 
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 const NAME: &str = "ns1.example.com";

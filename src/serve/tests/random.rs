@@ -1,13 +1,11 @@
 //! Random input: no panic, and every answer keeps to its limit and can be read.
 
-mod support;
-
 use hickory_proto::op::Message;
 use mcdns_core::answer::Snapshot;
 use mcdns_serve::{CookieSecrets, Policy, Responder, Transport};
 use proptest::{collection::vec, prelude::*, sample::select};
 
-use support::{client, query, reply, snapshot, with_edns};
+use crate::support::{client, query, reply, snapshot, with_edns};
 
 fn zones() -> Snapshot {
     let many: String = (0..120)

@@ -1,7 +1,5 @@
 //! Response rate limiting, as seen by flooding clients and by others.
 
-mod support;
-
 use std::{
     io::{Read as _, Write as _},
     net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket},
@@ -11,7 +9,7 @@ use std::{
 
 use mcdns_serve::{Listener, ListenerOptions, Policy, PolicyStore, RateLimit, RateLimitTotals, Server, SnapshotStore};
 
-use support::{query, show, snapshot, with_edns};
+use crate::support::{query, show, snapshot, with_edns};
 
 const LIMIT: RateLimit = RateLimit { responses_per_second: 50, slip: 2, ipv4_prefix: 24, ipv6_prefix: 56 };
 /// Queries of a flood.

@@ -1,10 +1,8 @@
 //! Additional data of service bindings (RFC 9460).
 
-mod support;
-
 use rstest::rstest;
 
-use support::{ask, lines, snapshot};
+use crate::support::{ask, lines, snapshot};
 
 const ZONE: &str = "
     mail A 192.0.2.25

@@ -1,7 +1,5 @@
 //! Signed requests (RFC 8945) as clients see them: our own, dig and kdig.
 
-mod support;
-
 use std::{
     io::{Read as _, Write},
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
@@ -27,7 +25,7 @@ use proptest::{
 };
 use rstest::rstest;
 
-use support::{client, name, query, reply, respond, show, snapshot, with_edns};
+use crate::support::{client, name, query, reply, respond, show, snapshot, with_edns};
 
 /// 2023-11-14.
 const NOW: u64 = 1_700_000_000;

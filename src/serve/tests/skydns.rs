@@ -1,7 +1,5 @@
 //! Zones of other kinds through the whole server: answers from SkyDNS keys, as messages.
 
-mod support;
-
 use std::{net::Ipv4Addr, sync::Arc};
 
 use hickory_proto::{
@@ -31,9 +29,9 @@ fn with(snapshot: Snapshot, apex: &str, keys: Keys) -> Snapshot {
     snapshot.with_other(Arc::new(zone))
 }
 
-/// With an authoritative zone, from lines as [`support::zone`] reads them.
+/// With an authoritative zone, from lines as [`crate::support::zone`] reads them.
 fn authoritative(snapshot: &Snapshot, apex: &str, text: &str) -> Snapshot {
-    let patch = Patch { zones: [support::zone(apex, text)].into(), ..Patch::default() };
+    let patch = Patch { zones: [crate::support::zone(apex, text)].into(), ..Patch::default() };
     snapshot.apply(&patch).expect("a good patch")
 }
 

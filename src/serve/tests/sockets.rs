@@ -1,7 +1,5 @@
 //! The server as clients see it.
 
-mod support;
-
 use std::{
     io::{Read as _, Write as _},
     net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket},
@@ -11,7 +9,7 @@ use std::{
 
 use mcdns_serve::{BindError, Listener, PolicyStore, Server, SnapshotStore};
 
-use support::{query, show, snapshot};
+use crate::support::{query, show, snapshot};
 
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 const WAIT: Duration = Duration::from_secs(5);
@@ -136,7 +134,7 @@ fn what_is_no_query_closes_a_connection_and_gets_no_datagram() {
     stream.write_all(&[0, 3, 1, 2, 3]).expect("sent");
     let mut all = Vec::new();
     stream.read_to_end(&mut all).expect("the end");
-    assert_eq!(all, []);
+    assert_eq!(all, b"");
 
     let socket = UdpSocket::bind(ANY_PORT).expect("a socket");
     socket.set_read_timeout(Some(WAIT)).expect("a timeout");

@@ -1,7 +1,5 @@
 //! The query log and dnstap as their readers see them; for dnstap these are foreign programs.
 
-mod support;
-
 use std::{
     fs,
     io::{Read as _, Write as _},
@@ -18,7 +16,7 @@ use mcdns_serve::{
     SnapshotStore, TapTotals,
 };
 
-use support::{query, snapshot};
+use crate::support::{query, snapshot};
 
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -204,7 +202,7 @@ fn a_file_of_dnstap_is_read_by_others_and_begun_anew_after_a_rename() {
     assert!(before.contains(" AR ") && before.contains("www.example.com/IN/A") && before.lines().count() == 1);
     assert!(after.contains("other.example.com/IN/A") && after.lines().count() == 1, "{after}");
     // Starting leaves existing content in place.
-    let again = crate::server();
+    let again = self::server();
     again.counters().taps().set(None, Some(&settings)).expect("the file is opened");
     again.stop();
     assert_eq!(read(&[], &folder.path().join("tap.old")), after);

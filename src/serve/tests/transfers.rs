@@ -1,7 +1,5 @@
 //! Zone transfers as secondaries get them (RFC 5936, RFC 1995), read by foreign parsers and programs.
 
-mod support;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{Read as _, Write as _},
@@ -22,7 +20,7 @@ use mcdns_serve::{
 };
 use proptest::{collection::vec, prelude::*};
 
-use support::{client, lines, name, query, show, snapshot, with_edns, zone};
+use crate::support::{client, lines, name, query, show, snapshot, with_edns, zone};
 
 const APEX: &str = "example.com";
 

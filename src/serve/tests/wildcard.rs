@@ -1,7 +1,5 @@
 //! A server on `0.0.0.0` or `[::]` answers from the address that was asked.
 
-mod support;
-
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     process::Command,
@@ -11,7 +9,7 @@ use std::{
 
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 
-use support::{query, show, snapshot};
+use crate::support::{query, show, snapshot};
 
 fn server(address: IpAddr) -> (Server, u16) {
     let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "www A 192.0.2.1")])));

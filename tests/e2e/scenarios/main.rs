@@ -14,6 +14,7 @@ mod kubefed;
 mod members;
 mod outages;
 mod publishing;
+mod quick_start;
 mod refusals;
 mod replicas;
 mod traces;

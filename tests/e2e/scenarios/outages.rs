@@ -16,8 +16,6 @@ use serde_json::json;
 
 use crate::common::{ENDPOINTS, FIRST, GLOBAL, ONE, SECOND, TWO, galactic};
 
-/// The lease is 15 s; probes take 2 s at most, two of them count, and grace is 3 s.
-const OUTAGE: Duration = Duration::from_mins(1);
 /// Far fewer questions than are asked in that time even on a machine with other work.
 const ENOUGH: usize = 1000;
 
@@ -55,7 +53,7 @@ fn while_the_host_is_down_members_are_followed_and_every_answer_is_right() {
     world.api(1).balance(kinds::SERVICE, "test/nginx", &[MOVED]);
     mcdns.until_data(GLOBAL, &[MOVED, TWO]);
     let settled = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[MOVED, TWO]]), (FIRST, &[&[MOVED]])]);
-    thread::sleep(OUTAGE);
+    wait_out_outage();
     world.host_server().revive();
     // What was missed is written.
     let moved = ENDPOINTS.map(|line| line.replace(" A 192.0.2.1", " A 192.0.2.11"));
@@ -79,7 +77,7 @@ fn while_a_member_is_down_its_names_climb_and_the_others_are_followed() {
     mcdns.until_data(SECOND, &[ONE]);
     assert_eq!(mcdns.ask(SECOND).expect("an answer").chain, [format!("{GLOBAL}.")]);
     until_status(&world, &json!({}));
-    thread::sleep(OUTAGE);
+    wait_out_outage();
     world.member(2).revive();
     world.until_cluster("c2", "Ready", "True", "ClusterReady");
     mcdns.until_data(SECOND, &[TWO]);
@@ -117,7 +115,7 @@ fn all_members_down_means_all_of_them_are_still_answered() {
     world.member(2).kill();
     world.until_cluster("c1", "Offline", "True", "ClusterNotReachable");
     world.until_cluster("c2", "Offline", "True", "ClusterNotReachable");
-    thread::sleep(OUTAGE);
+    wait_out_outage();
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     mcdns.until_data(FIRST, &[ONE]);
     world.member(1).revive();
@@ -138,7 +136,7 @@ fn while_etcd_is_down_and_no_api_server_is_well_every_answer_stays() {
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     let asker = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[ONE, TWO]]), (FIRST, &[&[ONE]]), (SECOND, &[&[TWO]])]);
     world.etcd().kill();
-    thread::sleep(OUTAGE);
+    wait_out_outage();
     // That all are down counts until the first is Ready again. From then on answers are its alone, until the other is
     // Ready too; there is one at any time.
     let recovery = Asker::start(
@@ -191,7 +189,7 @@ fn mcdns_that_starts_while_the_host_is_down_answers_from_what_it_knew() {
     let (code, _) = mcdns.page("/readyz").expect("a page");
     assert_eq!(code, 200, "what can be answered is answered");
     assert_eq!(mcdns.ask("example.com SOA").expect("an answer").data, serial);
-    thread::sleep(OUTAGE);
+    wait_out_outage();
     asker.finish(ENOUGH);
     world.host_server().revive();
     world.api(1).balance(kinds::SERVICE, "test/nginx", &[MOVED]);
@@ -286,6 +284,12 @@ fn a_member_that_has_lost_all_its_services_at_once_is_held_until_a_person_says_t
     world.host().patch(kinds::CLUSTER, &cluster, "", &release);
     mcdns.until_data(GLOBAL, &[ONE]);
     mcdns.until_code(many, "NXDOMAIN");
+}
+
+/// Waits longer than the Lease (15 s), and than two failed probes (2 s each) plus the longest grace period (10 s).
+fn wait_out_outage() {
+    let long = std::env::var_os("MCDNS_E2E_LONG_OUTAGES").is_some();
+    thread::sleep(Duration::from_secs(if long { 60 } else { 20 }));
 }
 
 /// When a member that is Ready was last probed, as the host knows it; none while it is not Ready.

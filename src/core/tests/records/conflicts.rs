@@ -2,7 +2,7 @@
 
 use mcdns_core::model::{DomainFact, Fact, Kind, NamespacedName, RecordKey, RecordKind, ServiceRecordFact};
 
-use crate::federation::{
+use crate::records::federation::{
     Federation, SYSTEM, created, gone, host_object, ingress, ingress_record, lines, of, present, service_record,
 };
 
@@ -173,7 +173,7 @@ fn a_domain_may_say_who_claims_names() {
     let only = |namespaces: &[&str]| {
         let allowed_namespaces = Some(namespaces.iter().map(|&name| name.into()).collect());
         let fact = DomainFact { domain: "example.com".to_owned(), allowed_namespaces, ..DomainFact::default() };
-        host_object(Kind::Domain, crate::federation::SYSTEM, "galactic", Fact::Domain(fact))
+        host_object(Kind::Domain, crate::records::federation::SYSTEM, "galactic", Fact::Domain(fact))
     };
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1")
         .service_record(ServiceRecordFact::default())
@@ -193,7 +193,7 @@ fn a_domain_may_say_who_claims_names() {
 fn a_child_domain_says_who_claims_names_below_its_cut_whatever_domain_the_record_refers_to() {
     let allowed_namespaces = Some(vec!["shop".into()]);
     let fact = DomainFact { domain: "eu.example.com".to_owned(), allowed_namespaces, ..DomainFact::default() };
-    let child = host_object(Kind::Domain, crate::federation::SYSTEM, "child", Fact::Domain(fact));
+    let child = host_object(Kind::Domain, crate::records::federation::SYSTEM, "child", Fact::Domain(fact));
     let mut federation =
         Federation::of("c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2").service_record(prefix("www.eu"));
     federation.observe(vec![child]);

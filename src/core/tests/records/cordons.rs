@@ -8,7 +8,7 @@ use mcdns_core::model::{
 };
 use rstest::rstest;
 
-use crate::federation::{
+use crate::records::federation::{
     Federation, cluster, cluster_at, domain, ingress_record, items, lines, member, member_object, of, service_record,
 };
 

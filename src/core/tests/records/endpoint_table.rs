@@ -3,7 +3,7 @@
 use mcdns_core::model::{RecordKind, ServiceRecordFact};
 use rstest::rstest;
 
-use crate::federation::{Federation, lines, resolves, service};
+use crate::records::federation::{Federation, lines, resolves, service};
 
 fn spec(change: impl FnOnce(&mut ServiceRecordFact)) -> ServiceRecordFact {
     let mut spec = ServiceRecordFact::default();
@@ -324,7 +324,8 @@ fn the_ttl_of_resolved_host_names_limits_the_records() {
     let mut federation = Federation::of("c1 /: 10.0.0.1").service_record(spec(|spec| spec.ttl = 300));
     let fact = HostAddressesFact { addresses: vec!["10.0.0.7".parse().expect("an address")], ttl: Some(60) };
     let mut observations = service("c1", &["lb.aws.test"]);
-    observations.push(crate::federation::present(ObjectKey::host_addresses("lb.aws.test"), Fact::HostAddresses(fact)));
+    observations
+        .push(crate::records::federation::present(ObjectKey::host_addresses("lb.aws.test"), Fact::HostAddresses(fact)));
     federation.observe(observations);
     assert_eq!(federation.endpoints(RecordKind::Service), lines("P.example.com 60 A 10.0.0.7"));
 }
@@ -333,7 +334,7 @@ fn the_ttl_of_resolved_host_names_limits_the_records() {
 fn a_level_that_no_cluster_has_is_explained_by_the_cluster_without_a_region() {
     let federation =
         Federation::of("c1 us/us1: 10.20.30.1; c2 -/-: 10.20.30.2").service_record(ServiceRecordFact::default());
-    let name = format!("{}.eu.example.com", crate::federation::PREFIX).parse().expect("a name");
+    let name = format!("{}.eu.example.com", crate::records::federation::PREFIX).parse().expect("a name");
     let hints = federation.engine.explain(&name).hints;
     assert!(hints.iter().any(|hint| hint.starts_with("cluster c2: region")), "{hints:?}");
 }
@@ -342,9 +343,9 @@ fn a_level_that_no_cluster_has_is_explained_by_the_cluster_without_a_region() {
 fn a_level_that_is_left_out_is_explained_by_the_setting() {
     use mcdns_core::records::{EmptyLevels, Options};
     let mut federation = Federation::with(Options { empty_levels: EmptyLevels::Omit, ..Options::default() });
-    federation.observe(crate::federation::of("c1 us/us1: 10.20.30.1; c2 eu/eu1: -"));
+    federation.observe(crate::records::federation::of("c1 us/us1: 10.20.30.1; c2 eu/eu1: -"));
     let federation = federation.service_record(ServiceRecordFact::default());
-    let name = format!("{}.eu.example.com", crate::federation::PREFIX).parse().expect("a name");
+    let name = format!("{}.eu.example.com", crate::records::federation::PREFIX).parse().expect("a name");
     let record = federation.engine.explain(&name).record.expect("the name is a level of the record");
     assert!(record.holds.ends_with("emptyLevels: omit leaves it out"), "{}", record.holds);
 }

@@ -7,7 +7,7 @@ use mcdns_core::{
 };
 use rstest::rstest;
 
-use crate::federation::{Federation, created, host_object};
+use crate::records::federation::{Federation, created, host_object};
 
 /// `owner type ttl target / target`.
 fn rrset(line: &str) -> ForeignRrset {

@@ -10,7 +10,7 @@ use mcdns_core::{
     },
 };
 
-use crate::federation::{
+use crate::records::federation::{
     Federation, SYSTEM, backends, cluster, cluster_at, domain, gone, host_object, ingress_record, items, member,
     member_object, node, slice,
 };

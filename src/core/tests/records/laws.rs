@@ -15,7 +15,7 @@ use mcdns_core::{
 };
 use proptest::prelude::*;
 
-use crate::federation::{SYSTEM, items};
+use crate::records::federation::{SYSTEM, items};
 
 /// Few names, so that objects meet each other.
 fn label() -> impl Strategy<Value = String> {
@@ -218,13 +218,13 @@ proptest! {
         };
         let service = ObjectKey::member(&"c1".into(), Kind::Service, "test", &first);
         let place = format!("{region}/{zone}");
-        let mut observations = crate::federation::of("");
+        let mut observations = crate::records::federation::of("");
         observations.extend([
-            crate::federation::cluster_at("c1", &place, ConditionStatus::True),
-            crate::federation::cluster_at("c2", "eu/eu1", ConditionStatus::True),
-            crate::federation::member("c1"),
-            crate::federation::service_record("test", &first, spec),
-            crate::federation::present(service, Fact::LoadBalancer(items(&["10.0.0.1"]))),
+            crate::records::federation::cluster_at("c1", &place, ConditionStatus::True),
+            crate::records::federation::cluster_at("c2", "eu/eu1", ConditionStatus::True),
+            crate::records::federation::member("c1"),
+            crate::records::federation::service_record("test", &first, spec),
+            crate::records::federation::present(service, Fact::LoadBalancer(items(&["10.0.0.1"]))),
         ]);
         prop_assert_eq!(engine.observe(&observations, None).refused, []);
         for key in engine.record_keys() {

@@ -5,7 +5,7 @@ use mcdns_core::{
     model::{ConditionStatus, RecordKind, ServiceRecordFact},
 };
 
-use crate::federation::{Federation, cluster_at, domain, ingress, ingress_record, node, service_record};
+use crate::records::federation::{Federation, cluster_at, domain, ingress, ingress_record, node, service_record};
 
 /// Message and help of the findings with this code.
 fn told(federation: &Federation, code: &str) -> Vec<String> {

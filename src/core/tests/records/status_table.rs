@@ -11,7 +11,7 @@ use mcdns_core::{
 };
 use rstest::rstest;
 
-use crate::federation::{
+use crate::records::federation::{
     Federation, SYSTEM, cluster, cluster_at, domain, endpoints, gone, host_object, items, lines, member, member_object,
     node, of, placement, service, service_alone, service_record, slice,
 };
@@ -221,10 +221,10 @@ fn a_status_told_by_the_host_stands_in_for_an_unobserved_member() {
     assert_eq!(federation.status(RecordKind::Service), status_lines("example.com", "c1 us/us1: 10.20.30.1"));
     assert!(federation.findings().is_empty(), "{:?}", federation.findings());
     // It speaks for that Service alone, and for the clusters that it names.
-    federation.observe(vec![crate::federation::ingress_record("nginx", &["www.example.com"])]);
+    federation.observe(vec![crate::records::federation::ingress_record("nginx", &["www.example.com"])]);
     assert!(federation.conditions(RecordKind::Ingress).contains("Degraded:ClusterUnobserved"));
     assert!(federation.findings().contains(&"cluster-unobserved".to_owned()));
-    federation.observe(vec![gone(crate::federation::ingress_record("nginx", &[]).key)]);
+    federation.observe(vec![gone(crate::records::federation::ingress_record("nginx", &[]).key)]);
     federation.observe(vec![cluster_at("c2", "eu/eu1", ConditionStatus::True)]);
     assert!(federation.conditions(RecordKind::Service).contains("Degraded:ClusterUnobserved"));
     federation.observe(vec![gone(cluster_at("c2", "eu/eu1", ConditionStatus::True).key)]);
@@ -259,7 +259,7 @@ fn the_status_of_an_ingress_record_stands_in_where_no_member_is_seen() {
     federation.observe(vec![
         domain("galactic", "example.com"),
         cluster_at("c1", "us/us1", ConditionStatus::True),
-        crate::federation::ingress_record("nginx", &["www.example.com"]),
+        crate::records::federation::ingress_record("nginx", &["www.example.com"]),
         host_object(Kind::IngressStatus, "test", "nginx", told("10.20.30.1")),
     ]);
     assert!(federation.served().contains(&"www.example.com 180 A 10.20.30.1".to_owned()), "{:?}", federation.served());
@@ -323,8 +323,8 @@ fn labels_of_nodes_decide_the_locality_at_once() {
 fn ingress_records_follow_the_same_rules_without_the_endpoint_gate() {
     let mut federation = Federation::of("c1 us/us1: -; c2 !eu/eu1: -").ingress_record(&["foo.example.com"], 0);
     federation.observe(vec![
-        crate::federation::ingress("c1", &["10.20.30.1"]),
-        crate::federation::ingress("c2", &["10.20.30.2"]),
+        crate::records::federation::ingress("c1", &["10.20.30.1"]),
+        crate::records::federation::ingress("c2", &["10.20.30.2"]),
     ]);
     assert_eq!(federation.status(RecordKind::Ingress), ["no domain", "c1 /: 10.20.30.1", "c2 /: "]);
     let fact = mcdns_core::model::PlacementFact { clusters: Some(vec!["c2".into()]), selector: None };
@@ -346,7 +346,7 @@ fn entries_can_be_limited_to_clusters_with_targets() {
 fn a_slice_that_moves_to_another_service_leaves_the_first() {
     use mcdns_core::model::{EndpointsFact, Fact};
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1").service_record(ServiceRecordFact::default());
-    let other = EndpointsFact { service: "other".into(), ..crate::federation::backends(&[true]) };
+    let other = EndpointsFact { service: "other".into(), ..crate::records::federation::backends(&[true]) };
     federation.observe(vec![member_object("c1", Kind::EndpointSlice, "nginx-1", Fact::Endpoints(other))]);
     assert_eq!(federation.status(RecordKind::Service), status_lines("example.com", "c1 us/us1: "));
 }

@@ -11,7 +11,7 @@ use mcdns_core::{
     records::Options,
 };
 
-use crate::federation::{
+use crate::records::federation::{
     Federation, PREFIX, backends, cluster_at, domain, gone, items, member_object, of, resolves, service, service_record,
 };
 

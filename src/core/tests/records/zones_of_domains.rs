@@ -11,7 +11,7 @@ use mcdns_core::{
 
 use rstest::rstest;
 
-use crate::federation::{Federation, SYSTEM, created, domain, host_object, lines, of, service_record};
+use crate::records::federation::{Federation, SYSTEM, created, domain, host_object, lines, of, service_record};
 
 fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")
@@ -117,7 +117,8 @@ fn a_server_without_an_address_is_told_and_a_record_may_give_it_one() {
     let mut federation = federation.ingress_record(&["dns.example.com"], 0);
     assert_eq!(federation.findings(), Vec::<String>::new());
     let alias = ServiceRecordFact { dns_prefix: "dns".to_owned(), ..ServiceRecordFact::default() };
-    federation.observe(vec![crate::federation::gone(crate::federation::ingress_record("nginx", &[]).key)]);
+    federation
+        .observe(vec![crate::records::federation::gone(crate::records::federation::ingress_record("nginx", &[]).key)]);
     let federation = federation.service_record(alias);
     assert!(federation.message(RecordKind::Service, "Degraded").contains("must not point to a CNAME"));
 }
@@ -174,7 +175,7 @@ fn a_child_domain_is_delegated_with_glue() {
         zone(&federation, "eu.example.com"),
         ["eu.example.com NS ns1.eu.example.com.", "ns1.eu.example.com A 192.0.2.53"]
     );
-    federation.observe(vec![crate::federation::gone(domain("child", "eu.example.com").key)]);
+    federation.observe(vec![crate::records::federation::gone(domain("child", "eu.example.com").key)]);
     assert_eq!(zone(&federation, "example.com").len(), 2);
     assert!(federation.engine.snapshot().zone(&name("eu.example.com")).is_none());
 }
@@ -425,7 +426,7 @@ fn quotes_of_foreign_targets_are_those_of_master_files(
 fn the_names_of_a_zone_that_goes_are_changes_too() {
     let mut federation = Federation::with(options());
     federation.observe(vec![domain("a", "a.test"), domain("b", "b.test")]);
-    let update = federation.observe(vec![crate::federation::gone(domain("a", "a.test").key)]);
+    let update = federation.observe(vec![crate::records::federation::gone(domain("a", "a.test").key)]);
     assert_eq!(update.patch.removed_zones.len(), 1);
     let owners: Vec<String> = update.changes.iter().map(|change| change.owner.to_string()).collect();
     assert_eq!(owners, ["a.test", "ns1.a.test"]);

@@ -5,12 +5,12 @@ use std::fmt;
 use bolero::{Driver, TypeGenerator};
 use mcdns_serve::{AnswerCheck, Transport};
 
-use crate::{
+use crate::fuzz::{
     words::{Dice, class, name, opt, record, record_type, soa},
     world::{KEYS, LISTENERS, NOW, POLICIES, SNAPSHOTS},
 };
 
-/// A request on its way to a responder. Indices are those of [`World`](crate::world::World).
+/// A request on its way to a responder. Indices are those of [`World`](crate::fuzz::world::World).
 pub(crate) struct Exchange {
     pub(crate) request: Vec<u8>,
     pub(crate) transport: Transport,

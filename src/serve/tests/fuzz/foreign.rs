@@ -13,7 +13,7 @@ use std::{
 use bolero::produce;
 use fuzzing::check;
 
-use crate::{exchange::Exchange, laws, messages::respond, strict, world::World};
+use crate::fuzz::{exchange::Exchange, laws, messages::respond, strict, world::World};
 
 /// Debian's Python, which has Debian's dnspython; elsewhere the one in PATH.
 const DEBIAN_PYTHON: &str = "/usr/bin/python3";

@@ -12,7 +12,7 @@ use bolero::{Driver, TypeGenerator, produce};
 use fuzzing::check;
 use mcdns_serve::{Answer, Client, Listener, Policy, PolicyStore, Responder, Server, SnapshotStore, Transport};
 
-use crate::{exchange::Exchange, laws, words::Dice, world::World};
+use crate::fuzz::{exchange::Exchange, laws, words::Dice, world::World};
 
 /// Longer than any exchange takes on a busy machine.
 const LONG: Duration = Duration::from_mins(1);

@@ -3,7 +3,7 @@
 use hickory_proto::op::Message;
 use mcdns_serve::{ListenerOptions, Reply, Transport};
 
-use crate::{
+use crate::fuzz::{
     exchange::Exchange,
     strict::{self, Read, Record},
     world::NOW,

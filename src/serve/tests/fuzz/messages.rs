@@ -6,7 +6,7 @@ use bolero::produce;
 use fuzzing::check;
 use mcdns_serve::{Answer, Client, Reply, Responder, Transfer};
 
-use crate::{
+use crate::fuzz::{
     exchange::Exchange,
     laws, strict,
     world::{NOW, World},

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use bolero::Driver;
 
-use crate::world::{APEXES, LABELS, NAMES};
+use crate::fuzz::world::{APEXES, LABELS, NAMES};
 
 /// Random choices, provided by bolero. All choices come from here, so that a finding can be reproduced from its seed,
 /// and minimised.

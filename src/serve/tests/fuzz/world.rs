@@ -16,7 +16,7 @@ use mcdns_serve::{
     Responder, TransferHistory, ZonePolicy,
 };
 
-use crate::support;
+use crate::fuzz::support;
 
 /// 2023-11-14.
 pub(crate) const NOW: u64 = 1_700_000_000;

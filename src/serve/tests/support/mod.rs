@@ -2,6 +2,8 @@
 
 #![allow(dead_code, reason = "each test program uses its own part")]
 
+pub(crate) mod tcp;
+
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use hickory_proto::{

@@ -5,7 +5,7 @@ use support::route53::{Action, RecordSet, Route53, Routing};
 
 use ChangeAction::{Create, Delete, Upsert};
 
-use crate::client::{alias, change, client, refused, set, standing, weighted};
+use crate::route53::client::{alias, change, client, refused, set, standing, weighted};
 
 #[tokio::test]
 async fn records_are_created_changed_and_deleted() {

@@ -13,7 +13,7 @@ use support::route53::{Fault, RecordSet, Route53, Routing};
 
 use ChangeAction::Create;
 
-use crate::client::{change, client, http_client, set, standing, told};
+use crate::route53::client::{change, client, http_client, set, standing, told};
 
 #[tokio::test]
 async fn lists_come_in_order_and_in_pages() {

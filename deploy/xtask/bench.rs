@@ -1,0 +1,90 @@
+//! `cargo xtask bench`: builds for release and runs the benchmarks.
+
+use std::{
+    env,
+    path::{Path, PathBuf},
+};
+
+use clap::{Args, ValueEnum};
+
+use crate::{
+    instructions,
+    process::{cargo, command, run, search_path, target},
+};
+
+/// What to measure, and how.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct Benchmarks {
+    /// What to measure; everything when nothing is named.
+    #[arg(value_enum, value_name = "NAME")]
+    names: Vec<Benchmark>,
+    /// Rounds of the comparison with other name servers; the median counts.
+    #[arg(long, value_name = "N")]
+    rounds: Option<u32>,
+    /// Also build from nothing, in a folder of its own, and say how long that took.
+    #[arg(long)]
+    build: bool,
+    /// Print the table as Markdown, for docs/benchmarks.md.
+    #[arg(long)]
+    markdown: bool,
+}
+
+/// One benchmark; the package `bench` has the same names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Benchmark {
+    /// Processor time per query, memory, loading and transfers, against other name servers.
+    Dns,
+    /// The computation of a large federation, in this process, and one change in it.
+    Compute,
+    /// From a large federation directory to the first right answer.
+    Directory,
+    /// From a written file to the changed answer.
+    Follow,
+    /// From API servers to answers, and what that costs.
+    Control,
+    /// What publishers need, and how soon other systems answer.
+    Publish,
+    /// Size of the program, and with `--build` the time that it takes to build.
+    Build,
+}
+
+/// Builds for release, and measures with what was built.
+pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
+    let with_servers = wanted.names.is_empty() || wanted.names.contains(&Benchmark::Dns);
+    let mut folders: Vec<PathBuf> = search_path();
+    tools::debian::provide(top)?;
+    if with_servers {
+        folders.extend(tools::COREDNS.provide()?.parent().map(Path::to_owned));
+    }
+    run(&mut cargo(top, &["build", "--release", "--workspace"]))?;
+    let program = Path::new(&target(top)?).join("release/bench");
+    let mut bench = command(top, &program.to_string_lossy(), &[]);
+    bench.args(wanted.arguments()).env("PATH", env::join_paths(folders)?);
+    if with_servers {
+        bench.arg(format!("--instructions={:.0}", instructions::counted(top)?));
+    }
+    run(&mut bench)
+}
+
+impl Benchmarks {
+    /// The same as arguments of the program that measures.
+    fn arguments(&self) -> Vec<String> {
+        let names = self.names.iter().filter_map(ValueEnum::to_possible_value).map(|value| value.get_name().to_owned());
+        let rounds = self.rounds.iter().map(|rounds| format!("--rounds={rounds}"));
+        let build = self.build.then(|| "--build".to_owned());
+        let markdown = self.markdown.then(|| "--markdown".to_owned());
+        names.chain(rounds).chain(build).chain(markdown).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_to_measure_is_handed_on() {
+        let wanted = Benchmarks { names: vec![Benchmark::Dns], rounds: Some(5), build: false, markdown: true };
+        assert_eq!(wanted.arguments(), ["dns", "--rounds=5", "--markdown"]);
+        assert_eq!(Benchmarks::default().arguments(), Vec::<String>::new());
+    }
+}

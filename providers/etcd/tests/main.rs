@@ -1,0 +1,5 @@
+//! The etcd publisher against a real etcd.
+
+mod battery;
+mod etcd;
+mod outage;

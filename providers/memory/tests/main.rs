@@ -1,0 +1,5 @@
+//! The publishing loop with the in-memory publisher.
+
+mod battery;
+mod publish_loop;
+mod restart;

@@ -1,0 +1,8 @@
+//! The Route 53 publisher against an in-process Route 53.
+
+mod battery;
+mod calls;
+mod common;
+mod records;
+mod refusals;
+mod zones;

@@ -1,0 +1,9 @@
+//! The writer and the Lease against an in-process API server.
+
+mod clusters;
+mod groups;
+mod kept;
+mod lease;
+mod records;
+mod refusals;
+mod support;

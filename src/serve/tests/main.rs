@@ -1,0 +1,26 @@
+//! Tests of the public API of the DNS server.
+
+mod allocations;
+mod answers;
+mod edns;
+mod encrypted;
+mod followers;
+mod foreign;
+mod fuzz;
+mod handover;
+mod notify;
+mod quic;
+mod random;
+mod rate_limit;
+mod record_types;
+mod service_bindings;
+mod signatures;
+mod skydns;
+mod sockets;
+mod streams;
+mod support;
+mod taps;
+#[path = "support/traffic.rs"]
+mod traffic;
+mod transfers;
+mod wildcard;

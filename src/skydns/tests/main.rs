@@ -1,0 +1,4 @@
+//! Tests of SkyDNS key semantics.
+
+mod cost;
+mod vectors;

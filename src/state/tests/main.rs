@@ -1,0 +1,3 @@
+//! Tests of the public API of the state directory.
+
+mod fuzz;

@@ -1,0 +1,140 @@
+//! Builds Go programs, and provides a Go toolchain if there is none.
+
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+    process::{self, Command},
+};
+
+use anyhow::{Context, bail};
+
+use crate::{
+    cache,
+    console::say,
+    debian,
+    process::{command, find, output, run},
+};
+
+/// The oldest Go that downloads the toolchain that a module requires.
+const GO_THAT_FETCHES: (u32, u32) = (1, 21);
+/// The toolchain to download with an older Go. Its checksum is verified like that of any module.
+const GO: &str = "1.26.8";
+const PROXY_HELP: &str = "Go must reach a module proxy; see `go env GOPROXY`";
+
+/// Installs `package@version` in the directory `bin`.
+pub(crate) fn install(here: &Path, package: &str, bin: &Path) -> anyhow::Result<()> {
+    run(go(here, "install")?.args(["-ldflags=-s -w", package]).env("GOBIN", bin)).context(PROXY_HELP)
+}
+
+/// Builds `package` with the sources that `module` pins.
+pub(crate) fn build(module: &Path, package: &str, version: &str, file: &Path) -> anyhow::Result<()> {
+    run(go(module, "build")?.arg(linker_flags(version)).arg("-o").arg(file).arg(package)).context(PROXY_HELP)
+}
+
+/// Kubernetes programs learn their version from the linker. Other programs ignore these variables.
+fn linker_flags(version: &str) -> String {
+    let mut parts = version.split('.');
+    let (major, minor) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let variables = [("gitVersion", &*format!("v{version}")), ("gitMajor", major), ("gitMinor", minor)]
+        .map(|(name, value)| format!("-X k8s.io/component-base/version.{name}={value}"));
+    format!("-ldflags=-s -w {}", variables.join(" "))
+}
+
+/// A Go command that saves compile time on debug information and garbage collection.
+fn go(folder: &Path, verb: &str) -> anyhow::Result<Command> {
+    let program = provide_go(folder, &cache()?)?;
+    let mut go = command(folder, &program.to_string_lossy(), &[verb, "-gcflags=all=-dwarf=false"]);
+    go.envs([("GOFLAGS", "-mod=readonly"), ("CGO_ENABLED", "0"), ("GOTOOLCHAIN", "auto"), ("GOGC", "400")]);
+    Ok(go)
+}
+
+/// A Go that builds, or fetches the Go that builds: the one that is installed, Debian's, or one that Debian's fetches.
+fn provide_go(top: &Path, cache: &Path) -> anyhow::Result<PathBuf> {
+    let kept = cache.join(format!("go-{GO}/bin/go"));
+    let known = || find("go").or_else(|| Some(PathBuf::from(debian::GO)).filter(|go| go.is_file()));
+    let installed = known().filter(|go| fetches(top, go)).or_else(|| Some(kept.clone()).filter(|go| go.is_file()));
+    if let Some(go) = installed {
+        return Ok(go);
+    }
+    if known().is_none() {
+        say(format_args!("Go is missing"));
+        debian::provide_go(top)?;
+    }
+    let go = known().context("Go was installed and is not found")?;
+    if fetches(top, &go) {
+        return Ok(go);
+    }
+    fetch(top, &go, &kept)?;
+    Ok(kept)
+}
+
+/// True if it is new enough to fetch what it lacks.
+fn fetches(top: &Path, go: &Path) -> bool {
+    let told = output(command(top, &go.to_string_lossy(), &["version"]).env("GOTOOLCHAIN", "local"));
+    told.is_ok_and(|told| version(&told).is_some_and(|version| version >= GO_THAT_FETCHES))
+}
+
+/// What `go version` says, as in `go version go1.26.8 linux/amd64`.
+fn version(told: &str) -> Option<(u32, u32)> {
+    let mut parts = told.split(' ').nth(2)?.strip_prefix("go")?.split(['.', 'r', 'b']);
+    Some((parts.next()?.parse().ok()?, parts.next()?.trim().parse().ok()?))
+}
+
+/// Has an old Go fetch a new one, which the module proxy has as a module, and makes of it what a new Go would: modules
+/// carry no rights to execute, and no `go.mod` below the top.
+fn fetch(top: &Path, go: &Path, kept: &Path) -> anyhow::Result<()> {
+    say(format_args!("{} is too old; Go {GO} is fetched through the module proxy", go.display()));
+    let go = go.to_string_lossy();
+    let host = output(&mut command(top, &go, &["env", "GOHOSTOS", "GOHOSTARCH"]))?;
+    let (system, machine) = host.trim().split_once('\n').context("Go does not say what it runs on")?;
+    let wanted = format!("golang.org/toolchain@v0.0.1-go{GO}.{system}-{machine}");
+    // Old ones refuse flags of new ones, and a module of ours is no concern of this.
+    let told = output(
+        command(Path::new("/"), &go, &["mod", "download", "-json", &wanted])
+            .env("GOFLAGS", "")
+            .env("GO111MODULE", "on"),
+    )
+    .with_context(|| format!("Go {GO} could not be fetched; install a Go of version 1.21 or later"))?;
+    let told: serde_json::Value = serde_json::from_str(&told).context("Go does not say where a module lies")?;
+    let module = told["Dir"].as_str().context("Go does not say where a module lies")?;
+
+    let place = kept.parent().and_then(Path::parent).context("Go lies in a folder")?;
+    let draft = place.with_file_name(format!(".go-draft-{}", process::id()));
+    fs::create_dir_all(place.parent().context("a cache has a folder")?)?;
+    run(&mut command(top, "cp", &["--recursive", module, &draft.to_string_lossy()]))?;
+    run(&mut command(top, "chmod", &["--recursive", "u+w", &draft.to_string_lossy()]))?;
+    for folder in ["bin", &format!("pkg/tool/{system}_{machine}")] {
+        for program in fs::read_dir(draft.join(folder))? {
+            fs::set_permissions(program?.path(), fs::Permissions::from_mode(0o755))?;
+        }
+    }
+    for folder in ["src", "src/cmd"] {
+        fs::rename(draft.join(folder).join("_go.mod"), draft.join(folder).join("go.mod"))?;
+    }
+    if fs::rename(&draft, place).is_err() && !kept.is_file() {
+        bail!("Go {GO} could not be put into {}", place.display());
+    }
+    // Somebody else may have been faster.
+    let _ = fs::remove_dir_all(&draft);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_of_go_are_read_and_compared() {
+        assert_eq!(version("go version go1.26.8 linux/amd64\n"), Some((1, 26)));
+        assert_eq!(version("go version go1.21rc2 linux/amd64\n"), Some((1, 21)));
+        assert!(version("go version go1.19 linux/amd64").expect("a version") < GO_THAT_FETCHES);
+        assert_eq!(version("go version devel +abc"), None);
+    }
+
+    #[test]
+    fn kubernetes_programs_are_linked_with_their_version() {
+        let flags = linker_flags("1.35.4");
+        assert!(flags.contains("gitVersion=v1.35.4") && flags.ends_with("gitMinor=35"), "{flags}");
+    }
+}

@@ -1,0 +1,209 @@
+//! The external programs that tests run, each installed when it is first needed.
+//!
+//! A [`Tool`] lives in `$XDG_CACHE_HOME/mcdns/tools/NAME-VERSION/bin` (by default below `~/.cache`), so all checkouts
+//! share it. It comes from conda-forge if `micromamba` exists and a package does, and is otherwise built from source.
+//! Programs on the `PATH` are not used, because goldens depend on exact versions.
+
+pub mod console;
+pub mod debian;
+mod go;
+mod moto;
+pub mod process;
+
+use std::{
+    env,
+    fs::{self, File},
+    path::{Path, PathBuf},
+    time::Instant,
+};
+
+use anyhow::{Context as _, Result, ensure};
+
+use console::{say, time};
+use process::{cargo, command, find, run};
+
+/// The Kubernetes API server.
+pub const KUBE_APISERVER: Tool = Tool {
+    name: "kube-apiserver",
+    version: "1.35.4",
+    recipe: Recipe::GoModule { module: "kube-apiserver", package: "k8s.io/kubernetes/cmd/kube-apiserver" },
+    conda: Some(("kubernetes-server", "1.34.3")),
+};
+/// The Kubernetes CLI, which includes Kustomize.
+pub const KUBECTL: Tool = Tool {
+    name: "kubectl",
+    version: "1.35.4",
+    recipe: Recipe::GoModule { module: "kube-apiserver", package: "k8s.io/kubernetes/cmd/kubectl" },
+    conda: Some(("kubernetes-client", "1.34.3")),
+};
+/// Helm 3.
+pub const HELM: Tool = Tool {
+    name: "helm",
+    version: "3.22.0",
+    recipe: Recipe::GoInstall("helm.sh/helm/v3/cmd/helm"),
+    conda: Some(("kubernetes-helm", "3.19.0")),
+};
+/// CoreDNS.
+pub const COREDNS: Tool =
+    Tool { name: "coredns", version: "1.14.7", recipe: Recipe::GoInstall("github.com/coredns/coredns"), conda: None };
+/// external-dns.
+pub const EXTERNAL_DNS: Tool = Tool {
+    name: "external-dns",
+    version: "0.21.0",
+    recipe: Recipe::GoInstall("sigs.k8s.io/external-dns"),
+    conda: None,
+};
+/// The OpenTelemetry Collector.
+pub const COLLECTOR: Tool = Tool {
+    name: "otelcol",
+    version: "0.165.0",
+    recipe: Recipe::GoModule { module: "otelcol", package: "." },
+    conda: None,
+};
+/// moto, a mock of AWS.
+pub const MOTO: Tool = Tool { name: "moto_server", version: "5.2.1", recipe: Recipe::Moto, conda: None };
+/// The checker of dependency licences.
+pub const CARGO_DENY: Tool =
+    Tool { name: "cargo-deny", version: "0.20.2", recipe: Recipe::Crate, conda: Some(("cargo-deny", "0.19.0")) };
+/// The last release of mcdns, for upgrade tests.
+pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "976648e", recipe: Recipe::Commit, conda: None };
+
+/// An external program at a pinned version.
+#[derive(Debug)]
+pub struct Tool {
+    /// File name of the executable.
+    name: &'static str,
+    /// The version that `recipe` builds.
+    version: &'static str,
+    recipe: Recipe,
+    /// Name and version of a conda-forge package that saves the build.
+    conda: Option<(&'static str, &'static str)>,
+}
+
+/// How a tool is built from source.
+#[derive(Debug)]
+enum Recipe {
+    /// `go install` of this package.
+    GoInstall(&'static str),
+    /// `go build` in a module beside this file, which pins the sources.
+    GoModule { module: &'static str, package: &'static str },
+    /// A Python virtual environment with moto's pinned requirements.
+    Moto,
+    /// `cargo install` from the registry.
+    Crate,
+    /// A commit of this repository.
+    Commit,
+}
+
+impl Tool {
+    /// Returns the path of the executable, installing it first if necessary.
+    pub fn provide(&self) -> Result<PathBuf> {
+        let cache = cache()?;
+        if let Some((package, version)) = self.conda.filter(|_| find("micromamba").is_some()) {
+            match install_once(&cache, self.name, version, |prefix| conda(package, version, prefix)) {
+                Ok(file) => return Ok(file),
+                Err(error) => say(format_args!("{error:#}; falling back to a build from source")),
+            }
+        }
+        install_once(&cache, self.name, self.version, |prefix| self.build(prefix))
+    }
+
+    /// [`Tool::provide`] for tests.
+    ///
+    /// # Panics
+    ///
+    /// If the tool cannot be installed.
+    #[track_caller]
+    pub fn path(&self) -> PathBuf {
+        self.provide().expect("a required tool")
+    }
+
+    fn build(&self, prefix: &Path) -> Result<()> {
+        let (here, bin) = (Path::new(env!("CARGO_MANIFEST_DIR")), prefix.join("bin"));
+        let install = |folder: &Path, arguments: &[&str]| {
+            run(cargo(folder, &["install", "--locked", "--debug", "--root"]).arg(prefix).args(arguments))
+        };
+        match self.recipe {
+            Recipe::GoInstall(package) => go::install(here, &format!("{package}@v{}", self.version), &bin),
+            Recipe::GoModule { module, package } => {
+                go::build(&here.join(module), package, self.version, &bin.join(self.name))
+            }
+            Recipe::Moto => moto::install(here, prefix),
+            Recipe::Crate => install(here, &[self.name, "--version", self.version]),
+            Recipe::Commit => {
+                let source = prefix.join("source");
+                run(command(here, "git", &["clone", "--quiet", "--no-checkout", "../.."]).arg(&source))?;
+                run(&mut command(&source, "git", &["checkout", "--quiet", self.version]))
+                    .context("the commit is missing; in a shallow clone, run `git fetch --unshallow`")?;
+                install(&source, &["--path", ".", "--target-dir", "target"])?;
+                Ok(fs::remove_dir_all(source)?)
+            }
+        }
+    }
+}
+
+/// Runs `install` on an absent prefix, unless an earlier call has completed. Concurrent callers wait for each other.
+fn install_once(cache: &Path, name: &str, version: &str, install: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+    let prefix = cache.join(format!("{name}-{version}"));
+    let (file, marker) = (prefix.join("bin").join(name), prefix.join(".complete"));
+    fs::create_dir_all(cache).with_context(|| format!("cannot create {}", cache.display()))?;
+    let lock = File::create(cache.join(format!(".{name}.lock")))?;
+    lock.lock()?;
+    if !(marker.exists() && file.is_file()) {
+        say(format_args!("installing {name} {version} in {}", prefix.display()));
+        let started = Instant::now();
+        if prefix.exists() {
+            fs::remove_dir_all(&prefix).with_context(|| format!("cannot remove {}", prefix.display()))?;
+        }
+        install(&prefix).with_context(|| format!("cannot install {name} {version}"))?;
+        ensure!(file.is_file(), "the installation did not create {}", file.display());
+        File::create(marker)?;
+        say(format_args!("installed {name} in {}", time(started.elapsed())));
+    }
+    Ok(file)
+}
+
+fn conda(package: &str, version: &str, prefix: &Path) -> Result<()> {
+    let create = ["create", "--quiet", "--yes", "--no-deps", "--override-channels", "--channel", "conda-forge"];
+    run(command(Path::new("/"), "micromamba", &create).arg("--prefix").arg(prefix).arg(format!("{package}={version}")))
+}
+
+fn cache() -> Result<PathBuf> {
+    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let cache = cache.or_else(|| env::var_os("HOME").map(|home| Path::new(&home).join(".cache")));
+    Ok(cache.context("no cache directory; set XDG_CACHE_HOME or HOME")?.join("mcdns/tools"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn write(prefix: &Path, text: &str) -> Result<()> {
+        fs::create_dir_all(prefix.join("bin"))?;
+        Ok(fs::write(prefix.join("bin/tool"), text)?)
+    }
+
+    #[test]
+    fn an_interrupted_installation_is_repeated_and_a_complete_one_is_not() {
+        let cache = tempfile::tempdir().unwrap();
+        let interrupted = |prefix: &Path| write(prefix, "half").and(Err(anyhow::anyhow!("interrupted")));
+        assert!(install_once(cache.path(), "tool", "1", interrupted).is_err());
+        for text in ["whole", "again"] {
+            let file = install_once(cache.path(), "tool", "1", |prefix| write(prefix, text)).unwrap();
+            assert_eq!(fs::read_to_string(file).unwrap(), "whole");
+        }
+    }
+
+    #[test]
+    fn pinned_sources_match_the_versions() {
+        for tool in [KUBE_APISERVER, KUBECTL] {
+            assert!(include_str!("kube-apiserver/go.mod").contains(&format!("k8s.io/kubernetes v{}\n", tool.version)));
+        }
+        assert!(include_str!("otelcol/go.mod").contains(&format!("otelcol v{}\n", COLLECTOR.version)));
+        let requirements = include_str!("moto/requirements.txt");
+        assert!(requirements.lines().any(|line| line == format!("moto=={}", MOTO.version)));
+        for line in requirements.lines().filter(|line| !line.starts_with('#')) {
+            assert!(line.split_once("==").is_some_and(|(_, version)| !version.is_empty()), "{line} is not pinned");
+        }
+    }
+}

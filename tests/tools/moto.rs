@@ -1,0 +1,31 @@
+//! Installs moto in a Python virtual environment.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use crate::{
+    debian,
+    process::{command, find, output, run},
+};
+
+/// Creates the environment at `prefix`. `here` is the directory of this crate.
+pub(crate) fn install(here: &Path, prefix: &Path) -> anyhow::Result<()> {
+    run(command(here, &provide_python(here)?.to_string_lossy(), &["-m", "venv"]).arg(prefix))?;
+    let install = ["install", "--quiet", "--disable-pip-version-check", "--no-deps", "-r", "moto/requirements.txt"];
+    run(&mut command(here, &prefix.join("bin/pip").to_string_lossy(), &install))
+        .context("pip must reach a package index; see `pip config list`")
+}
+
+/// A Python that can make environments: the one that is found first, else Debian's.
+fn provide_python(top: &Path) -> anyhow::Result<PathBuf> {
+    let able = |python: &PathBuf| {
+        output(&mut command(top, &python.to_string_lossy(), &["-c", "import ensurepip, venv"])).is_ok()
+    };
+    if let Some(python) = find("python3").filter(able) {
+        return Ok(python);
+    }
+    debian::provide_python(top)?;
+    let debian = PathBuf::from("/usr/bin/python3");
+    find("python3").filter(able).or_else(|| Some(debian).filter(able)).context("Python was installed and is not found")
+}
