@@ -5,8 +5,8 @@
 //! learns with each datagram which address it was sent to (`IP_PKTINFO`, ip(7); `IPV6_RECVPKTINFO`, RFC 3542 section
 //! 6), and uses it as the source of the answer. For link-local addresses that includes the interface.
 //!
-//! Nothing is allocated for a query: `sendmmsg` with one message uses headers that are allocated once, whereas the
-//! `sendmsg` of nix allocates them each time.
+//! On Linux nothing is allocated for a query: `sendmmsg` with one message reuses its headers. Other systems use the
+//! `sendmsg` of nix, which allocates them each time.
 
 use std::{
     io::{IoSlice, IoSliceMut},
@@ -14,11 +14,15 @@ use std::{
     os::fd::AsRawFd as _,
 };
 
+#[cfg(target_os = "linux")]
 use nix::{
-    cmsg_space, libc,
+    cmsg_space,
+    sys::socket::{MultiHeaders, sendmmsg},
+};
+use nix::{
+    libc,
     sys::socket::{
-        ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, SockaddrStorage, recvmsg, sendmmsg, sendto,
-        setsockopt, sockopt,
+        ControlMessage, ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, sendmsg, sendto, setsockopt, sockopt,
     },
 };
 use rustix::io::Errno;
@@ -33,7 +37,9 @@ pub(crate) struct Wildcard<'s> {
     socket: &'s UdpSocket,
     control: Control,
     /// For IPv4 and IPv6 answers; the room of a header must match its control message exactly.
+    #[cfg(target_os = "linux")]
     headers_v4: MultiHeaders<SockaddrStorage>,
+    #[cfg(target_os = "linux")]
     headers_v6: MultiHeaders<SockaddrStorage>,
 }
 
@@ -75,9 +81,24 @@ impl<'s> Wildcard<'s> {
         socket.local_addr().is_ok_and(is_wildcard).then(|| Self {
             socket,
             control: Control([0; CONTROL]),
+            #[cfg(target_os = "linux")]
             headers_v4: MultiHeaders::preallocate(1, Some(cmsg_space!(libc::in_pktinfo))),
+            #[cfg(target_os = "linux")]
             headers_v6: MultiHeaders::preallocate(1, Some(cmsg_space!(libc::in6_pktinfo))),
         })
+    }
+}
+
+impl Route {
+    /// Sends an answer with POSIX calls only.
+    fn send_portably(&self, socket: &UdpSocket, answer: &[u8]) -> Result<(), Errno> {
+        let (socket, flags) = (socket.as_raw_fd(), MsgFlags::empty());
+        let info = match &self.from {
+            Source::V4(info) => ControlMessage::Ipv4PacketInfo(info),
+            Source::V6(info) => ControlMessage::Ipv6PacketInfo(info),
+            Source::Kernel => return sendto(socket, answer, &self.to, flags).map(|_| ()).map_err(errno),
+        };
+        sendmsg(socket, &[IoSlice::new(answer)], &[info], flags, Some(&self.to)).map(|_| ()).map_err(errno)
     }
 }
 
@@ -104,14 +125,18 @@ impl Exchange for Wildcard<'_> {
         Ok(Some((received.bytes, address, Route { to, from: from.unwrap_or(Source::Kernel) })))
     }
 
+    #[cfg(not(target_os = "linux"))]
+    fn send(&mut self, answer: &[u8], route: &Route) -> Result<(), Errno> {
+        route.send_portably(self.socket, answer)
+    }
+
+    #[cfg(target_os = "linux")]
     fn send(&mut self, answer: &[u8], route: &Route) -> Result<(), Errno> {
         let socket = self.socket.as_raw_fd();
         let (headers, info) = match &route.from {
             Source::V4(info) => (&mut self.headers_v4, ControlMessage::Ipv4PacketInfo(info)),
             Source::V6(info) => (&mut self.headers_v6, ControlMessage::Ipv6PacketInfo(info)),
-            Source::Kernel => {
-                return sendto(socket, answer, &route.to, MsgFlags::empty()).map(|_| ()).map_err(errno);
-            }
+            Source::Kernel => return route.send_portably(self.socket, answer),
         };
         let slices = [[IoSlice::new(answer)]];
         sendmmsg(socket, headers, &slices, [Some(route.to)], [info], MsgFlags::empty()).map(|_| ()).map_err(errno)
@@ -123,7 +148,11 @@ impl Source {
     fn of(message: ControlMessageOwned) -> Option<Self> {
         match message {
             // The interface is left to the routing table, as the routes there and back may differ.
-            ControlMessageOwned::Ipv4PacketInfo(info) => Some(Self::V4(libc::in_pktinfo { ipi_ifindex: 0, ..info })),
+            ControlMessageOwned::Ipv4PacketInfo(info) => {
+                // macOS reports the destination only in `ipi_addr`.
+                let source = if info.ipi_spec_dst.s_addr == 0 { info.ipi_addr } else { info.ipi_spec_dst };
+                Some(Self::V4(libc::in_pktinfo { ipi_ifindex: 0, ipi_spec_dst: source, ..info }))
+            }
             ControlMessageOwned::Ipv6PacketInfo(info) => {
                 let address = Ipv6Addr::from(info.ipi6_addr.s6_addr);
                 if address.is_multicast() {
@@ -169,6 +198,21 @@ mod tests {
             assert_eq!(counted.count_total, 0, "{counted:?}");
             let (length, from) = client.recv_from(&mut request).expect("an answer");
             assert_eq!((&request[..length], from), (&b"answer"[..], (asked, port).into()));
+        }
+    }
+
+    #[test]
+    fn the_portable_path_answers_from_the_queried_address() {
+        for (wildcard, local, queried) in [("0.0.0.0:0", "127.0.0.1:0", "127.0.0.7"), ("[::]:0", "[::1]:0", "::1")] {
+            let server = udp_socket(wildcard.parse().unwrap(), false).unwrap();
+            let queried = SocketAddr::new(queried.parse().unwrap(), server.local_addr().unwrap().port());
+            let client = UdpSocket::bind(local).unwrap();
+            client.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+            client.send_to(b"query", queried).unwrap();
+            let mut buffer = [0; 512];
+            let (_, _, route) = Wildcard::new(&server).unwrap().receive(&mut buffer, true).unwrap().unwrap();
+            route.send_portably(&server, b"answer").unwrap();
+            assert_eq!(client.recv_from(&mut buffer).unwrap(), (6, queried));
         }
     }
 

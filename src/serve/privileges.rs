@@ -21,9 +21,7 @@
 
 use nix::{
     errno::Errno,
-    unistd::{
-        Gid, Group, Uid, User, getegid, geteuid, getgid, getgroups, getuid, setgroups, setresgid, setresuid, setuid,
-    },
+    unistd::{Gid, Group, Uid, User, getegid, geteuid, getgid, getuid, setgid, setuid},
 };
 use thiserror::Error;
 
@@ -85,16 +83,29 @@ pub fn drop_privileges(user: &str, group: Option<&str>) -> Result<(), PrivilegeE
     }
     let refused = |call| move |source| PrivilegeError::Refused { user: user.to_owned(), call, source };
     // In this order, because only root can change groups.
-    setgroups(&[gid]).map_err(refused("setgroups"))?;
-    setresgid(gid, gid, gid).map_err(refused("setresgid"))?;
-    setresuid(uid, uid, uid).map_err(refused("setresuid"))?;
+    keep_only_group(gid).map_err(refused("setgroups"))?;
+    // For root, these POSIX calls set the real, effective and saved IDs.
+    setgid(gid).map_err(refused("setgid"))?;
+    setuid(uid).map_err(refused("setuid"))?;
     let is_done = getuid() == uid && geteuid() == uid && getgid() == gid && getegid() == gid;
-    let has_groups = getgroups().is_ok_and(|groups| groups.iter().all(|&other| other == gid));
-    if !is_done || !has_groups || setuid(Uid::from_raw(0)).is_ok() {
+    if !is_done || setuid(Uid::from_raw(0)).is_ok() {
         return Err(PrivilegeError::Regained(user.to_owned()));
     }
     tracing::info!(uid = uid.as_raw(), gid = gid.as_raw(), "privileges were dropped");
     Ok(())
+}
+
+/// Removes all supplementary groups except `gid`.
+#[cfg(not(target_vendor = "apple"))]
+fn keep_only_group(gid: Gid) -> Result<(), Errno> {
+    nix::unistd::setgroups(&[gid])?;
+    if nix::unistd::getgroups()?.iter().all(|&other| other == gid) { Ok(()) } else { Err(Errno::EPERM) }
+}
+
+/// On macOS a directory service decides group membership. Refusing to start is safer than keeping root's groups.
+#[cfg(target_vendor = "apple")]
+fn keep_only_group(_: Gid) -> Result<(), Errno> {
+    Err(Errno::ENOTSUP)
 }
 
 fn find_user(user: &str) -> Result<(Uid, Gid), PrivilegeError> {

@@ -11,12 +11,10 @@ use std::{
 };
 
 use rustix::{
-    net::{
-        AddressFamily, SocketFlags, SocketType, bind, connect, listen, socket_with,
-        sockopt::{self, Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery},
-    },
+    net::{bind, connect, listen, sockopt},
     process::{Resource, Rlimit, getrlimit, setrlimit},
 };
+use socket2::{Domain, Socket, Type as SocketType};
 use thiserror::Error;
 
 use crate::{
@@ -229,9 +227,10 @@ fn prepare_udp(socket: &UdpSocket, address: SocketAddr) -> io::Result<()> {
     let _ = sockopt::set_socket_recv_buffer_size(socket, RECEIVE_BUFFER);
     // Answers normally fit every path. Forged ICMP messages about the path MTU must not make us send fragments, into
     // which others could slip theirs (RFC 9715); BIND, NSD and Knot do the same.
+    #[cfg(target_os = "linux")]
     let _ = match address {
-        SocketAddr::V4(_) => sockopt::set_ip_mtu_discover(socket, Ipv4PathMtuDiscovery::OMIT),
-        SocketAddr::V6(_) => sockopt::set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::OMIT),
+        SocketAddr::V4(_) => sockopt::set_ip_mtu_discover(socket, sockopt::Ipv4PathMtuDiscovery::OMIT),
+        SocketAddr::V6(_) => sockopt::set_ipv6_mtu_discover(socket, sockopt::Ipv6PathMtuDiscovery::OMIT),
     };
     if packet_info::is_wildcard(address) {
         packet_info::enable(socket, address)?;
@@ -241,8 +240,7 @@ fn prepare_udp(socket: &UdpSocket, address: SocketAddr) -> io::Result<()> {
 }
 
 fn new_socket(address: SocketAddr, socket_type: SocketType) -> io::Result<OwnedFd> {
-    let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let socket = socket_with(family, socket_type, SocketFlags::CLOEXEC, None)?;
+    let socket = OwnedFd::from(Socket::new(Domain::for_address(address), socket_type, None)?);
     if address.is_ipv6() {
         // So that `0.0.0.0` and `[::]` can both be listened on.
         sockopt::set_ipv6_v6only(&socket, true)?;
@@ -268,15 +266,15 @@ fn advice(error: &io::Error) -> &'static str {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
 
     #[test]
     fn what_is_said_of_a_path_by_icmp_makes_no_fragments() {
         let v4 = udp_socket((Ipv4Addr::LOCALHOST, 0).into(), true).expect("a socket");
-        assert_eq!(sockopt::ip_mtu_discover(&v4), Ok(Ipv4PathMtuDiscovery::OMIT));
+        assert_eq!(sockopt::ip_mtu_discover(&v4), Ok(sockopt::Ipv4PathMtuDiscovery::OMIT));
         let v6 = udp_socket((Ipv6Addr::LOCALHOST, 0).into(), true).expect("a socket");
-        assert_eq!(sockopt::ipv6_mtu_discover(&v6), Ok(Ipv6PathMtuDiscovery::OMIT));
+        assert_eq!(sockopt::ipv6_mtu_discover(&v6), Ok(sockopt::Ipv6PathMtuDiscovery::OMIT));
     }
 }

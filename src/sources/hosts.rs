@@ -131,7 +131,7 @@ impl HostsFile {
     /// Follows the file on a thread of its own until the [`Follower`] is dropped or the receiver is gone.
     pub fn watch(self, sender: Sender<Batch>) -> io::Result<Follower> {
         let (stop, notices) = mpsc::channel();
-        let watches = Watches::start(stop.clone()).ok();
+        let watches = if Watches::SUPPORTED { Watches::start(stop.clone()).ok() } else { None };
         let mut engine = Engine { hosts: self, pending: Pending::new(QUIET), watches, steps: Vec::new() };
         Follower::spawn("hosts", stop, move || engine.run(&notices, &sender))
     }

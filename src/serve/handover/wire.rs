@@ -18,15 +18,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use nix::unistd::{Uid, geteuid};
 use rustix::{
     cmsg_space,
     event::{PollFd, PollFlags, Timespec, poll},
-    io::Errno,
+    io::{Errno, FdFlags, fcntl_setfd},
     net::{
         RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, ReturnFlags, SendAncillaryBuffer, SendAncillaryMessage,
-        SendFlags, recvmsg, sendmsg, sockopt,
+        SendFlags, recvmsg, sendmsg,
     },
-    process::geteuid,
 };
 
 use super::HandOverError;
@@ -39,6 +39,16 @@ pub(super) const MOST_SOCKETS: usize = 64;
 const LONGEST: usize = 16 * 1024;
 /// Time limit for receiving the rest of a message, and for sending one.
 const WHOLE_WITHIN: Duration = Duration::from_secs(10);
+/// Where `MSG_NOSIGNAL` is missing, it is enough that Rust programs ignore `SIGPIPE`.
+const SEND_FLAGS: SendFlags = cfg_select! {
+    target_os = "linux" => SendFlags::NOSIGNAL,
+    _ => SendFlags::empty(),
+};
+/// Linux marks received descriptors close-on-exec atomically; elsewhere that takes a second call.
+const RECEIVE_FLAGS: RecvFlags = cfg_select! {
+    target_os = "linux" => RecvFlags::CMSG_CLOEXEC,
+    _ => RecvFlags::empty(),
+};
 
 /// One message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,8 +94,7 @@ impl Connection {
     /// Refuses peers that run as neither our own user nor root. With `root_trusts`, root accepts an old process of any
     /// user: it is about to become that user, and the path is from its own settings.
     pub(super) fn check_peer(&self, root_trusts: bool) -> Result<(), HandOverError> {
-        let peer = sockopt::socket_peercred(&self.0).map_err(|error| HandOverError::Gone(error.into()))?;
-        let (own, uid) = (geteuid(), peer.uid);
+        let (own, uid) = (geteuid(), peer_user(&self.0).map_err(HandOverError::Gone)?);
         if uid.is_root() || uid == own || root_trusts && own.is_root() {
             return Ok(());
         }
@@ -99,22 +108,29 @@ impl Connection {
         let mut control = SendAncillaryBuffer::new(&mut room);
         let fits = sockets.is_empty() || control.push(SendAncillaryMessage::ScmRights(sockets));
         debug_assert!(fits && text.len() <= LONGEST, "the caller divides what is long");
-        let sent = sendmsg(&self.0, &[IoSlice::new(&length)], &mut control, SendFlags::NOSIGNAL);
+        let sent = sendmsg(&self.0, &[IoSlice::new(&length)], &mut control, SEND_FLAGS);
         sent.map_err(io::Error::from).and_then(|_| self.0.write_all(text.as_bytes())).map_err(HandOverError::Gone)
     }
 
     /// Receives the next message and its descriptors.
     pub(super) fn receive(&mut self) -> Result<(Message, Vec<OwnedFd>), HandOverError> {
+        self.receive_with(RECEIVE_FLAGS)
+    }
+
+    fn receive_with(&mut self, flags: RecvFlags) -> Result<(Message, Vec<OwnedFd>), HandOverError> {
         let mut length = [0; 4];
         let mut room = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MOST_SOCKETS))];
         let mut control = RecvAncillaryBuffer::new(&mut room);
-        let received = recvmsg(&self.0, &mut [IoSliceMut::new(&mut length)], &mut control, RecvFlags::CMSG_CLOEXEC)
+        let received = recvmsg(&self.0, &mut [IoSliceMut::new(&mut length)], &mut control, flags)
             .map_err(|error| HandOverError::Gone(error.into()))?;
         let mut sockets = Vec::new();
         for message in control.drain() {
             if let RecvAncillaryMessage::ScmRights(rights) = message {
                 sockets.extend(rights);
             }
+        }
+        for socket in &sockets {
+            fcntl_setfd(socket, FdFlags::CLOEXEC).map_err(|error| HandOverError::Gone(error.into()))?;
         }
         if received.bytes == 0 {
             return Err(HandOverError::Gone(io::ErrorKind::UnexpectedEof.into()));
@@ -198,6 +214,14 @@ impl Description {
     }
 }
 
+/// Returns the effective user of the process at the other end.
+fn peer_user(stream: &UnixStream) -> io::Result<Uid> {
+    cfg_select! {
+        target_os = "linux" => Ok(Uid::from_raw(rustix::net::sockopt::socket_peercred(stream)?.uid.as_raw())),
+        _ => Ok(nix::unistd::getpeereid(stream)?.0),
+    }
+}
+
 /// Connects to the process that waits at `path`; `None` if there is none.
 pub(super) fn connect(path: &Path) -> io::Result<Option<Connection>> {
     match UnixStream::connect(path) {
@@ -225,5 +249,20 @@ pub(super) fn wait_readable(
             Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn received_sockets_close_on_exec_without_the_linux_flag() {
+        let (old, new) = UnixStream::pair().unwrap();
+        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        Connection::new(old).unwrap().send(&Message::Ready, &[socket.as_fd()]).unwrap();
+        let (message, sockets) = Connection::new(new).unwrap().receive_with(RecvFlags::empty()).unwrap();
+        assert_eq!(message, Message::Ready);
+        assert_eq!(rustix::io::fcntl_getfd(&sockets[0]), Ok(FdFlags::CLOEXEC));
     }
 }

@@ -100,7 +100,7 @@ impl Engine {
             by_step: BTreeMap::new(),
             next_look: Instant::now(),
         };
-        if engine.directory.options.notifications {
+        if Watches::SUPPORTED && engine.directory.options.notifications {
             match Watches::start(sender.clone()) {
                 Ok(watches) => engine.watches = Some(watches),
                 Err(reason) => engine.go_without(&reason),

@@ -53,6 +53,9 @@ pub(crate) struct Watches {
 }
 
 impl Watches {
+    /// Only inotify reports that a writer has closed a file. On other systems, followers poll instead.
+    pub(crate) const SUPPORTED: bool = cfg!(target_os = "linux");
+
     /// Starts with no watched folders; notices go to `sender`. The error says why the system refuses.
     pub(crate) fn start(sender: Sender<Notice>) -> Result<Self, String> {
         let handler = move |event: notify::Result<Event>| {
