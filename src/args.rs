@@ -28,8 +28,8 @@ mod members;
 mod skydns;
 
 use examples::{
-    CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, EXPLAIN_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES, RUN_EXAMPLES,
-    SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
+    CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, EXPLAIN_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES,
+    RUN_EXAMPLES, SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
 };
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
 pub use skydns::{Release, SkyDns};
@@ -118,6 +118,7 @@ pub struct Server {
 #[derive(Debug, Subcommand)]
 #[allow(missing_docs, reason = "the documentation of the structs is the help, and a line here would take its place")]
 pub enum Command {
+    Demo(Demo),
     Run(Run),
     Serve(Serve),
     Records(Records),
@@ -133,6 +134,18 @@ pub enum Command {
     Release(Release),
     Settings(Settings),
     Completions(Completions),
+}
+
+/// Serve a built-in demo federation; needs no cluster and no root.
+///
+/// Writes three clusters in two regions to a temporary directory, serves them, and prints commands to try. The directory
+/// is removed on exit. The demo ignores the settings file and MCDNS_… variables.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = DEMO_EXAMPLES)]
+pub struct Demo {
+    /// Listen addresses.
+    #[command(flatten)]
+    pub listening: Listening,
 }
 
 /// Observe a federation and answer for it, in one process.
@@ -335,6 +348,7 @@ impl Arguments {
         let nowhere = Listening::default();
         let (directory, server, listening, admin) = match &self.command {
             Command::Run(run) => (run.directory.as_ref(), &run.server, &run.server.listening, None),
+            Command::Demo(demo) => (None, &none, &demo.listening, None),
             Command::Serve(serve) => (None, &serve.server, &serve.server.listening, None),
             Command::Settings(settings) => (None, &settings.server, &settings.server.listening, None),
             Command::Records(records) => (records.directory.as_ref(), &none, &nowhere, None),

@@ -2,8 +2,8 @@
 
 pub(super) const TOP_EXAMPLES: &str = "\
 Examples:
-  mcdns run deploy/demo/two-regions
-      Answer for the demo federation on 127.0.0.1:5300
+  mcdns demo
+      Serve the built-in demo federation on 127.0.0.1:5300
   mcdns records deploy/demo/two-regions
       Print the zones of the demo federation
   mcdns explain web.shop.galactic.svc.example.com deploy/demo/two-regions
@@ -11,6 +11,13 @@ Examples:
 
 Exit codes: 0 fine; 1 something wanted is not published, or answers differ; 2 wrong usage or refused settings.
 As `kubectl-mcdns` on the PATH, the program is also `kubectl mcdns`.";
+
+pub(super) const DEMO_EXAMPLES: &str = "\
+Examples:
+  mcdns demo
+      Serve on 127.0.0.1:5300
+  mcdns demo --listen 127.0.0.1:0 --admin 127.0.0.1:0
+      Serve on free ports, which are printed at start-up";
 
 pub(super) const RUN_EXAMPLES: &str = "\
 Examples:

@@ -9,6 +9,7 @@ mod clusters;
 mod copies;
 mod cordon;
 mod delegation;
+mod demo;
 pub(crate) mod explain;
 mod kept;
 mod kube_clients;
@@ -41,7 +42,7 @@ use crate::{
     args::{Arguments, Command},
     faults,
     output::Output,
-    settings::{Settings, ZoneSettings},
+    settings::{Settings, SettingsError, ZoneSettings},
     telemetry::{self, Traces},
 };
 use zone_files::ZoneFiles;
@@ -72,7 +73,7 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
             let written = output.print(&String::from_utf8_lossy(&script));
             written.map(|()| Outcome::Fine).map_err(Into::into)
         }
-        _ => match Settings::resolve(arguments.settings_file(), std::env::vars_os(), &arguments.flags()) {
+        _ => match resolve_settings(arguments, output) {
             Ok(settings) => {
                 if settings.log_format.value == LineFormat::Json {
                     output = output.for_programs();
@@ -95,9 +96,20 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
     }
 }
 
+fn resolve_settings(arguments: &Arguments, output: Output) -> Result<Settings, SettingsError> {
+    if !matches!(arguments.command, Command::Demo(_)) {
+        return Settings::resolve(arguments.settings_file(), std::env::vars_os(), &arguments.flags());
+    }
+    // An operator's settings could publish the demo's records to a real zone, or overwrite real state.
+    if let Some(file) = arguments.settings_file() {
+        output.say(&format!("the demo ignores the settings file {}; use `mcdns run` to apply it", file.display()));
+    }
+    Settings::resolve(None, [], &arguments.flags())
+}
+
 fn with_telemetry(arguments: &Arguments, settings: Settings, output: Output) -> Result<Outcome> {
     // One-shot commands report errors themselves; a server logs the details.
-    let serves = matches!(arguments.command, Command::Run(_) | Command::Serve(_));
+    let serves = matches!(arguments.command, Command::Demo(_) | Command::Run(_) | Command::Serve(_));
     let level = &settings.log_level.value;
     let level = if serves { level.clone() } else { format!("{level},kube_client=off") };
     let traces = if matches!(arguments.command, Command::Run(_)) { Traces::start(&settings.tracing) } else { Ok(None) };
@@ -121,7 +133,8 @@ fn with_settings(arguments: &Arguments, settings: Settings, output: Output) -> R
         output.findings(&settings.warnings);
     }
     match &arguments.command {
-        Command::Run(_) => run::run(settings, output),
+        Command::Demo(_) => demo::run(arguments.flags(), output),
+        Command::Run(_) => run::run(settings, output, |_| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, &settings, output),
         Command::Records(records) => records::print(records, &settings, output),
         Command::Check(check) => check::check(check, &settings, output),

@@ -4,6 +4,7 @@ mod against_nsd;
 mod answers;
 mod conformance;
 mod delegation;
+mod demo;
 mod encrypted;
 mod examples_run;
 mod exit_codes;

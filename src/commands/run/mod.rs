@@ -75,11 +75,17 @@ struct Program {
     signals: Signals,
 }
 
-/// Runs until a signal ends it.
-pub(super) fn run(settings: Settings, output: Output) -> Result<Outcome> {
+/// Runs until a signal ends it. `hints` gets the admin address and returns further lines for the start-up summary.
+pub(super) fn run(
+    settings: Settings,
+    output: Output,
+    hints: impl FnOnce(Option<SocketAddr>) -> Vec<String>,
+) -> Result<Outcome> {
     tokio::runtime::Runtime::new()?.block_on(async {
         let mut program = Program::start(settings, output).await?;
-        let result = program.follow(output).await;
+        let admin = program.admin.as_ref().map(|(address, _)| *address);
+        welcome(&mut program.running, &program.answering, admin, hints(admin), output);
+        let result = program.follow().await;
         Box::pin(program.end()).await;
         result.map(|()| Outcome::Fine)
     })
@@ -174,10 +180,9 @@ impl Program {
     }
 
     /// Processes what is reported until a signal or a successor ends the program.
-    async fn follow(&mut self, output: Output) -> Result<()> {
-        let Self { running, answering, reports, kept, wishes, admin, signals: Signals { stop, hangup } } = self;
+    async fn follow(&mut self) -> Result<()> {
+        let Self { running, answering, reports, kept, wishes, signals: Signals { stop, hangup }, .. } = self;
         let mut taken_over = std::pin::pin!(answering.taken_over());
-        welcome(running, answering, admin.as_ref().map(|(address, _)| *address), output);
         // Only now that it answers: writing a million names takes a moment.
         running.keep_master_files();
         loop {
@@ -231,7 +236,13 @@ fn observes_host(settings: &Settings, has_keys: bool) -> bool {
 }
 
 /// Prints what is served and how to query it.
-fn welcome(running: &mut Running, answering: &Answering, admin: Option<SocketAddr>, output: Output) {
+fn welcome(
+    running: &mut Running,
+    answering: &Answering,
+    admin: Option<SocketAddr>,
+    hints: Vec<String>,
+    output: Output,
+) {
     let told = running.federation().findings();
     running.told = told.into_iter().collect();
     let federation = running.federation();
@@ -276,6 +287,7 @@ fn welcome(running: &mut Running, answering: &Answering, admin: Option<SocketAdd
             lines.push(format!("  dig @{} -p {} {name}  # {level}", address.ip(), address.port()));
         }
     }
+    lines.extend(hints);
     lines.push(String::new());
     // What the program was started for is not a log line; it is printed once, on standard output.
     if output.print(&lines.join("\n")).is_err() {
