@@ -47,10 +47,10 @@ const STYLES: Styles = Styles::styled()
 #[command(
     name = "mcdns",
     version,
-    about = "One DNS for federated Kubernetes clusters",
-    long_about = "mcdns learns from every member cluster of a federation which services and ingresses are really \
-                  reachable there, and answers for them at three levels: availability zone, region, global. It is an \
-                  authoritative DNS server that needs no other program.",
+    about = "Authoritative DNS for federated Kubernetes clusters",
+    long_about = "mcdns watches the member clusters of a federation for Services and Ingresses that are \
+                  reachable, and serves DNS records for them at three levels: availability zone, region, global. It is an \
+                  authoritative DNS server with no external dependencies.",
     after_help = TOP_EXAMPLES,
     styles = STYLES,
     subcommand_required = true,
@@ -74,7 +74,7 @@ pub struct Common {
     #[arg(long, global = true, value_name = "FILE", env = "MCDNS_SETTINGS", hide_env_values = true, value_hint = ValueHint::FilePath)]
     pub settings: Option<PathBuf>,
 
-    /// Resolve the host names of load balancers with this file, in the format of /etc/hosts, instead of a resolver
+    /// Resolve load balancer host names from this file (/etc/hosts format) instead of DNS
     #[arg(long, global = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub hosts: Option<PathBuf>,
 
@@ -91,11 +91,11 @@ pub struct Common {
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Server options")]
 pub struct Listening {
-    /// Address to answer on, over UDP and TCP; can be repeated [default: 127.0.0.1:5300]
+    /// DNS listen address (UDP and TCP); can be repeated [default: 127.0.0.1:5300]
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
     pub listen: Vec<SocketAddr>,
 
-    /// Address for health, readiness and metrics over HTTP [default: 127.0.0.1:8080, if free]
+    /// HTTP listen address for health, readiness and metrics [default: 127.0.0.1:8080, if free]
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
     pub admin: Option<SocketAddr>,
 }
@@ -108,8 +108,7 @@ pub struct Server {
     #[command(flatten)]
     pub listening: Listening,
 
-    /// Directory for state that survives restarts: the last observations, serials, zone differences for secondaries,
-    /// the history of changes
+    /// Directory for persistent state: last observed objects, SOA serials, IXFR journal and change history
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub state_dir: Option<PathBuf>,
 }
@@ -148,21 +147,21 @@ pub struct Demo {
     pub listening: Listening,
 }
 
-/// Observe a federation and answer for it, in one process.
+/// Watch a federation and serve its DNS records.
 ///
-/// Without DIR, it observes a Kubernetes host cluster and its members, and keeps the record statuses and DNSEndpoints
+/// Without DIR, mcdns watches a Kubernetes host cluster and its members, and keeps the record statuses and DNSEndpoints
 /// of the host up to date. DIR is a federation directory: `host/` holds the objects of the host cluster,
-/// `members/<cluster>/` those of each member, as `kubectl get -o yaml` prints them. Any change takes effect at once.
+/// `members/<cluster>/` those of each member, as `kubectl get -o yaml` prints them. Changes take effect immediately.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = RUN_EXAMPLES)]
 pub struct Run {
-    /// Federation directory [default: sources.directory in the settings, else observe Kubernetes]
+    /// Federation directory [default: sources.directory in the settings, else watch Kubernetes]
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub directory: Option<PathBuf>,
     /// The host cluster.
     #[command(flatten)]
     pub host: Host,
-    /// Contact no member and write nothing: answer from the record statuses in the host
+    /// Serve read-only from the record statuses in the host cluster, without contacting members
     #[arg(long, help_heading = "Kubernetes options", conflicts_with = "directory")]
     pub host_only: bool,
     /// Keys of SkyDNS.
@@ -173,15 +172,15 @@ pub struct Run {
     pub server: Server,
 }
 
-/// Serve master files (RFC 1035 section 5) only, as an authoritative server.
+/// Serve zone files (RFC 1035 master files) as an authoritative server.
 ///
-/// The apex of each zone is the owner of its SOA. Without `$ORIGIN`, relative names are below the zone that the file is named
-/// after, as in `example.com.zone` and `db.example.com`. Changed files are reloaded, and so are those that they include; while
-/// a file has a new error, its last good zone is served.
+/// The apex of each zone is the owner of its SOA. Without `$ORIGIN`, relative names are below the zone that the file is
+/// named after, as in `example.com.zone` and `db.example.com`. Changed files are reloaded, and so are those that they
+/// include; if a reload fails, the last valid version of the zone is served.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SERVE_EXAMPLES)]
 pub struct Serve {
-    /// Master files, one zone each
+    /// Zone files, one per zone
     #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
     /// Flags of a server.
@@ -191,15 +190,15 @@ pub struct Serve {
 
 /// Compute the records once and print them to standard output; findings go to standard error.
 ///
-/// The output depends only on the input: no times, serial 1, everything sorted. Exit code 1 means that something wanted
-/// is not published.
+/// The output depends only on the input: no timestamps, serial 1, everything sorted. Exit code 1 means that some
+/// desired records are not published.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = RECORDS_EXAMPLES)]
 pub struct Records {
     /// Federation directory [default: the live host cluster, with the targets in its record statuses]
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with_all = ["kubeconfig", "context"])]
     pub directory: Option<PathBuf>,
-    /// What to print
+    /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = RecordsOutput::Zone)]
     pub output: RecordsOutput,
     /// Only the zone with this apex; can be repeated
@@ -213,7 +212,7 @@ pub struct Records {
 /// What `records` prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum RecordsOutput {
-    /// A master file for each zone, in canonical order
+    /// A zone file for each zone, in canonical order
     Zone,
     /// A List of all objects that would be written to the host cluster, as JSON
     Json,
@@ -221,13 +220,14 @@ pub enum RecordsOutput {
     Yaml,
 }
 
-/// Report what is wrong, with file, line and how to fix it.
+/// Validate federation directories, zone files, settings or a delegation.
 ///
-/// Exit code 0: no errors. 1: something wanted is not published. 2: an input cannot be opened.
+/// Each finding gives the file, the line and a suggested fix. Exit code 0: no errors. 1: some desired records are not
+/// published. 2: an input cannot be opened.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CHECK_EXAMPLES)]
 pub struct Check {
-    /// Federation directories, master files, settings files
+    /// Federation directories, zone files or settings files
     #[arg(required_unless_present = "delegation", value_name = "PATH", value_hint = ValueHint::AnyPath)]
     pub paths: Vec<PathBuf>,
     /// Compare the parent's NS, glue and DS records for APEX with the zone in PATH (or on its own servers), and check
@@ -243,16 +243,16 @@ pub struct Check {
     /// With --delegation: find servers with this resolver [default: the first in /etc/resolv.conf]
     #[arg(long, value_name = "ADDR", value_parser = server_address, requires = "delegation")]
     pub resolver: Option<SocketAddr>,
-    /// How to print findings
+    /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
 }
 
 /// Query every server of a name's zone, compare the answers and print them.
 ///
-/// Without --server, asks what `serve.listen` of a settings file names; else, with --context or --kubeconfig, the name
-/// server of the Domain; else those in the zone's NS records. Exit code 1 means that answers differ or that a server does
-/// not answer.
+/// Without --server, queries the `serve.listen` addresses in the settings file; else, with --context or --kubeconfig,
+/// the name server of the Domain; else those in the zone's NS records. Exit code 1 means that answers differ or that a
+/// server does not answer.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = LOOKUP_EXAMPLES)]
 pub struct Lookup {
@@ -268,7 +268,7 @@ pub struct Lookup {
     /// Print only the data, one line per record, like `dig +short`; the default in a pipe
     #[arg(long, conflicts_with = "table")]
     pub short: bool,
-    /// Print a table of what each server said; the default on a terminal
+    /// Print a table of each server's response; the default on a terminal
     #[arg(long)]
     pub table: bool,
     /// Where the host is.
@@ -276,29 +276,29 @@ pub struct Lookup {
     pub host: Host,
 }
 
-/// Explain the answer for a name: record, clusters, targets, and what was left out and why.
+/// Explain the answer for a name: record, clusters, targets, and what was excluded and why.
 ///
 /// With DIR, it computes from that directory; with --kubeconfig or --context (and as `kubectl mcdns`), from the live
-/// host cluster. Otherwise it asks the running program at its admin address.
+/// host cluster. Otherwise it queries the running server at its admin address.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXPLAIN_EXAMPLES)]
 pub struct Explain {
     /// Name to explain
     #[arg(value_name = "NAME", value_parser = owner_name)]
     pub name: OwnerName,
-    /// Federation directory [default: ask the running program]
+    /// Federation directory [default: query the running server]
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub directory: Option<PathBuf>,
-    /// Show what changed, when and why, newest first; needs a running program
+    /// Show what changed, when and why, newest first; requires a running server
     #[arg(long, conflicts_with = "directory")]
     pub history: bool,
     /// Only this RR type
     #[arg(long = "type", value_name = "TYPE", value_parser = record_type)]
     pub record_type: Option<RecordType>,
-    /// How to print
+    /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
-    /// Admin address of the running program [default: 127.0.0.1:8080]
+    /// Admin address of the running server [default: 127.0.0.1:8080]
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
     pub admin: Option<SocketAddr>,
     /// Where the host is.
@@ -308,8 +308,9 @@ pub struct Explain {
 
 /// Print every setting with its value and origin: default, file, variable or flag.
 ///
-/// Each setting has a variable named after its place in the file: `stateDir` is `MCDNS_STATE_DIR`, `admin.listen` is
-/// `MCDNS_ADMIN_LISTEN`; lists are comma-separated. Flags override variables, variables override the file.
+/// Each setting has an environment variable named after its path in the file: `stateDir` is `MCDNS_STATE_DIR`,
+/// `admin.listen` is `MCDNS_ADMIN_LISTEN`; lists are comma-separated. Flags override variables, variables override the
+/// file.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SETTINGS_EXAMPLES)]
 pub struct Settings {
@@ -330,9 +331,9 @@ pub struct Completions {
 /// How findings and explanations are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people
+    /// Human-readable text
     Text,
-    /// For programs
+    /// Machine-readable output
     Json,
 }
 

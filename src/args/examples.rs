@@ -9,8 +9,8 @@ Examples:
   mcdns explain web.shop.galactic.svc.example.com deploy/demo/two-regions
       Explain the answer for a name
 
-Exit codes: 0 fine; 1 something wanted is not published, or answers differ; 2 wrong usage or refused settings.
-As `kubectl-mcdns` on the PATH, the program is also `kubectl mcdns`.";
+Exit codes: 0 success; 1 unpublished records or differing answers; 2 invalid usage or settings.
+Install the binary as `kubectl-mcdns` on the PATH to run it as `kubectl mcdns`.";
 
 pub(super) const DEMO_EXAMPLES: &str = "\
 Examples:
@@ -22,89 +22,89 @@ Examples:
 pub(super) const RUN_EXAMPLES: &str = "\
 Examples:
   mcdns run deploy/demo/two-regions
-      On 127.0.0.1:5300, with admin pages on 127.0.0.1:8080
+      Serve DNS on 127.0.0.1:5300 and the admin endpoints on 127.0.0.1:8080
   mcdns run /srv/federation --listen 192.0.2.1:53 --listen [::1]:53 --state-dir state
-      As a server for others, with state that survives restarts
+      Serve on port 53 with persistent state
   mcdns run /srv/federation --hosts /srv/federation.hosts
-      Host names of load balancers resolved with a file instead of a resolver
+      Resolve load balancer host names from a hosts file
   mcdns run --kubeconfig /etc/mcdns/kubeconfig --state-dir /srv/mcdns
-      The host cluster of the kubeconfig, with all its members
+      Watch the kubeconfig's host cluster and all its members
   mcdns run --skydns http://127.0.0.1:2379 --skydns-zone example.org
-      Keys that external-dns writes, answered as CoreDNS answers them
+      Serve the etcd keys that external-dns writes, like the CoreDNS etcd plugin
   mcdns run --settings /etc/mcdns.yaml --log-format json
-      Everything from a settings file, with a log for programs";
+      Read a settings file and log in JSON";
 
 pub(super) const SERVE_EXAMPLES: &str = "\
 Examples:
   mcdns serve zones/examples/example.com.zone
-      One zone on 127.0.0.1:5300
+      Serve one zone on 127.0.0.1:5300
   mcdns serve /etc/zones/example.com.zone /etc/zones/example.net.zone --listen 0.0.0.0:53
-      Two zones, on all IPv4 addresses
+      Serve two zones on all IPv4 addresses
   mcdns serve zones/examples/example.com.zone --state-dir state
-      Secondaries get changes incrementally, including those made while it was down
+      Serve IXFR across restarts, including changes made while the server was down
   mcdns serve zones/examples/example.com.zone --listen 127.0.0.1:0 --admin 127.0.0.1:0
-      On free ports, which are printed at the start";
+      Serve on free ports, which are printed at start-up";
 
 pub(super) const RECORDS_EXAMPLES: &str = "\
 Examples:
   mcdns records deploy/demo/two-regions
-      Each zone as a master file
+      Print each zone in zone file format
   mcdns records deploy/demo/two-regions --zone example.com
-      One zone alone
+      Print one zone
   mcdns records deploy/demo/bare-metal -o yaml
-      The objects with their status, as kubectl would print them
+      Print the objects and their status as YAML
   mcdns records --context host
-      From the live host cluster
+      Read the live host cluster
   mcdns records /srv/federation -o json --hosts /srv/federation.hosts
-      For a program, with host names resolved from a file";
+      Print JSON, resolving host names from a file";
 
 pub(super) const CHECK_EXAMPLES: &str = "\
 Examples:
   mcdns check deploy/demo/two-regions
-      A federation directory
+      Validate a federation directory
   mcdns check /etc/mcdns.yaml zones/examples/example.com.zone
-      Settings and a master file
+      Validate a settings file and a zone file
   mcdns check -o json /srv/federation
-      For a program
+      Print JSON
   mcdns check --delegation example.com
-      Whether the parent zone and the servers of example.com agree
+      Check that the parent zone and the servers of example.com agree
   mcdns check --delegation example.com zones/examples/example.com.zone --server 192.0.2.1
-      Before the parent delegates: compares a file with a server at a given address
+      Compare a zone file with a server before the parent delegates the zone
   mcdns check --delegation corp.example --parent 10.0.0.53 --resolver 10.0.0.54
-      In a private tree, whose parent zone is at 10.0.0.53";
+      Check a private zone whose parent is served by 10.0.0.53";
 
 pub(super) const LOOKUP_EXAMPLES: &str = "\
 Examples:
   mcdns lookup web.shop.galactic.svc.example.com --server 127.0.0.1:5300
-      A and AAAA, from one server
+      Query one server for A and AAAA records
   mcdns lookup web.shop.galactic.svc.example.com AAAA --server 192.0.2.1 --server 192.0.2.2
-      Whether two servers agree
+      Check that two servers agree
   mcdns lookup example.com SOA --settings /etc/mcdns.yaml
-      Serials at every server in the settings";
+      Compare the SOA serial on every server in the settings";
 
 pub(super) const EXPLAIN_EXAMPLES: &str = "\
 Examples:
   mcdns explain web.shop.galactic.svc.example.com deploy/demo/two-regions
-      From a directory
+      Compute the answer from a directory
   mcdns explain web.shop.galactic.svc.example.com
-      From the running program, at 127.0.0.1:8080
+      Query the running server at 127.0.0.1:8080
   mcdns explain web.shop.galactic.svc.example.com --history --type A
-      What changed, when and why
+      Show what changed, when and why
   mcdns explain web.shop.galactic.svc.example.com -o json --admin 127.0.0.1:9080
-      For a program, from another admin address";
+      Query another admin address and print JSON";
 
 pub(super) const SETTINGS_EXAMPLES: &str = "\
 Examples:
   mcdns settings
-      Defaults and variables
+      Show defaults and environment variables
   mcdns settings --settings /etc/mcdns.yaml --listen 192.0.2.1:53
-      A file with a flag over it";
+      Override a settings file with a flag";
 
 pub(super) const COMPLETIONS_EXAMPLES: &str = "\
 Examples:
   mcdns completions bash
       Save it as /etc/bash_completion.d/mcdns, or load it with `source <(mcdns completions bash)`
   mcdns completions zsh
-      Save it as _mcdns in a folder of $fpath
+      Save it as _mcdns in a directory on $fpath
   mcdns completions fish
       Save it as ~/.config/fish/completions/mcdns.fish";

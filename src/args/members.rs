@@ -12,13 +12,13 @@ const LONGEST: Duration = Duration::from_hours(24);
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Host cluster")]
 pub struct Host {
-    /// Kubeconfig [default: $KUBECONFIG, else ~/.kube/config, else that of the Pod]
+    /// Kubeconfig [default: $KUBECONFIG, else ~/.kube/config, else in-cluster configuration]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub kubeconfig: Option<PathBuf>,
     /// Context of the host cluster [default: the current one]
     #[arg(long, visible_alias = "host-cluster-context", value_name = "CONTEXT")]
     pub context: Option<String>,
-    /// Namespace of the federation's own objects [default: from the settings, else kube-federation-system]
+    /// KubeFed system namespace [default: from the settings, else kube-federation-system]
     #[arg(long, value_name = "NAMESPACE", value_parser = object_name)]
     pub kubefed_namespace: Option<String>,
 }
@@ -36,7 +36,7 @@ pub struct TwoClusters {
     /// Name of the host cluster, used in the name of the service account [default: its context]
     #[arg(long, value_name = "NAME")]
     pub host_cluster_name: Option<String>,
-    /// Namespace of the federation's own objects [default: from the settings, else kube-federation-system]
+    /// KubeFed system namespace [default: from the settings, else kube-federation-system]
     #[arg(long, value_name = "NAMESPACE", value_parser = object_name)]
     pub kubefed_namespace: Option<String>,
     /// Kubeconfig [default: $KUBECONFIG, else ~/.kube/config]
@@ -59,8 +59,8 @@ pub struct Join {
     /// Name of the Secret in the host that holds the member's token [default: NAME-mcdns]
     #[arg(long, value_name = "NAME", value_parser = object_name)]
     pub secret_name: Option<String>,
-    /// true: stop if the member or one of its objects exists already; false: update them, and take over what somebody
-    /// else made [default: update what an earlier join of the same cluster made, and stop at anything else]
+    /// true: fail if the member or any of its objects already exists; false: update them, including objects created by
+    /// other tools [default: update objects from an earlier join of the same cluster, and fail on any others]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub error_on_existing: Option<bool>,
     /// Print what would be created, without contacting any cluster
@@ -94,7 +94,7 @@ pub struct Unjoin {
     /// Which clusters.
     #[command(flatten)]
     pub clusters: TwoClusters,
-    /// Do not wait for records, and go on even if the member does not answer
+    /// Do not wait for records, and continue even if the member is unreachable
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     #[arg(default_value_t = false, hide_default_value = true, hide_possible_values = true, action = ArgAction::Set)]
     pub force: bool,
@@ -102,15 +102,16 @@ pub struct Unjoin {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     #[arg(default_value_t = false, hide_default_value = true, hide_possible_values = true, action = ArgAction::Set)]
     pub dry_run: bool,
-    /// How long to wait for the next record without targets in the member, until none has any
+    /// How long to wait without progress while the member's targets are removed from records
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "2m")]
     pub timeout: Duration,
 }
 
-/// Take a cluster out of all answers at once, whatever its health, until `uncordon`.
+/// Exclude a cluster from all DNS answers, regardless of its health, until `uncordon`.
 ///
 /// Writes the annotation mcdns.io/cordon on the KubeFedCluster, which every replica reads. Use --admin while the host
-/// cannot be written to: it cordons at a single replica, until the host reports the KubeFedCluster again.
+/// cluster is not writable: a local cordon overrides the annotation on one replica until the host reports the
+/// KubeFedCluster again.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CORDON_EXAMPLES)]
 pub struct Cordon {
@@ -120,7 +121,7 @@ pub struct Cordon {
     /// Reason, kept in the annotation
     #[arg(long, value_name = "TEXT", value_parser = reason, conflicts_with = "admin")]
     pub reason: Option<String>,
-    /// Ask the replica with this admin port instead, as ADDR:PORT or http://HOST:PORT
+    /// Apply to one replica through its admin address: ADDR:PORT or http://HOST:PORT
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
@@ -128,14 +129,14 @@ pub struct Cordon {
     pub host: Host,
 }
 
-/// Remove a cordon; the cluster's health decides again.
+/// Remove a cordon, so that the cluster returns to DNS answers if it is healthy.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = UNCORDON_EXAMPLES)]
 pub struct Uncordon {
     /// Name of the KubeFedCluster
     #[arg(value_name = "CLUSTER")]
     pub cluster: String,
-    /// Ask the replica with this admin port instead, as ADDR:PORT or http://HOST:PORT
+    /// Apply to one replica through its admin address: ADDR:PORT or http://HOST:PORT
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
@@ -152,7 +153,7 @@ pub struct Clusters {
     /// Federation directory
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with_all = ["kubeconfig", "context"])]
     pub directory: Option<PathBuf>,
-    /// How to print
+    /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = ClustersOutput::Table)]
     pub output: ClustersOutput,
     /// Where the host is.
@@ -163,13 +164,13 @@ pub struct Clusters {
 /// How clusters are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ClustersOutput {
-    /// For people; in a pipe, one tab-separated line per cluster
+    /// Human-readable table; in a pipe, one tab-separated line per cluster
     Table,
     /// The table with the API server, the reason for a cordon and the message
     Wide,
-    /// For programs
+    /// Machine-readable output
     Json,
-    /// For programs
+    /// Machine-readable output
     Yaml,
 }
 
@@ -198,47 +199,47 @@ fn reason(text: &str) -> Result<String, String> {
 const JOIN_EXAMPLES: &str = "\
 Examples:
   mcdns join ohio-1 --host-cluster-context host
-      The cluster of context ohio-1
+      Join the cluster of context ohio-1
   mcdns join ohio-1 --cluster-context me@Ohio-1.us-east-2.eksctl.io --host-cluster-context host
-      A context as eksctl names it
+      Join a cluster whose context was created by eksctl
   mcdns join ohio-1 --host-cluster-context host --dry-run -o yaml
-      What would be made, for a review or for kubectl
+      Print the manifests without applying them
   mcdns join ohio-1 --host-cluster-context host --error-on-existing=false
-      Also where kubefedctl or somebody else has made some of the objects";
+      Adopt objects created by kubefedctl or another tool";
 
 const UNJOIN_EXAMPLES: &str = "\
 Examples:
   mcdns unjoin ohio-1 --host-cluster-context host
-      Once no record has targets in it
+      Remove the member once no record has targets in it
   mcdns unjoin ohio-1 --host-cluster-context host --timeout 10m
-      With more time for each record
+      Allow more time for each record
   mcdns unjoin ohio-1 --host-cluster-context host --force
-      Even if the cluster no longer exists";
+      Remove the member even if the cluster no longer exists";
 
 const CORDON_EXAMPLES: &str = "\
 Examples:
   mcdns cordon ohio-1 --reason upgrade
-      Out of all answers now
+      Exclude the cluster from all DNS answers immediately
   mcdns cordon ohio-1 --admin 127.0.0.1:8080
-      At one replica, through its admin port, while the host is down";
+      Cordon on one replica while the host cluster is down";
 
 const UNCORDON_EXAMPLES: &str = "\
 Examples:
   mcdns uncordon ohio-1
-      Back in the answers
+      Return the cluster to DNS answers
   mcdns uncordon ohio-1 --admin 127.0.0.1:8080
-      At one replica, through its admin port";
+      Uncordon on one replica through its admin port";
 
 const CLUSTERS_EXAMPLES: &str = "\
 Examples:
   mcdns clusters
-      Of the current context
+      List the member clusters of the current context
   mcdns clusters deploy/demo/two-regions
-      Of a directory
+      List the clusters in a federation directory
   mcdns clusters --context host -o wide
-      With API servers and messages
+      Include API servers and messages
   mcdns clusters -o json
-      For a program";
+      Print JSON";
 
 #[cfg(test)]
 mod tests {

@@ -8,24 +8,24 @@ use super::socket_address;
 
 /// Show what publishers would change, and why.
 ///
-/// With DIR, it computes from that directory and compares with what each publisher holds; nothing is changed. Without
-/// DIR, it asks the running program at its admin address, which can apply exactly the plan that was reviewed.
+/// With DIR, it computes from that directory and compares with each publisher's current records; nothing is changed.
+/// Without DIR, it queries the running server at its admin address, which can apply exactly the plan that was reviewed.
 ///
 /// Exit code 1: a change is held, a name belongs to another manager or cannot be published, or a publisher cannot be
 /// read.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = PLAN_EXAMPLES)]
 pub struct Plan {
-    /// Federation directory [default: ask the running program]
+    /// Federation directory [default: query the running server]
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub directory: Option<PathBuf>,
-    /// How to print
+    /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = PlanOutput::Text)]
     pub output: PlanOutput,
     /// Only this publisher
     #[arg(long, value_name = "NAME")]
     pub to: Option<String>,
-    /// Apply the plan with this checksum, if it is still the plan
+    /// Apply the plan with this checksum, if it is still current
     #[arg(long, requires = "checksum", conflicts_with = "directory")]
     pub apply: bool,
     /// Checksum of the reviewed plan
@@ -34,7 +34,7 @@ pub struct Plan {
     /// Also apply held changes
     #[arg(long, requires = "apply")]
     pub force: bool,
-    /// Admin address of the running program [default: 127.0.0.1:8080]
+    /// Admin address of the running server [default: 127.0.0.1:8080]
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
     pub admin: Option<SocketAddr>,
 }
@@ -43,22 +43,22 @@ pub struct Plan {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PlanOutput {
-    /// Lines for people
+    /// Human-readable text
     #[default]
     Text,
-    /// For programs
+    /// Machine-readable output
     Json,
-    /// For a review
+    /// Markdown, for code review
     Markdown,
 }
 
 const PLAN_EXAMPLES: &str = "\
 Examples:
   mcdns plan deploy/demo/two-regions --settings settings.yaml
-      From a directory, compared with what is published now
+      Compare a directory with the published records
   mcdns plan -o markdown --to aws
-      From the running program, one publisher, for a review
+      Print the running server's plan for one publisher as Markdown
   mcdns plan --apply --checksum 6e289d1440b6a1fe721ba90042d8cfa5
-      Exactly what was reviewed, or nothing
+      Apply the reviewed plan; fail if it has changed
   mcdns plan --apply --checksum 6e289d1440b6a1fe721ba90042d8cfa5 --force
-      Including held changes";
+      Also apply held changes";

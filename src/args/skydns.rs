@@ -8,22 +8,23 @@ use crate::settings::{SkyDnsZones, skydns_zones_of};
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "SkyDNS options")]
 pub struct SkyDns {
-    /// Member of an etcd cluster with keys as CoreDNS reads them; can be repeated
+    /// etcd endpoint with SkyDNS keys (CoreDNS etcd plugin format); can be repeated
     #[arg(long, value_name = "ENDPOINT")]
     pub skydns: Vec<String>,
-    /// Zone to answer from the keys, or a network such as 10.0.0.0/24; can be repeated
+    /// Zone to serve from the keys, or a network such as 10.0.0.0/24; can be repeated
     #[arg(long, value_name = "APEX", value_parser = zones)]
     pub skydns_zone: Vec<SkyDnsZones>,
 }
 
 /// Confirm a mass deletion of SkyDNS keys that is being held back.
 ///
-/// When ten or more keys vanish from etcd at once, mcdns keeps answering from them until they are back or the deletion
-/// is confirmed. The finding `held` shows the WORD, which confirms one deletion, once. Confirm it at each replica.
+/// When ten or more keys are deleted from etcd at once, mcdns keeps serving them until they are restored or the
+/// deletion is confirmed. The finding `held` shows the WORD, which confirms one deletion, once. Confirm it at each
+/// replica.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = RELEASE_EXAMPLES)]
 pub struct Release {
-    /// Word shown in the finding
+    /// Confirmation code shown in the finding
     #[arg(value_name = "WORD")]
     pub word: String,
     /// Admin port of the replica, as ADDR:PORT or http://HOST:PORT [default: 127.0.0.1:8080]
@@ -38,6 +39,6 @@ fn zones(text: &str) -> Result<SkyDnsZones, String> {
 const RELEASE_EXAMPLES: &str = "\
 Examples:
   mcdns release 3ab34f48d1f5b96e
-      At the replica on this machine
+      Confirm the deletion on the local replica
   mcdns release 3ab34f48d1f5b96e --admin 127.0.0.1:9080
-      At the one with this admin port";
+      Confirm it on the replica at this admin address";
