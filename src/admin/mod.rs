@@ -235,7 +235,7 @@ pub async fn bind(address: SocketAddr, asked_for: bool) -> anyhow::Result<Option
             tracing::warn!(
                 %address,
                 %error,
-                "no admin port, because its address is in use; choose another with --admin"
+                "admin port disabled: address in use; choose another with --admin"
             );
             Ok(None)
         }
@@ -250,7 +250,7 @@ async fn ready(State(admin): State<Arc<Admin>>) -> Response {
     };
     let mut lines = vec![match (zones, sources.knows_zones) {
         _ if sources.waits_for_addresses => "not ready: no resolver has answered for any load balancer yet".to_owned(),
-        (0, false) => "not ready: there is no zone to answer for".to_owned(),
+        (0, false) => "not ready: no zones to serve".to_owned(),
         (0, true) => "ready: there is no Domain yet, so every query is refused".to_owned(),
         _ => format!("ready: {} at generation {generation}", plural(zones, "zone")),
     }];
@@ -260,9 +260,11 @@ async fn ready(State(admin): State<Arc<Admin>>) -> Response {
             state.problems.iter().map(|problem| format!("state: {}: {}", problem.path.display(), problem.reason)),
         );
     }
-    lines.extend(faults::all().different.iter().map(|fault| {
-        format!("fault: {fault}; something may be out of date until a restart, and the log says more: please report it")
-    }));
+    lines.extend(
+        faults::all().different.iter().map(|fault| {
+            format!("fault: {fault}; data may be stale until a restart; see the log and please report it")
+        }),
+    );
     let is_ready = (zones > 0 || sources.knows_zones) && !sources.waits_for_addresses;
     let code = if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (code, lines.join("\n") + "\n").into_response()
@@ -373,8 +375,8 @@ fn told_of_cordon(cluster: &str, cordoned: bool, kept: bool, names: usize) -> St
     let what = if cordoned { "is cordoned" } else { "is not cordoned" };
     let restart = if kept { "also after a restart" } else { "or until a restart" };
     format!(
-        "{cluster} {what} at this replica: {} changed; this holds until the host reports its KubeFedCluster again, \
-         {restart}\n",
+        "{cluster} {what} at this replica: {} changed; this overrides the annotation until the host reports \
+         its KubeFedCluster again, {restart}\n",
         plural(names, "name")
     )
 }
@@ -412,7 +414,7 @@ mod tests {
     fn the_end_of_a_request_for_a_cordon_is_told() {
         assert_eq!(
             told_of_cordon("c1", false, false, 3),
-            "c1 is not cordoned at this replica: 3 names changed; this holds until the host reports its KubeFedCluster \
+            "c1 is not cordoned at this replica: 3 names changed; this overrides the annotation until the host reports its KubeFedCluster \
              again, or until a restart\n"
         );
         assert!(told_of_cordon("c1", true, true, 1).ends_with(" again, also after a restart\n"));

@@ -24,7 +24,7 @@ pub(super) fn ask_patiently(
     help: &str,
     patience: Duration,
 ) -> Result<String> {
-    let no_program = || format!("nothing answers at the admin port {admin}\n  help: {help}");
+    let no_program = || format!("cannot connect to the admin port {admin}\n  help: {help}");
     let mut stream = TcpStream::connect_timeout(&admin, PATIENCE).with_context(no_program)?;
     stream.set_read_timeout(Some(patience))?;
     let request = format!(

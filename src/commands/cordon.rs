@@ -12,8 +12,7 @@ use crate::{
 };
 
 /// The alternative while the host is down.
-const HOST_DOWN: &str =
-    "while the host cannot be written to, do it at the admin port of each replica: --admin ADDR:PORT";
+const HOST_DOWN: &str = "if the host cluster is not writable, use the admin port of each replica: --admin ADDR:PORT";
 
 /// Cordons a cluster.
 pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) -> Result<Outcome> {

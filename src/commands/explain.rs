@@ -160,7 +160,7 @@ fn render(explained: &Explained, output: Output) -> String {
         let table = clusters_table(record, output);
         lines.extend(table.lines().map(str::to_owned));
     }
-    for (title, texts) in [("Others that claim the name", &explanation.losers), ("Hints", &explanation.hints)] {
+    for (title, texts) in [("Conflicting objects", &explanation.losers), ("Hints", &explanation.hints)] {
         if !texts.is_empty() {
             lines.extend(heading(title));
             lines.extend(texts.iter().map(|text| format!("  {}", OneLine(text))));
@@ -194,7 +194,7 @@ fn history(arguments: &args::Explain, admin: SocketAddr, output: Output) -> Resu
         return Ok(Outcome::Fine);
     }
     if changes.is_empty() {
-        output.say(&format!("no change of {} since the history began", arguments.name));
+        output.say(&format!("no changes recorded for {}", arguments.name));
     }
     let rows: Vec<Vec<String>> = changes
         .iter()
@@ -225,9 +225,9 @@ fn ask<T: DeserializeOwned>(
     name: &OwnerName,
     record_type: Option<RecordType>,
 ) -> Result<T> {
-    let help = "is `mcdns run` running? Name its admin port with --admin ADDR:PORT, or a directory to compute from";
+    let help = "is `mcdns run` running? Specify its admin address with --admin ADDR:PORT, or a federation directory";
     let record_type = record_type.map(|one| format!("&type={one}")).unwrap_or_default();
     let name: String = name.to_string().bytes().map(admin_port::escape).collect();
     let body = admin_port::ask(admin, "GET", &format!("/{path}?name={name}{record_type}"), help)?;
-    serde_json::from_str(&body).context("the answer of the admin port is not what this version expects")
+    serde_json::from_str(&body).context("unexpected response from the admin port; check that the mcdns versions match")
 }

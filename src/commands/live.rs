@@ -96,7 +96,7 @@ pub(super) fn explain(
             let why = match state {
                 Some(state) if state.cordoned => Choice::Cordoned.to_string(),
                 Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
-                _ => "no target according to the status; a replica knows why (--admin ADDR:PORT)".to_owned(),
+                _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
             };
             cluster.reason = cluster.reason.replacen(&absent, &why, 1);
         }
@@ -192,8 +192,8 @@ fn list_all(host: &Host, settings: &Settings, kinds: &[ListedKind]) -> Result<Ve
         }
         if known == 0 {
             bail!(
-                "the cluster has none of the resource kinds of a federation\n  help: is this the host cluster? \
-                 Choose another context with --context; the CRDs are in deploy/crds"
+                "the cluster has none of the federation CRDs\n  help: is this the host cluster? Choose another \
+                 context with --context; the CRDs are in deploy/crds"
             );
         }
         Ok(objects)

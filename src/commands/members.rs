@@ -78,8 +78,9 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     }
     if let Some(binding) = &joined.excess {
         output.say(&format!(
-            "{}: the token of {} may do more than read, by ClusterRoleBinding {binding} of kubefedctl\n  help: if KubeFed \
-             no longer writes there: kubectl --context {member_context} delete clusterrolebinding {binding}",
+            "{}: the token of {} has more than read access through ClusterRoleBinding {binding} of \
+             kubefedctl\n  help: if KubeFed no longer writes there: kubectl --context {member_context} delete \
+             clusterrolebinding {binding}",
             output.paint(Paint::Odd, "warning"),
             request.member,
         ));
@@ -87,11 +88,11 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     if joined.is_cordoned {
         let member = &request.member;
         output.say(&format!(
-            "{member} is cordoned, so no answer has its addresses; to undo that: mcdns uncordon {member}"
+            "{member} is cordoned, so it is excluded from DNS answers; to undo that: mcdns uncordon {member}"
         ));
     }
     output.say(&format!(
-        "{} has joined: it answers, and its token has every permission (valid until {}; mcdns renews it)",
+        "{} has joined: API server reachable, required permissions verified (token valid until {}; mcdns renews it)",
         request.member, joined.expires
     ));
     Ok(Outcome::Fine)
@@ -147,7 +148,7 @@ pub(super) fn unjoin(arguments: &Unjoin, settings: &Settings, output: Output) ->
     output.say(&if unjoined.was_member {
         format!("{} is no longer a member", request.member)
     } else {
-        format!("{} was no member: the host has neither its KubeFedCluster nor its Secret", request.member)
+        format!("{} was not a member: the host has neither its KubeFedCluster nor its Secret", request.member)
     });
     Ok(Outcome::Fine)
 }

@@ -81,7 +81,7 @@ pub(crate) async fn answer(publishing: &Publishing, query: &PlanQuery) -> PlanAn
                 (format!("no current plan has this checksum; nothing was changed\n  help: {help}\n"), true)
             }
             Reviewed::Failed(PublishError::NotLeader) => {
-                ("this replica does not hold the lease; ask the one that does\n".to_owned(), true)
+                ("this replica is not the leader; send the request to the leader\n".to_owned(), true)
             }
             Reviewed::Failed(error) => (format!("nothing was changed: {error}\n"), true),
         };
@@ -154,7 +154,7 @@ fn ask(arguments: &args::Plan, admin: SocketAddr) -> Result<PlanAnswer> {
             path.extend(["&", key, "=", &value]);
         }
     }
-    let help = "is `mcdns run` running? Name its admin port with --admin ADDR:PORT, or a directory to compute from";
+    let help = "is `mcdns run` running? Specify its admin address with --admin ADDR:PORT, or a federation directory";
     let body = admin_port::ask_patiently(admin, method, &path, help, PATIENCE)?;
-    serde_json::from_str(&body).context("the answer of the admin port is not what this version expects")
+    serde_json::from_str(&body).context("unexpected response from the admin port; check that the mcdns versions match")
 }

@@ -77,7 +77,7 @@ impl Reload {
                 for finding in &refused.findings {
                     tracing::error!(
                         finding = finding.to_string(),
-                        "new settings refused; the current ones stay in force"
+                        "new settings refused; the current ones remain in effect"
                     );
                 }
                 self.findings = refused.findings;

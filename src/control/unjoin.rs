@@ -92,7 +92,7 @@ pub async fn unjoin(
     if found.is_none() && !request.force {
         let mut error = cordon::unknown(&clusters, &request.namespace, name).await;
         if let ControlError::NoCluster { known, .. } = &mut error {
-            known.push_str("; if it was deleted, --force removes what join made for it");
+            known.push_str("; if it was deleted, --force removes the objects that join created for it");
         }
         return Err(error);
     }
@@ -128,7 +128,7 @@ pub async fn unjoin(
         None => left.push(format!("{} in the member, which could not be contacted", traces.all())),
     }
     if let Some((secret, false)) = &traces.secret {
-        left.push(format!("Secret {}/{secret} in the host, because join did not make it", request.namespace));
+        left.push(format!("Secret {}/{secret} in the host, because join did not create it", request.namespace));
     }
     if let Some((secret, true)) = &traces.secret {
         say(format!("Secret {}/{secret} in the host", request.namespace));
@@ -172,7 +172,7 @@ impl UnjoinRequest {
 impl Traces {
     /// True if the member has the `ServiceAccount` or its `ClusterRole`.
     async fn are_in(&self, member: &Client) -> Result<bool, ControlError> {
-        let doing = || ControlError::api("read what join made", Place::Member);
+        let doing = || ControlError::api("read the objects that join created", Place::Member);
         let accounts = namespaced(member, "v1", "ServiceAccount", &self.account_namespace);
         if accounts.get_opt(&self.account).await.map_err(doing())?.is_some() {
             return Ok(true);
@@ -235,7 +235,7 @@ async fn drain(host: &Client, request: &UnjoinRequest, say: &mut dyn FnMut(Strin
             let (cluster, first) = (request.member.to_string(), first.clone());
             return Err(ControlError::NotDrained { records, first, cluster });
         }
-        say(format!("{records} targets of {}; waiting for the next for at most {} s", request.member, left.as_secs()));
+        say(format!("{records} targets of {}; waiting up to {} s for progress", request.member, left.as_secs()));
         sleep(PAUSE.min(left)).await;
     }
 }
@@ -304,7 +304,7 @@ async fn clean_member(
             say(format!("{kind} {name} in the member"));
             delete(&objects, Place::Member, kind, name).await?;
         } else {
-            left.push(format!("{kind} {name} in the member, which mcdns join did not make"));
+            left.push(format!("{kind} {name} in the member, which mcdns join did not create"));
         }
     }
     left.extend(clean_namespace(member, host, request, &traces.account_namespace, say).await?);
@@ -334,7 +334,7 @@ async fn clean_namespace(
         Err(error) => Some(format!("objects that cannot be listed ({})", Failure(error))),
     };
     if let Some(other) = others {
-        return Ok(Some(format!("Namespace {name} in the member, because it holds {other}")));
+        return Ok(Some(format!("Namespace {name} in the member, because it contains {other}")));
     }
     say(format!("Namespace {name} in the member"));
     delete(&namespaces(member), Place::Member, "Namespace", name).await?;

@@ -139,7 +139,7 @@ impl Federation {
         if let Some(note) = notes.get(MEMORY_NOTE) {
             match serde_json::from_value(note.clone()) {
                 Ok(memory) => self.engine.remember(memory),
-                Err(error) => tracing::warn!(%error, "a note in the state directory cannot be parsed and is ignored"),
+                Err(error) => tracing::warn!(%error, "an entry in the state directory cannot be parsed and is ignored"),
             }
             self.memory.clone_from(note);
         }
@@ -161,7 +161,7 @@ impl Federation {
                     let update = self.engine.remember_cordons(asked, Some(now()));
                     self.serve_update(update, BTreeSet::new(), false)?;
                 }
-                Err(error) => tracing::warn!(%error, "a note in the state directory cannot be parsed and is ignored"),
+                Err(error) => tracing::warn!(%error, "an entry in the state directory cannot be parsed and is ignored"),
             }
         }
         self.state = Some(state);
@@ -378,7 +378,7 @@ impl Federation {
                 tracing::warn!(
                     zone = %apex,
                     serial = %new.soa().serial,
-                    "the zone has changed, but its serial has not increased, so secondaries do not notice"
+                    "the zone has changed, but its serial has not increased, so secondaries will not transfer it"
                 );
             }
         }

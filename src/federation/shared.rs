@@ -35,7 +35,7 @@ impl Shared {
                 self.seen = noted.iter().map(|(domain, published)| (domain.clone(), Some(*published))).collect();
                 self.noted = noted;
             }
-            Err(error) => tracing::warn!(%error, "a note in the state directory cannot be parsed and is ignored"),
+            Err(error) => tracing::warn!(%error, "an entry in the state directory cannot be parsed and is ignored"),
         }
     }
 }

@@ -150,7 +150,7 @@ fn a_successor_that_fails_leaves_the_running_program_as_it_was() {
     let arguments = [fixture.arguments(&listen), vec!["--listen", &taken]].concat();
     let failed = crate::program::finish(&mut mcdns(&arguments)).expect_code(2);
     assert!(failed.stderr.contains("another program has this port"), "{}", failed.told());
-    first.until_log_has("the successor failed; observation resumes");
+    first.until_log_has("handover failed; watches resumed");
     first.until_log_has("state directory reopened");
 
     let serial = first.serial("example.com");

@@ -74,12 +74,15 @@ fn faults_of_join_say_what_would_be_right() {
         ),
         (&["join", "ohio-1", "--timeout", "1y"], "write a time such as 30s"),
         (&["cordon", "ohio-1", "--reason", "false"], "means that there is no cordon"),
-        (&["cordon", "ohio-1", "--kubeconfig", KUBECONFIG, "--context", "silent"], "at the admin port of each replica"),
+        (
+            &["cordon", "ohio-1", "--kubeconfig", KUBECONFIG, "--context", "silent"],
+            "use the admin port of each replica",
+        ),
         (
             &["uncordon", "ohio-1", "--kubeconfig", KUBECONFIG, "--context", "silent"],
-            "at the admin port of each replica",
+            "use the admin port of each replica",
         ),
-        (&["cordon", "ohio-1", "--admin", "127.0.0.1:1"], "nothing answers at the admin port 127.0.0.1:1"),
+        (&["cordon", "ohio-1", "--admin", "127.0.0.1:1"], "cannot connect to the admin port 127.0.0.1:1"),
         (&["clusters", "--kubeconfig", KUBECONFIG, "--context", "silent"], "cannot list the KubeFedCluster objects"),
         (
             &["clusters", "--kubeconfig", KUBECONFIG, "--context", "absent"],

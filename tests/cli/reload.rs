@@ -84,7 +84,7 @@ fn a_refused_reload_leaves_all_as_it_was_and_says_where_the_fault_is() {
         until_equal("the admin port tells", &finding, || findings(&program));
         assert_eq!(program.data("www.static.example"), ["192.0.2.80"], "no part of a refused file counts");
     }
-    program.until_log_has("new settings refused; the current ones stay in force");
+    program.until_log_has("new settings refused; the current ones remain in effect");
 
     // Set right, it counts, and nothing is told any more.
     fixture.write(&with(&new, ""));

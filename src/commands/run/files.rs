@@ -75,7 +75,7 @@ pub(super) fn start_resolver(
             let error = anyhow::Error::from(error);
             tracing::warn!(
                 error = format!("{error:#}"),
-                "no resolver, so host names of load balancers have no addresses"
+                "no resolver available; load balancer host names cannot be resolved"
             );
         }
     }

@@ -385,7 +385,7 @@ impl Host {
         }
         if let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.is_shut() && !report.host.is_lost()) {
             match &*writing.leadership.borrow() {
-                Leadership::Unknown(why) => lines.push(format!("nothing is written without the lease: {why}")),
+                Leadership::Unknown(why) => lines.push(format!("nothing is written without the leader lease: {why}")),
                 Leadership::Holder { .. } => {
                     let problems = writing.writer.report().borrow().problems.clone();
                     lines.extend(problems.iter().map(|(kind, why)| format!("{kind} cannot be written: {why}")));

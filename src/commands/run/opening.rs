@@ -88,7 +88,7 @@ impl Gate {
             let members = self.unread.iter().map(|name| &**name).collect::<Vec<_>>().join(", ");
             tracing::warn!(
                 members,
-                "members could not be read in time; writing with what the statuses of records say about them"
+                "timed out reading member clusters; using their targets from existing record statuses"
             );
         }
         self.stage.send_replace(Stage::Open);

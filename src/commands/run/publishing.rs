@@ -224,7 +224,7 @@ fn findings(reports: &[ZoneReport], engine: &Engine, system_namespace: &str) -> 
                 0 => String::new(),
                 more => format!(" (and {more} more)"),
             };
-            let message = format!("{to}: {name} is left out{more}: {why}");
+            let message = format!("{to}: {name} is skipped{more}: {why}");
             let help = "`mcdns plan` lists all of them; the conditions of their records say why";
             findings.push(about(report, Finding::new(FindingCode::NotPublished, message).help(help)));
         }

@@ -329,7 +329,7 @@ impl Running {
                 self.paused = true;
                 self.publishers.set_alone(false);
                 let released = self.federation().release().map_err(|error| format!("{error:#}"));
-                tracing::info!("a successor is taking over; observation is paused");
+                tracing::info!("handing over to a new process; watches paused");
                 // The successor may be gone; then a request to resume follows.
                 let _ = done.send(released);
             }
@@ -338,7 +338,7 @@ impl Running {
                 self.publishers.set_alone(true);
                 self.take_back_at = self.settings.state_dir.value.as_ref().map(|_| Instant::now());
                 self.take_back();
-                tracing::warn!("the successor failed; observation resumes");
+                tracing::warn!("handover failed; watches resumed");
             }
         }
     }
@@ -472,8 +472,10 @@ impl Running {
         }
         let mut of_host = Vec::new();
         if is_incomplete && is_loaded {
-            stale
-                .push("not all objects of the host have been read; names that are not known fail meanwhile".to_owned());
+            stale.push(
+                "initial sync of the host cluster is incomplete; queries for unknown names fail until it completes"
+                    .to_owned(),
+            );
         }
         if let Some(host) = &self.host {
             stale.extend(host.stale());

@@ -64,6 +64,6 @@ impl SkyDns {
     /// A line for `/readyz` if the keys are not up to date.
     pub(super) fn stale(&self) -> Option<String> {
         let state = self.states.borrow();
-        (state.standing != Standing::Fresh).then(|| format!("keys of SkyDNS: {}", state.standing))
+        (state.standing != Standing::Fresh).then(|| format!("SkyDNS keys: {}", state.standing))
     }
 }

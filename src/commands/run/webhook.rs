@@ -178,7 +178,7 @@ impl Keeper for InRun {
         let federation = self.federation.lock().unwrap_or_else(PoisonError::into_inner);
         if federation.is_incomplete() {
             // What looks missing would be made anew, over the records of other owners.
-            return Err(KeepError::NotHere("not all objects of the host have been read yet".to_owned()));
+            return Err(KeepError::NotHere("initial sync of the host cluster is incomplete".to_owned()));
         }
         let objects = federation.engine().foreign_objects();
         let named = objects.filter_map(|(key, rrsets)| {

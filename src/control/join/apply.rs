@@ -139,12 +139,12 @@ async fn look(
         if is_member && !is_repeated || !ours || is_foreign {
             let help = match (is_member, is_same) {
                 _ if is_foreign => {
-                    "another host has joined this member under the same names: call this one differently with \
-                     --host-cluster-name, or take the member over with --error-on-existing=false"
+                    "another host has joined this member under the same names: set a different host cluster \
+                     name with --host-cluster-name, or take the member over with --error-on-existing=false"
                 }
                 (true, true) if !ours => {
-                    "it is a member already, and mcdns observes it as it is; --error-on-existing=false gives it a token \
-                     that may only read, which is too little for KubeFed"
+                    "it is a member already, and mcdns observes it as it is; --error-on-existing=false gives \
+                     it a read-only token, which is insufficient for KubeFed"
                 }
                 (true, true) => "it has already joined; --error-on-existing=false updates it and creates a new token",
                 (true, false) => {

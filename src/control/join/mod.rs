@@ -132,7 +132,7 @@ pub enum ControlError {
     )]
     NoNamespace(String),
     /// An object exists already.
-    #[error("{object} already exists in the {place} cluster{}\n  help: {help}", if *ours { "" } else { " and was not made by mcdns join" })]
+    #[error("{object} already exists in the {place} cluster{}\n  help: {help}", if *ours { "" } else { " and was not created by mcdns join" })]
     Exists {
         /// `Kind namespace/name`.
         object: String,
@@ -163,8 +163,9 @@ pub enum ControlError {
     },
     /// Targets of the cluster are still in statuses.
     #[error(
-        "{records} targets of {cluster}, {first} for one\n  help: it stays cordoned, so no answer has them; check \
-         that an mcdns replica holds the Lease and writes statuses, or continue with --force"
+        "{records} targets of {cluster}, including {first}\n  help: the cluster stays cordoned and excluded \
+         from DNS answers; check that an mcdns replica holds the Lease and writes statuses, or continue with \
+         --force"
     )]
     NotDrained {
         /// How many, in words: `2 records still have`.
@@ -176,8 +177,9 @@ pub enum ControlError {
     },
     /// The context leads to another cluster than the member.
     #[error(
-        "{cluster} joined from {joined}, but the context leads to {server}, where nothing of it is\n  help: name the \
-         context of the member with --cluster-context, or leave behind with --force what join made there"
+        "{cluster} joined from {joined}, but the context points to {server}, which has none of its \
+         objects\n  help: specify the member's context with --cluster-context, or use --force to leave its \
+         objects behind"
     )]
     OtherCluster {
         /// The member.
@@ -189,9 +191,9 @@ pub enum ControlError {
     },
     /// The member does not answer, so it cannot be cleaned up.
     #[error(
-        "the member {cluster} does not answer, so what join made there would stay behind: {left}\n  help: it \
-         stays cordoned, so no answer has its addresses; try again when it answers, continue without it with --force, or \
-         put it back with `mcdns uncordon {cluster}`"
+        "the member {cluster} is unreachable, so these objects would be left behind: {left}\n  help: it stays \
+         cordoned and excluded from DNS answers; retry when it is reachable, continue with --force, or restore \
+         it with `mcdns uncordon {cluster}`"
     )]
     MemberGone {
         /// The cluster.

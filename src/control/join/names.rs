@@ -64,7 +64,7 @@ pub fn service_account_name(member: &MemberName, host: &str) -> String {
 /// What would be right.
 pub fn object_name(text: &str) -> Result<String, String> {
     let nearest = valid(text, LONGEST);
-    if nearest == text { Ok(nearest) } else { Err(format!("no object can be called that; write {nearest}")) }
+    if nearest == text { Ok(nearest) } else { Err(format!("invalid object name; try {nearest}")) }
 }
 
 /// The nearest DNS-1123 subdomain of at most `longest` octets.

@@ -299,7 +299,7 @@ async fn what_somebody_else_made_is_not_touched() {
         let (host, member) = (Server::host(), Server::member());
         member.put(path, named("v1", kind, ACCOUNT, "1"));
         let error = join_with(&host, &member, Existing::Repeat).await.expect_err("somebody's").to_string();
-        assert!(error.contains(kind) && error.contains("was not made by mcdns join"), "{error}");
+        assert!(error.contains(kind) && error.contains("was not created by mcdns join"), "{error}");
         assert_eq!((host.changes().len(), member.changes().len()), (0, 0));
     }
 }
@@ -439,7 +439,7 @@ async fn a_secret_that_join_did_not_make_stays() {
     host.put(&path, secret);
     host.changes();
     let unjoined = unjoin_with(&host, Some(&member), false).await.expect("it leaves");
-    assert_eq!(unjoined.left, [format!("Secret {NS}/c1-mcdns in the host, because join did not make it")]);
+    assert_eq!(unjoined.left, [format!("Secret {NS}/c1-mcdns in the host, because join did not create it")]);
     assert_eq!(host.changes(), ["PATCH kubefedclusters/c1", "DELETE kubefedclusters/c1"]);
 }
 
@@ -450,7 +450,7 @@ async fn the_namespace_stays_where_others_live_in_it_or_it_is_the_hosts() {
     let others = json!({"metadata": {}, "items": [{"metadata": {"name": "theirs"}}]});
     member.put(&format!("/api/v1/namespaces/{NS}/secrets"), others);
     let unjoined = unjoin_with(&host, Some(&member), false).await.expect("it leaves");
-    assert_eq!(unjoined.left, ["Namespace kube-federation-system in the member, because it holds Secret theirs"]);
+    assert_eq!(unjoined.left, ["Namespace kube-federation-system in the member, because it contains Secret theirs"]);
 
     // A host that is its own member.
     let both = Server::host();

@@ -51,7 +51,7 @@ pub(super) async fn verify(
                 Ok(Ok(true)) => {}
                 Ok(Ok(false)) => refused.push((name, attributes)),
                 Ok(Err(error)) => missing.push(format!("{name} (cannot be checked: {error})")),
-                Err(_) => missing.push(format!("{name} (the member took too long)")),
+                Err(_) => missing.push(format!("{name} (timed out)")),
             }
         }
         if refused.is_empty() || Instant::now() + PAUSE >= deadline {

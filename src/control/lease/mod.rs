@@ -246,20 +246,20 @@ fn announce(publish: &watch::Sender<Leadership>, next: &Leadership) {
     let before = publish.send_replace(next.clone());
     match (&before, next) {
         (Leadership::Holder { epoch: before, .. }, Leadership::Holder { epoch, .. }) if before != epoch => {
-            tracing::warn!("this replica writes again; its lease had briefly expired");
+            tracing::warn!("leader lease renewed after a brief expiry; writes resumed");
         }
         (Leadership::Holder { .. }, Leadership::Holder { .. }) => {}
         (_, Leadership::Holder { transitions, .. }) => {
-            tracing::info!(transitions, "this replica holds the lease and writes");
+            tracing::info!(transitions, "leader lease acquired; writes enabled");
         }
         (Leadership::Holder { .. }, _) => {
-            tracing::warn!(now = ?next, "this replica has lost the lease and stops writing");
+            tracing::warn!(now = ?next, "leader lease lost; writes stopped");
         }
         (Leadership::Follower { holder: before }, Leadership::Follower { holder }) if before != holder => {
-            tracing::info!(?holder, "another replica holds the lease and writes");
+            tracing::info!(?holder, "another replica is the leader");
         }
         (Leadership::Unknown(before), Leadership::Unknown(reason)) if before != reason => {
-            tracing::warn!(reason, "unknown which replica holds the lease");
+            tracing::warn!(reason, "the current leader is unknown");
         }
         _ => {}
     }

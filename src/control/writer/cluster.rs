@@ -143,8 +143,10 @@ pub(super) fn with_ended(conditions: &[Condition], before: Option<&Standing>) ->
     let stood = before.into_iter().flat_map(|standing| &standing.kept.conditions);
     let over = stood.filter(|stood| conditions.iter().all(|one| one.kind != stood.kind)).filter_map(|stood| {
         let (reason, message) = match stood.kind.as_str() {
-            "Held" => ("NothingHeld", "nothing is held"),
-            kind if Unreadable::CONDITIONS.iter().any(|(_, other)| *other == kind) => ("Readable", "it can be read"),
+            "Held" => ("NothingHeld", "no deletions are held"),
+            kind if Unreadable::CONDITIONS.iter().any(|(_, other)| *other == kind) => {
+                ("Readable", "the cluster is readable")
+            }
             _ => return None,
         };
         Some(json!({"type": stood.kind.as_str(), "status": "False", "reason": reason, "message": message}))

@@ -229,7 +229,7 @@ impl Shared {
                 kind = label(key.kind),
                 namespace = key.namespace,
                 name = key.name,
-                "written again after the pause"
+                "writes resumed after the pause"
             );
         }
         let before = state.ledger.standing(key).cloned();
@@ -376,10 +376,10 @@ impl Shared {
     pub(super) fn tell_of_foreign_writes(&self, key: &StandingKey, written: Option<&(Effect, Option<Standing>)>) {
         let Some((effect, before)) = written else { return };
         let who = before.as_ref().map_or_else(
-            || "somebody deleted it".to_owned(),
+            || "another client deleted it".to_owned(),
             |standing| match &standing.manager {
                 Some(manager) => format!("field manager {manager} changed it"),
-                None => "somebody changed it".to_owned(),
+                None => "another client changed it".to_owned(),
             },
         );
         let (reason, note) = match effect {

@@ -225,8 +225,8 @@ pub(super) fn is_of_unknown_hold(
         reason: "OrphanKept".to_owned(),
         about: "".into(),
         note: format!(
-            "{key} was lost with many others, and this replica does not know whether that was meant; if it was: kubectl \
-             delete {}.{} {name} --namespace {namespace}",
+            "{key} was part of a mass deletion, and this replica cannot tell whether that was intended; if it \
+             was: kubectl delete {}.{} {name} --namespace {namespace}",
             resource(endpoint.kind).plural,
             resource(endpoint.kind).group,
         ),

@@ -85,48 +85,49 @@ macro_rules! finding_codes {
 
 finding_codes! {
     // Settings.
-    /// A settings file, variable or flag with a value that is refused; the program does not start with it.
+    /// A settings file, variable or flag has an invalid value; mcdns does not start.
     RefusedSetting = "refused-setting", Error;
-    /// A TSIG secret shorter than the hash of its algorithm, which is weaker than it looks (RFC 2104 section 3).
+    /// A TSIG secret is shorter than its algorithm's hash output, which weakens it (RFC 2104 section 3).
     ShortSecret = "short-secret", Warning;
-    /// A setting that was changed in the file and cannot change while the program runs; the running value stays.
+    /// A changed setting requires a restart; the current value remains in effect.
     NextStart = "next-start", Info;
 
     // Files and objects.
-    /// A file or folder could not be read.
+    /// A file or directory could not be read.
     Unreadable = "unreadable", Error;
     /// A file is not valid YAML or JSON; its last good state, if there is one, stays in use.
     Syntax = "syntax", Error;
-    /// An object has a field of the wrong type or lacks a required one; it stays as it was, or is left out. As a warning: a
-    /// field that has no effect, such as a misspelt one.
+    /// An object has a field of the wrong type or lacks a required one; its last valid version is used, if any. As a
+    /// warning: a field that has no effect, such as a misspelt one.
     WrongObject = "wrong-object", Error;
-    /// A known kind in a version that is not read; the object is left out.
+    /// An object has an unsupported API version and is ignored.
     UnknownVersion = "unknown-version", Error;
     /// The same object is defined in two places; the first one is used.
     DuplicateObject = "duplicate-object", Warning;
     /// A federation directory without any relevant object.
     EmptyFederation = "empty-federation", Warning;
-    /// An object is in a place where its kind does not belong; it is ignored.
+    /// An object is in the wrong location for its kind; it is ignored.
     Misplaced = "misplaced", Warning;
-    /// Ten or more objects, or the last one they depend on, disappeared at once; they stay until someone releases them.
+    /// Ten or more objects, or the last one they depend on, disappeared at once; they are served until the deletion is
+    /// confirmed.
     Held = "held", Error;
 
     // Publishers.
-    /// A system that records are published to cannot be read or written; what it holds stays unchanged.
+    /// A publisher's DNS provider cannot be read or written; its records remain unchanged.
     PublisherFailing = "publisher-failing", Error;
-    /// Changes to published records are held until someone releases them, because too much would be lost.
+    /// Changes to published records are held until confirmed, because they exceed the deletion safety limits.
     PublishHeld = "publish-held", Error;
-    /// A name that a publisher leaves unchanged: it belongs to somebody else, was refused, or cannot be published.
+    /// A publisher skipped a name that has another owner, was rejected, or cannot be published.
     NotPublished = "not-published", Warning;
 
     // Clusters.
-    /// A member directory without a KubeFedCluster of its name; it is left out.
+    /// A member directory has no matching KubeFedCluster and is ignored.
     MemberWithoutCluster = "member-without-cluster", Error;
-    /// A KubeFedCluster whose member is not observed.
+    /// No data has been read from the member cluster of a KubeFedCluster.
     ClusterUnobserved = "cluster-unobserved", Error;
     /// A cluster that is not Ready.
     ClusterUnready = "cluster-unready", Warning;
-    /// A cluster that a person has taken out of all answers.
+    /// A cluster is cordoned and excluded from all DNS answers.
     ClusterCordoned = "cluster-cordoned", Info;
     /// A cluster without a usable region or availability zone; the levels concerned are missing.
     LocalityMissing = "locality-missing", Warning;
@@ -150,17 +151,17 @@ finding_codes! {
     TtlOutOfRange = "ttl-out-of-range", Error;
     /// A Domain does not let this namespace claim names in it.
     NamespaceNotAllowed = "namespace-not-allowed", Error;
-    /// Another object has the name.
+    /// Another object already owns the DNS name.
     NameTaken = "name-taken", Error;
-    /// A name is not a host name, is too long, or is not allowed in its place.
+    /// A name is not a host name, is too long, or is not allowed at that position in the zone.
     NameLeftOut = "name-left-out", Error;
     /// A host name among the targets has no addresses.
     HostNameUnresolved = "host-name-unresolved", Error;
     /// A target that is not a usable address or host name.
     TargetLeftOut = "target-left-out", Error;
-    /// Every cluster with targets is unready; their last known targets stay.
+    /// Every cluster with targets is unready; the last known targets are served.
     AllDown = "all-down", Warning;
-    /// A host outside all zones: published, but not answered here.
+    /// A host name is outside all served zones; it is published, but this server does not answer for it.
     OutsideZones = "outside-zones", Warning;
     /// A record without any reachable target.
     NoTargets = "no-targets", Warning;
@@ -168,25 +169,25 @@ finding_codes! {
     ForeignRrset = "foreign-rrset", Error;
 
     // Keys of SkyDNS.
-    /// A key whose value is not a service as CoreDNS reads it; it is left out, and the others still answer.
+    /// An etcd key's value is not a valid SkyDNS service; only that key is ignored.
     SkyDnsValue = "skydns-value", Error;
-    /// A key that makes no name, or a host that is neither an address nor a name: records that need one are left out.
+    /// An etcd key maps to an invalid DNS name, or its host is invalid; the affected records are omitted.
     SkyDnsName = "skydns-name", Warning;
-    /// A key outside all zones that are answered from keys.
+    /// An etcd key is outside all configured SkyDNS zones.
     SkyDnsOutside = "skydns-outside", Info;
 
     // Zones.
-    /// A master file that cannot be read as one.
+    /// A zone file has a syntax error.
     ZoneSyntax = "zone-syntax", Error;
-    /// Record data that does not fit its type, or an RRset that does not fit into a message.
+    /// RDATA is invalid for its type, or an RRset is too large for a DNS message.
     ZoneRdata = "zone-rdata", Error;
     /// A record outside the zone.
     ZoneOutOfZone = "zone-out-of-zone", Error;
-    /// No SOA, or more than one, or while it runs that of another zone.
+    /// The SOA record is missing or duplicated, or names a different zone after a reload.
     ZoneSoa = "zone-soa", Error;
     /// No NS at the apex.
     ZoneNs = "zone-ns", Error;
-    /// A CNAME beside other data (RFC 1034 section 3.6.2).
+    /// A name has a CNAME and other data (RFC 1034 section 3.6.2).
     ZoneCname = "zone-cname", Error;
     /// Names below a DNAME (RFC 6672 section 2.4), or two DNAMEs.
     ZoneDname = "zone-dname", Error;
@@ -198,21 +199,21 @@ finding_codes! {
     ZoneOccluded = "zone-occluded", Warning;
     /// Records of one RRset with different TTLs (RFC 2181 section 5.2); the first one is used.
     ZoneTtl = "zone-ttl", Warning;
-    /// The same record twice.
+    /// A record is duplicated.
     ZoneDuplicate = "zone-duplicate", Warning;
-    /// A zone that has changed while its serial has not moved forward: secondaries do not notice.
+    /// A zone changed without an SOA serial increase, so secondaries will not transfer it.
     ZoneSerial = "zone-serial", Warning;
-    /// A signed zone, which is not served yet.
+    /// The zone is DNSSEC-signed, which is not supported yet.
     ZoneSigned = "zone-signed", Error;
 
     // Delegations.
-    /// A server of the parent zone that gives no usable answer; the others are still asked.
+    /// A server of the parent zone that gives no usable answer; the others are still queried.
     DelegationParent = "delegation-parent", Warning;
     /// The parent zone does not delegate the zone.
     DelegationMissing = "delegation-missing", Error;
     /// The parent zone and the zone name different name servers (RFC 1034 section 4.2.2).
     DelegationNs = "delegation-ns", Error;
-    /// Addresses at the parent zone that are missing where they are needed, or are not those of the zone (RFC 9471).
+    /// Required glue is missing from the parent zone, or differs from the zone's address records (RFC 9471).
     DelegationGlue = "delegation-glue", Error;
     /// A DS for a zone that is not signed; validating resolvers reject every answer from it (RFC 4035 section 5.2).
     DelegationDs = "delegation-ds", Error;

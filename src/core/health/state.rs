@@ -154,17 +154,16 @@ impl Monitor {
 fn ready(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
     use ConditionStatus::{False, True, Unknown};
     match outcome {
-        ProbeOutcome::Ready => (True, "ClusterReady", "the API server says that it is ready".to_owned()),
-        ProbeOutcome::NotReady(said) => (
-            False,
-            "ClusterNotReady",
-            format!("the API server says that it is not ready: {said}; look at its /readyz?verbose"),
-        ),
+        ProbeOutcome::Ready => (True, "ClusterReady", "the API server is ready".to_owned()),
+        ProbeOutcome::NotReady(said) => {
+            (False, "ClusterNotReady", format!("the API server is not ready: {said}; check its /readyz?verbose"))
+        }
         ProbeOutcome::Unauthorized(said) => (
             Unknown,
             "Unauthorized",
             format!(
-                "the API server refuses the token: {said}; join the cluster again with `mcdns join` to renew it, or look at the RBAC there"
+                "the API server rejected the token: {said}; run `mcdns join` again to renew it, or check RBAC \
+                 in the member"
             ),
         ),
         ProbeOutcome::CertificateRejected(said) => (
@@ -175,7 +174,7 @@ fn ready(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
         ProbeOutcome::NotReachable(said) => (
             Unknown,
             "ClusterNotReachable",
-            format!("the API server cannot be reached: {said}; look at spec.apiEndpoint, the network and the server"),
+            format!("the API server cannot be reached: {said}; check spec.apiEndpoint, the network and the server"),
         ),
         ProbeOutcome::Misconfigured(said) => {
             (Unknown, "Misconfigured", format!("the cluster cannot be probed: {said}"))
@@ -192,7 +191,7 @@ fn offline(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
         }
         ProbeOutcome::NotReachable(_) => (True, "ClusterNotReachable", "cluster is not reachable".to_owned()),
         ProbeOutcome::CertificateRejected(_) => {
-            (Unknown, "CertificateRejected", "it is not certain which server answers".to_owned())
+            (Unknown, "CertificateRejected", "the server's identity could not be verified".to_owned())
         }
         ProbeOutcome::Misconfigured(_) => (Unknown, "Misconfigured", "the cluster was not probed".to_owned()),
     }

@@ -65,12 +65,12 @@ impl Locality {
     pub fn missing(&self) -> Vec<String> {
         let mut missing = Vec::new();
         match (&self.written_region, &self.region) {
-            (None, _) => missing.push("no region, so only the global level".to_owned()),
+            (None, _) => missing.push("no region, so only the global level is published".to_owned()),
             (Some(written), None) => {
-                missing.push(format!("region `{written}` is not a valid label, so only the global level"));
+                missing.push(format!("region `{written}` is not a valid label, so only the global level is published"));
             }
             (Some(_), Some(_)) if self.written_availability_zones.is_empty() => {
-                missing.push("no availability zone, so only the global and the region level".to_owned());
+                missing.push("no availability zone, so only the global and region levels are published".to_owned());
             }
             (Some(_), Some(_)) => {
                 let unusable = self.written_availability_zones.iter().filter(|written| level_label(written).is_none());

@@ -211,7 +211,7 @@ impl std::fmt::Display for SkipReason {
             Self::Unpublishable(words) => write!(f, "cannot be published there: {words}"),
             Self::Unsettled(words) => write!(f, "the existing records stay for now: {words}"),
             Self::Unreadable(words) => write!(f, "the existing records cannot be read: {words}"),
-            Self::Quarantined(words) => write!(f, "was refused, and is tried again later: {words}"),
+            Self::Quarantined(words) => write!(f, "was rejected and will be retried: {words}"),
         }
     }
 }
@@ -225,7 +225,10 @@ impl std::fmt::Display for HeldWhy {
             Self::TurnedEmpty { of } => write!(f, "all {of} names of the zone would vanish"),
             Self::ApexChange => f.write_str("the NS or SOA of the apex would change"),
             Self::FormerOwner { owner } => {
-                write!(f, "these names were published by the former owner {owner}, and nothing here wants them")
+                write!(
+                    f,
+                    "these names were published by the former owner {owner}, and are not among the desired records"
+                )
             }
         }
     }

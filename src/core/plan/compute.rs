@@ -106,7 +106,7 @@ fn step(standing: Option<&Standing>, desired: Option<&Desired>, adopt: bool) -> 
             (group, reason)
         }
         (Some(standing), _) if standing.ownership == Ownership::Ours => {
-            let reason = if standing.group.is_empty() { "a left-over ownership record" } else { "no longer wanted" };
+            let reason = if standing.group.is_empty() { "an orphaned ownership record" } else { "no longer wanted" };
             return Ok(Some(Change::Delete { before: standing.clone(), reason: reason.to_owned() }));
         }
         _ => return Ok(None),

@@ -61,9 +61,8 @@ impl ClusterState {
         let missing: Vec<&str> =
             needed.iter().filter(|kind| unreadable.contains_key(kind)).map(|kind| kind.as_str()).collect();
         // The message does not say why, because that may change often, and every record would be written each time.
-        (!missing.is_empty()).then(|| {
-            format!("{} objects cannot be read, so what is known of them may be out of date", missing.join(" and "))
-        })
+        (!missing.is_empty())
+            .then(|| format!("{} objects cannot be read, so their cached state may be stale", missing.join(" and ")))
     }
 
     /// True if records that use this cluster are the same with either state.

@@ -59,7 +59,7 @@ pub(crate) struct LeftOut {
 impl fmt::Display for LeftOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = if self.name.is_empty() { "an empty name" } else { &self.name };
-        write!(f, "{name} is left out: {}", self.why)
+        write!(f, "{name} is omitted: {}", self.why)
     }
 }
 

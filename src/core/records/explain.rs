@@ -107,7 +107,9 @@ impl Engine {
                         winner.claimant().key()
                     )
                 }
-                None if !records.is_empty() => format!("{name} is a record and no DNS name; ask for one of its names"),
+                None if !records.is_empty() => {
+                    format!("{name} is a record object, not a DNS name; specify one of its DNS names")
+                }
                 None if self.zones.list.is_empty() => format!("{name} is not in any zone of this server"),
                 None => format!("{name} is not in any zone of this server, so queries for it are refused"),
             };
@@ -133,7 +135,7 @@ impl Engine {
             let fixed = zone.static_zone.as_ref().is_some_and(|one| one.names.contains_key(name));
             let holder =
                 if fixed { "static records of the zone" } else { "the zone itself (its servers and delegations)" };
-            explanation.verdict = format!("{name} is held by {holder}");
+            explanation.verdict = format!("{name} is reserved by {holder}");
         } else if let Some(winner) = &winner {
             let record = self.explain_record(name, winner.claimant());
             explanation.verdict = format!("{name} is the {} of {}", record.role, record.record);
@@ -144,7 +146,7 @@ impl Engine {
         } else if *name == zone.apex {
             explanation.verdict = format!("{name} is the apex of a zone");
         } else if !self.exists(name) {
-            explanation.verdict = format!("no record, static record or DNSEndpoint gives {name}");
+            explanation.verdict = format!("no record, static record or DNSEndpoint defines {name}");
             explanation.hints = self.missing_hints(name);
         } else if let Some(wildcard) = self.wildcard_over(name) {
             // The name is explained by the wildcard.
@@ -153,7 +155,7 @@ impl Engine {
             explanation.record = over.record;
         } else {
             explanation.verdict =
-                format!("{name} holds nothing itself, but exists because there are names below it (RFC 8020)");
+                format!("{name} is an empty non-terminal: it has no records, but there are names below it (RFC 8020)");
         }
         explanation
     }
@@ -237,18 +239,18 @@ impl Engine {
         let contributions =
             self.context().compute(&key, true).map_or_else(Vec::new, |computed| computed.chosen.contributions);
         let clusters: Vec<ClusterExplanation> =
-            contributions.iter().map(|one| self.explain_cluster(one, &role, key.kind)).collect();
+            contributions.iter().map(|one| self.explain_cluster(one, &role, &key)).collect();
         let state = self.records.get(&key);
         let holds = match state.and_then(|state| state.wanted(name)) {
             Some(Wanted::Addresses(_)) => {
                 let used = clusters.iter().filter(|one| one.used).count();
                 format!("addresses of {used} of {} clusters", clusters.len())
             }
-            Some(Wanted::Climb(_)) => "empty, climbs by CNAME to the level above".to_owned(),
+            Some(Wanted::Climb(_)) => "empty, falls back by CNAME to the level above".to_owned(),
             Some(Wanted::Prefix(_)) if self.published().holds_global(claimant) => "CNAME to the global name".to_owned(),
             Some(Wanted::Prefix(_)) => "nothing, because the record has no addresses at its global name".to_owned(),
             None if role != Role::Global && state.is_some_and(|state| state.climb.is_some()) => {
-                "empty, climbs by CNAME to the level above".to_owned()
+                "empty, falls back by CNAME to the level above".to_owned()
             }
             None => {
                 let elsewhere = state.is_some_and(|state| state.names_with_addresses().next().is_some());
@@ -287,7 +289,7 @@ impl Engine {
     }
 
     /// Explains one cluster, which gives its addresses only to the levels that it is in.
-    fn explain_cluster(&self, one: &Contribution, role: &Role, kind: RecordKind) -> ClusterExplanation {
+    fn explain_cluster(&self, one: &Contribution, role: &Role, key: &RecordKey) -> ClusterExplanation {
         let locality = self.clusters.states.get(&one.cluster).map(|state| &state.locality);
         let region = locality.and_then(|locality| locality.region.as_deref());
         let here = match role {
@@ -301,6 +303,10 @@ impl Engine {
         };
         let elsewhere = one.choice.is_used() && !here;
         let mut reason = one.choice.to_string();
+        if one.choice == Choice::Absent {
+            let kind = if key.kind == RecordKind::Service { "Service" } else { "Ingress" };
+            reason = format!("{reason} ({kind} {} in cluster {})", key.name, one.cluster);
+        }
         if elsewhere {
             reason = format!("{reason}, but it is not at this level");
         }
@@ -308,7 +314,7 @@ impl Engine {
             reason = format!("{reason}; {problem}");
         }
         let state = self.clusters.states.get(&one.cluster).filter(|_| one.choice != Choice::NotPlaced);
-        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(kind)) {
+        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(key.kind)) {
             reason = format!("{reason}; {unreadable}");
         }
         let addresses: Vec<String> = one.addresses.iter().map(ToString::to_string).collect();
@@ -406,9 +412,9 @@ impl Engine {
 /// What is wrong with a record, and the names that it gives.
 fn record_hints(key: &RecordKey, state: &RecordState) -> Vec<String> {
     let causes = state.findings.iter().map(|finding| format!("{key}: {}", finding.message));
-    let levels = state.global.iter().map(|global| format!("{key} gives {global} and its levels"));
+    let levels = state.global.iter().map(|global| format!("{key} defines {global} and its levels"));
     let hosts = state.names_with_addresses().filter(|_| state.global.is_none());
-    causes.chain(levels).chain(hosts.map(|host| format!("{key} gives {host}"))).collect()
+    causes.chain(levels).chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
 }
 
 impl std::fmt::Display for Role {

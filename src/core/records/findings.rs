@@ -82,9 +82,9 @@ impl Engine {
                 let message = format!("the cluster is {}{reason}", state.health.as_str());
                 findings.push(about(FindingCode::ClusterUnready, message).field("status.conditions").help(
                     if is_of_file {
-                        "it counts again once its condition Ready is True there"
+                        "the cluster is used again once its Ready condition is True"
                     } else {
-                        "`mcdns clusters -o wide` prints the message of the condition"
+                        "`mcdns clusters -o wide` prints the condition message"
                     },
                 ));
             }
@@ -92,7 +92,7 @@ impl Engine {
                 findings.push(
                     about(
                         FindingCode::ClusterCordoned,
-                        "the cluster is cordoned and left out of all answers".to_owned(),
+                        "the cluster is cordoned and excluded from all answers".to_owned(),
                     )
                     .field("metadata.annotations[mcdns.io/cordon]")
                     .help(match self.clusters.asked_cordons.get(name) {
@@ -109,14 +109,14 @@ impl Engine {
             let is_unreadable = is_unobserved && !is_of_file;
             if is_unobserved {
                 let message = match unobserved {
-                    0 => "nothing is known about the member, so it has no targets".to_owned(),
-                    1 => "nothing is known about the member for 1 record, which has no targets there".to_owned(),
+                    0 => "no data has been read from the member, so it has no targets".to_owned(),
+                    1 => "no data has been read from the member for 1 record, which has no targets there".to_owned(),
                     _ => format!(
-                        "nothing is known about the member for {unobserved} records, which have no targets there"
+                        "no data has been read from the member for {unobserved} records, which have no targets there"
                     ),
                 };
                 let help = if is_unreadable {
-                    "it must be readable once; `mcdns clusters -o wide` says why it is not".to_owned()
+                    "the member must be read at least once; `mcdns clusters -o wide` shows the error".to_owned()
                 } else {
                     format!("add members/{name}/ (it may be empty), or a FederatedServiceStatus that names it")
                 };
@@ -225,8 +225,8 @@ impl Engine {
                 continue;
             }
             for Loser { giver, record_type, holder, why } in losers {
-                let message = format!("{name} {record_type} gives way to {}: {why}", foreign(holder));
-                tell(giver, message, "the oldest DNSEndpoint wins; make both say the same, or remove one");
+                let message = format!("{name} {record_type} is overridden by {}: {why}", foreign(holder));
+                tell(giver, message, "the oldest DNSEndpoint wins; make both identical, or remove one");
             }
         }
         findings
@@ -273,7 +273,7 @@ impl Engine {
                     let help = if self.published().is_reserved(name) {
                         "static records and the zone's own names take precedence over records"
                     } else {
-                        "the older object keeps a name; give this one another"
+                        "the older object takes precedence; use a different DNS name for this one"
                     };
                     findings.push(finding.about(&key).help(help));
                 }
@@ -323,17 +323,17 @@ impl Engine {
             let finding = about(refusal.code(), refusal.to_string());
             findings.push(match refusal {
                 Refusal::DomainMissing { domain_ref, .. } if domain_ref.is_empty() => {
-                    finding.field("spec.domainRef").help("write the name of a Domain")
+                    finding.field("spec.domainRef").help("specify the name of a Domain")
                 }
                 Refusal::DomainMissing { domain_ref, invalid: Some(_) } => finding
                     .field("spec.domainRef")
-                    .help(format!("write a host name such as example.com into the `domain` of Domain {domain_ref}")),
+                    .help(format!("set `domain` of Domain {domain_ref} to a DNS name such as example.com")),
                 Refusal::DomainMissing { domain_ref, invalid: None } => finding.field("spec.domainRef").help(format!(
                     "create Domain {domain_ref} in {}, or refer to one that exists",
                     self.options.system_namespace
                 )),
                 Refusal::TtlOutOfRange { .. } => {
-                    finding.field("spec.recordTTL").help("write 0 to 2147483647 seconds; 0 means 180")
+                    finding.field("spec.recordTTL").help("use 0 to 2147483647 seconds; 0 means 180")
                 }
                 Refusal::NamespaceNotAllowed { .. } => {
                     finding.help(format!("add {} to allowedNamespaces of the Domain", key.name.namespace))
@@ -368,7 +368,7 @@ impl Engine {
         if computed.in_force() && !computed.chosen.contributions.iter().any(|one| one.choice.is_used()) {
             findings.push(
                 about(FindingCode::NoTargets, no_targets(computed).to_owned())
-                    .help(format!("`mcdns explain` says why for each cluster of {}", key.name)),
+                    .help(format!("`mcdns explain` shows the reason for each cluster of {}", key.name)),
             );
         }
         if let Some(why) = no_names(computed) {
@@ -410,7 +410,9 @@ impl Refusal {
 impl std::fmt::Display for Refusal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::DomainMissing { domain_ref, .. } if domain_ref.is_empty() => f.write_str("it refers to no Domain"),
+            Self::DomainMissing { domain_ref, .. } if domain_ref.is_empty() => {
+                f.write_str("the record does not reference a Domain")
+            }
             Self::DomainMissing { domain_ref, invalid: Some(domain) } => {
                 write!(
                     f,

@@ -44,7 +44,7 @@ impl Context<'_> {
             let read = usable_part(written, |owner| self.zones.by_apex(owner).is_some());
             let read = read.map(|(owner, rrset, unusable)| {
                 for why in unusable {
-                    wrong(index, format!("{why}; it is left out of {owner}"));
+                    wrong(index, format!("{why}; it is omitted from {owner}"));
                 }
                 (owner, rrset)
             });
@@ -69,7 +69,7 @@ impl Context<'_> {
             // A or AAAA beats CNAME at one name, and a CNAME stands alone.
             if let Some(index) = aliases.get(owner).filter(|_| rrsets.len() > 1) {
                 rrsets.retain(|rrset| rrset.record_type != RecordType::CNAME);
-                wrong(*index, format!("{owner} has other records, and a CNAME must stand alone"));
+                wrong(*index, format!("{owner} has other records, and a CNAME cannot coexist with other data"));
             }
         }
         (names, findings)
@@ -147,7 +147,7 @@ fn usable_part(
 fn refused(record_type: RecordType) -> Option<&'static str> {
     match record_type {
         RecordType::NS | RecordType::DS => Some("delegate with a Domain or in static records"),
-        RecordType::DNAME => Some("it would take away all names below"),
+        RecordType::DNAME => Some("it would hide all names below it"),
         RecordType::SOA => Some("the zone has its own"),
         // SIG, KEY, NXT, RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS, CDNSKEY, ZONEMD.
         RecordType(24 | 25 | 30 | 46..=48 | 50 | 51 | 59 | 60 | 63) => Some("the zone is not signed"),
@@ -314,7 +314,7 @@ fn unite<'a>(given: impl Iterator<Item = (&'a NamespacedName, &'a [Rrset])>) -> 
             let is_alias = |record_type| record_type == RecordType::CNAME;
             let other = united.iter().find_map(|other| {
                 let why = if is_alias(other.record_type) != is_alias(record_type) {
-                    "a CNAME must stand alone"
+                    "a CNAME cannot coexist with other data"
                 } else if other.record_type != record_type {
                     return None;
                 } else if other.ttl != rrset.ttl {

@@ -487,14 +487,16 @@ impl Hold {
         let (count, kind, checksum) = (self.keys.len(), self.kind.as_str(), &self.checksum);
         let message = match (self.until, count) {
             (Some(_), _) => format!(
-                "{count} {kind} objects {place} that vanished at once are still missing; they stay in force until no more \
-                 have come back for {RETURN_SECONDS} s"
+                "{count} {kind} objects {place} that vanished at once are still missing; they remain in effect \
+                 until no more have reappeared for {RETURN_SECONDS} s"
             ),
             (None, 1) => {
-                format!("the only {kind} object {place} vanished; it stays in force because many depend on it")
+                format!(
+                    "the only {kind} object {place} vanished; it remains in effect because many objects depend on it"
+                )
             }
             (None, _) => {
-                format!("all {count} {kind} objects {place} vanished at once; the last known ones stay in force")
+                format!("all {count} {kind} objects {place} vanished at once; the last known ones remain in effect")
             }
         };
         let help = format!(

@@ -89,7 +89,7 @@ impl Engine {
         let taken: Vec<String> =
             self.conflicts(key).into_iter().map(|(name, winner)| format!("{name} belongs to {winner}")).collect();
         if taken.is_empty() {
-            condition("Conflict", false, "NoConflict", "no other object has a name of this record".to_owned())
+            condition("Conflict", false, "NoConflict", "no other object claims this record's DNS names".to_owned())
         } else {
             condition("Conflict", true, "NameTaken", taken.join("; "))
         }
@@ -126,7 +126,7 @@ impl Engine {
         let messages: Vec<&str> = complaints.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
         match complaints.iter().find(|(_, messages)| !messages.is_empty()) {
             Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
-            None => condition("Degraded", false, "Complete", "every cluster is counted at all its levels".to_owned()),
+            None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
         }
     }
 
@@ -156,7 +156,7 @@ impl Engine {
     fn cordoned(&self, computed: &Computed) -> Vec<String> {
         let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
         let cordoned = placed.filter(|one| self.clusters.states.get(&one.cluster).is_some_and(|state| state.cordoned));
-        cordoned.map(|one| format!("cluster {} is cordoned and left out of all answers", one.cluster)).collect()
+        cordoned.map(|one| format!("cluster {} is cordoned and excluded from all answers", one.cluster)).collect()
     }
 
     /// Messages about clusters that the record is placed in, but where objects that it needs cannot be read.
@@ -194,7 +194,7 @@ impl Engine {
                 "Ready",
                 false,
                 "NotAccepted",
-                "nothing is published; condition Accepted says why".to_owned(),
+                "nothing is published; see the Accepted condition".to_owned(),
             );
         }
         let state = self.records.get(key);
@@ -209,7 +209,7 @@ impl Engine {
             let message = if clusters == 0 {
                 why_no_targets(computed)
             } else {
-                no_names(computed).unwrap_or("no name with addresses is left for this record").to_owned()
+                no_names(computed).unwrap_or("the record has no remaining DNS name with addresses").to_owned()
             };
             return condition("Ready", false, "NoTargets", message);
         }
@@ -230,7 +230,7 @@ fn accepted(computed: &Computed) -> RecordCondition {
             let messages: Vec<String> = computed.refusals.iter().map(ToString::to_string).collect();
             condition("Accepted", false, reason, messages.join("; "))
         }
-        None => condition("Accepted", true, "Accepted", "the record is in force".to_owned()),
+        None => condition("Accepted", true, "Accepted", "the record is accepted".to_owned()),
     }
 }
 
@@ -258,7 +258,7 @@ fn condition(condition_type: &'static str, status: bool, reason: &'static str, m
 pub(super) fn no_names(computed: &Computed) -> Option<&'static str> {
     let Computed { claims, left_out, refusals, .. } = computed;
     let is_nameless = claims.is_empty() && left_out.is_empty() && refusals.is_empty();
-    is_nameless.then_some("it has no hosts, so it has no names")
+    is_nameless.then_some("the record lists no hosts, so it has no DNS names")
 }
 
 fn is_cordoned(computed: &Computed) -> bool {
@@ -293,7 +293,7 @@ fn why_no_targets(computed: &Computed) -> String {
     }
     match (contributions.is_empty(), reasons.is_empty()) {
         (true, _) => format!("{what}: there are no clusters"),
-        (false, true) => format!("{what}: it is placed in none"),
+        (false, true) => format!("{what}: the placement selects no cluster"),
         (false, false) => format!("{what}: {}", reasons.join("; ")),
     }
 }

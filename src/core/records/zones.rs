@@ -223,7 +223,7 @@ impl ZoneInfo {
         if self.server_names.contains(name) {
             Some(format!("the name belongs to a name server of {}", self.apex))
         } else if alias && *name == self.apex {
-            Some("a CNAME cannot stand at the apex of a zone (RFC 1912 section 2.4)".to_owned())
+            Some("a CNAME is not allowed at the apex of a zone (RFC 1912 section 2.4)".to_owned())
         } else if alias && self.name_servers.iter().any(|server| server.name == *name) {
             Some("an NS record must not point to a CNAME (RFC 2181 section 10.3)".to_owned())
         } else {
@@ -406,7 +406,7 @@ fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Finding>) -
 }
 
 fn bad_name(key: &NamespacedName, object: &Object, message: &str) -> Finding {
-    about(FindingCode::DomainName, key, object, message).field("domain").help("write a host name such as example.com")
+    about(FindingCode::DomainName, key, object, message).field("domain").help("use a host name such as example.com")
 }
 
 /// Reads `nameServer`: a host name becomes the NS target, an IP address that of `ns1.<apex>`.
@@ -434,7 +434,7 @@ fn read_name_server(
                     &format!("`{written}` is not a valid name server: {error}"),
                 )
                 .field("nameServer")
-                .help(format!("write a host name or an IP address; until then the zone has {server}")),
+                .help(format!("use a host name or an IP address; until then the zone has {server}")),
             );
             None
         }
@@ -443,13 +443,13 @@ fn read_name_server(
 
 fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Finding {
     let key = NamespacedName { namespace: options.system_namespace.clone(), name: other.name.clone() };
-    let message = format!("Domain {} has {} too; both make names in the same zone", first.name, other.apex);
+    let message = format!("Domain {} also uses {}; both create names in the same zone", first.name, other.apex);
     let finding = match model.domains.get(&key) {
         Some(object) => about(FindingCode::DomainShared, &key, object, &message),
         None => Finding::new(FindingCode::DomainShared, message),
     };
     finding.field("domain").help(format!(
-        "the older one, {}, names the servers; give one of them another domain if that is not intended",
+        "the older one, {}, sets the name servers; give one of them another domain if that is not intended",
         first.name
     ))
 }

@@ -234,9 +234,9 @@ impl fmt::Display for Choice {
             Self::Cordoned => f.write_str("the cluster is cordoned"),
             Self::NotPlaced => f.write_str("not placed in this cluster"),
             Self::Unobserved => f.write_str("the member is not observed"),
-            Self::Absent => f.write_str("no such object, or not labelled as managed"),
+            Self::Absent => f.write_str("object not found, or its labels do not match memberSelector"),
             Self::NoReadyEndpoint { endpoints: 0 } => {
-                f.write_str("no endpoints, or no EndpointSlice labelled as managed")
+                f.write_str("no endpoints, or no EndpointSlice matches memberSelector")
             }
             Self::NoReadyEndpoint { endpoints: 1 } => f.write_str("the only endpoint is not ready"),
             Self::NoReadyEndpoint { endpoints } => write!(f, "none of {endpoints} endpoints is ready"),

@@ -359,7 +359,7 @@ impl Engine {
         match self.directory.check_root() {
             Ok(()) => {
                 if self.directory.lost.take().is_some() {
-                    tracing::info!(directory = self.directory.shown, "the directory is back");
+                    tracing::info!(directory = self.directory.shown, "directory readable again");
                     self.next_look = now;
                 }
                 true
@@ -367,7 +367,7 @@ impl Engine {
             Err(error) => {
                 let source = std::error::Error::source(&error).map_or_else(String::new, |source| format!(": {source}"));
                 if self.directory.lost.is_none() {
-                    tracing::warn!(directory = self.directory.shown, "the directory is lost; its objects stay");
+                    tracing::warn!(directory = self.directory.shown, "directory unreadable; serving last known state");
                     self.next_look = now + POLL;
                 }
                 self.directory.lost = Some(format!("{error}{source}"));
@@ -380,7 +380,7 @@ impl Engine {
     fn go_without(&mut self, reason: &str) {
         self.watches = None;
         self.next_look = Instant::now() + POLL;
-        tracing::warn!(directory = self.directory.shown, reason, "no notifications of changed files");
+        tracing::warn!(directory = self.directory.shown, reason, "file change notifications unavailable");
         let message = format!("changes are only noticed after a second or two: {reason}");
         let finding = Finding::new(FindingCode::Unreadable, message).at(&self.directory.shown(""), 0, 0);
         let finding = finding.help("raise fs.inotify.max_user_watches and fs.inotify.max_user_instances");

@@ -181,7 +181,7 @@ fn a_cordoned_cluster_is_out_of_all_answers_at_once_and_back_when_it_is_uncordon
     world.until_condition(kinds::SERVICE_RECORD, "test/nginx", "Degraded", "True", "ClusterCordoned");
     let live = |arguments: &[&str]| run(&[arguments, &["--context", "host", "--kubeconfig", &config]].concat());
     let explained = live(&["explain", SECOND]);
-    for part in [ONE, "cluster c2 is cordoned and left out of all answers", "the cluster is cordoned"] {
+    for part in [ONE, "cluster c2 is cordoned and excluded from all answers", "the cluster is cordoned"] {
         assert!(explained.contains(part), "no {part} in\n{explained}");
     }
     let records = live(&["records"]);

@@ -53,7 +53,7 @@ fn d20_the_older_of_two_records_keeps_the_prefix() {
     );
     assert_eq!(
         conditions(&federation, RecordKind::Service, "other"),
-        "NoConflict no other object has a name of this record"
+        "NoConflict no other object claims this record's DNS names"
     );
     assert_eq!(federation.findings(), ["name-taken"]);
     let published = federation.endpoints(RecordKind::Service);
@@ -230,7 +230,7 @@ fn of_two_dns_endpoints_the_older_has_a_name_and_the_other_is_told() {
         told,
         [(
             Some("DNSEndpoint test/a"),
-            "api.example.com CNAME gives way to DNSEndpoint test/b: a CNAME must stand alone"
+            "api.example.com CNAME is overridden by DNSEndpoint test/b: a CNAME cannot coexist with other data"
         )]
     );
 }

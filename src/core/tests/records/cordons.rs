@@ -140,7 +140,7 @@ fn explain_says_which_cluster_is_cordoned() {
     let told: Vec<_> =
         record.clusters.iter().map(|one| (one.cluster.as_str(), one.used, one.reason.as_str())).collect();
     assert_eq!(told, [("c1", true, "the cluster is Ready"), ("c2", false, "the cluster is cordoned")]);
-    let degraded = "Degraded=True ClusterCordoned: cluster c2 is cordoned and left out of all answers";
+    let degraded = "Degraded=True ClusterCordoned: cluster c2 is cordoned and excluded from all answers";
     assert!(record.conditions.contains(&degraded.to_owned()), "{:?}", record.conditions);
     federation.observe(vec![cordoned("c1", "us/us1", ConditionStatus::True)]);
     assert_eq!(federation.message(RecordKind::Service, "Ready"), "every cluster with a usable target is cordoned");

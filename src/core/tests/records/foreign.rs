@@ -110,7 +110,7 @@ fn of_two_groups_the_older_object_has_its_way_and_the_other_is_told() {
     assert_eq!(federation.served(), ["a.example.com 60 A 1.2.3.5"]);
     let told: Vec<String> = federation.engine.findings().into_iter().map(|finding| finding.message).collect();
     let why = "records of one type must have the same TTL (RFC 2181 section 5.2)";
-    assert_eq!(told, [format!("a.example.com A gives way to DNSEndpoint.externaldns.k8s.io test/web: {why}")]);
+    assert_eq!(told, [format!("a.example.com A is overridden by DNSEndpoint.externaldns.k8s.io test/web: {why}")]);
 }
 
 /// What two objects give together, of which the first is older, and the types of the younger that gave way.

@@ -27,8 +27,8 @@ fn a_record_without_hosts_is_not_fine() {
     let mut federation = Federation::of("c1 us/us1: 10.0.0.1");
     federation.observe(vec![ingress_record("nginx", &[]), ingress("c1", &["10.0.0.2"])]);
     let told = told(&federation, "no-targets");
-    assert!(told.len() == 1 && told[0].starts_with("it has no hosts"), "{told:?}");
-    assert!(federation.message(RecordKind::Ingress, "Ready").starts_with("it has no hosts"));
+    assert!(told.len() == 1 && told[0].starts_with("the record lists no hosts"), "{told:?}");
+    assert!(federation.message(RecordKind::Ingress, "Ready").starts_with("the record lists no hosts"));
     federation.observe(vec![ingress_record("nginx", &["www.example.com"])]);
     assert_eq!(federation.findings(), [""; 0]);
 }

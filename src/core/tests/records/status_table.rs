@@ -66,9 +66,9 @@ fn status_of_a_service_record(#[case] observed: Vec<Observation>, #[case] allow:
 }
 
 #[rstest]
-#[case::no_service(vec![], "no such object, or not labelled as managed")]
+#[case::no_service(vec![], "object not found, or its labels do not match memberSelector")]
 #[case::no_endpoints_in_one(
-    vec![service_alone("c1", &["10.0.0.1"])], "no endpoints, or no EndpointSlice labelled as managed; no such object, or not labelled as managed"
+    vec![service_alone("c1", &["10.0.0.1"])], "no endpoints, or no EndpointSlice matches memberSelector; object not found, or its labels do not match memberSelector"
 )]
 #[case::none_is_ready_in_either(
     vec![
@@ -77,7 +77,7 @@ fn status_of_a_service_record(#[case] observed: Vec<Observation>, #[case] allow:
     ],
     "no endpoint is ready"
 )]
-#[case::placed_nowhere(vec![placement(Some(&[]))], "it is placed in none")]
+#[case::placed_nowhere(vec![placement(Some(&[]))], "the placement selects no cluster")]
 fn a_record_without_targets_says_why(#[case] observed: Vec<Observation>, #[case] why: &str) {
     let mut federation = Federation::of(TWO).service_record(ServiceRecordFact::default());
     federation.observe(observed);
@@ -410,9 +410,9 @@ fn what_cannot_be_read_in_a_cluster_degrades_the_records_that_need_it() {
         let record = federation.engine.explain(&name).record.expect("the name has a record");
         (federation.message(RecordKind::Service, "Degraded"), record.clusters[1].reason.clone())
     };
-    let fine = ("every cluster is counted at all its levels".to_owned(), "the cluster is Ready".to_owned());
+    let fine = ("every cluster is included at all its levels".to_owned(), "the cluster is Ready".to_owned());
     assert_eq!(told(Kind::Ingress), fine, "no service needs it");
-    let unread = "EndpointSlice objects cannot be read, so what is known of them may be out of date";
+    let unread = "EndpointSlice objects cannot be read, so their cached state may be stale";
     let expected = (format!("cluster c2: {unread}"), format!("the cluster is Ready; {unread}"));
     assert_eq!(told(Kind::EndpointSlice), expected);
     assert!(federation.conditions(RecordKind::Service).contains(" Degraded:ClusterUnreadable "));

@@ -221,7 +221,7 @@ fn a_cname_at_a_child_s_apex_is_left_out() {
     federation.observe(vec![domain("child", "foo.example.com")]);
     assert_eq!(zone(&federation, "foo.example.com")[0], "foo.example.com NS ns1.foo.example.com.");
     assert_eq!(federation.findings(), ["name-left-out"]);
-    assert!(federation.message(RecordKind::Service, "Degraded").contains("foo.example.com is left out"));
+    assert!(federation.message(RecordKind::Service, "Degraded").contains("foo.example.com is omitted"));
 }
 
 #[test]
