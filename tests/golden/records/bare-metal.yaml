@@ -167,12 +167,12 @@ items:
     - plant.example.net
   status:
     conditions:
-    - message: the record is in force
+    - message: the record is accepted
       observedGeneration: 0
       reason: Accepted
       status: "True"
       type: Accepted
-    - message: no other object has a name of this record
+    - message: no other object claims this record's DNS names
       observedGeneration: 0
       reason: NoConflict
       status: "False"
@@ -205,12 +205,12 @@ items:
     domainRef: plant
   status:
     conditions:
-    - message: the record is in force
+    - message: the record is accepted
       observedGeneration: 0
       reason: Accepted
       status: "True"
       type: Accepted
-    - message: no other object has a name of this record
+    - message: no other object claims this record's DNS names
       observedGeneration: 0
       reason: NoConflict
       status: "False"
@@ -253,12 +253,12 @@ items:
     recordTTL: 30
   status:
     conditions:
-    - message: the record is in force
+    - message: the record is accepted
       observedGeneration: 0
       reason: Accepted
       status: "True"
       type: Accepted
-    - message: no other object has a name of this record
+    - message: no other object claims this record's DNS names
       observedGeneration: 0
       reason: NoConflict
       status: "False"

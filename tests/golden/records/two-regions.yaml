@@ -152,17 +152,17 @@ items:
     recordTTL: 30
   status:
     conditions:
-    - message: the record is in force
+    - message: the record is accepted
       observedGeneration: 0
       reason: Accepted
       status: "True"
       type: Accepted
-    - message: no other object has a name of this record
+    - message: no other object claims this record's DNS names
       observedGeneration: 0
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: every cluster is counted at all its levels
+    - message: every cluster is included at all its levels
       observedGeneration: 0
       reason: Complete
       status: "False"
@@ -192,17 +192,17 @@ items:
     domainRef: galactic
   status:
     conditions:
-    - message: the record is in force
+    - message: the record is accepted
       observedGeneration: 0
       reason: Accepted
       status: "True"
       type: Accepted
-    - message: no other object has a name of this record
+    - message: no other object claims this record's DNS names
       observedGeneration: 0
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: every cluster is counted at all its levels
+    - message: every cluster is included at all its levels
       observedGeneration: 0
       reason: Complete
       status: "False"
@@ -244,17 +244,17 @@ items:
     recordTTL: 60
   status:
     conditions:
-    - message: the record is in force
+    - message: the record is accepted
       observedGeneration: 0
       reason: Accepted
       status: "True"
       type: Accepted
-    - message: no other object has a name of this record
+    - message: no other object claims this record's DNS names
       observedGeneration: 0
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: every cluster is counted at all its levels
+    - message: every cluster is included at all its levels
       observedGeneration: 0
       reason: Complete
       status: "False"
