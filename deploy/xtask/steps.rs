@@ -109,7 +109,7 @@ impl Step {
                 let check = ["--log-level", "error", "check", "licenses", "bans", "sources"];
                 run(&mut command(top, &tools::CARGO_DENY.provide()?.to_string_lossy(), &check))
             }
-            Self::Tests => suite::count(&mut suite::cargo_test(top, &[], suite::threads())).map(add),
+            Self::Tests => suite::unit_and_integration(top).map(add),
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
             Self::Instructions => instructions::check(top, false),

@@ -3,14 +3,23 @@
 //! A crate has at most one test binary per tier: `integration`, `e2e` and `stress`. The last two are declared with
 //! `test = false`, so that Cargo builds and runs them only when they are named.
 
-use std::{fmt, ops::AddAssign, path::Path, process::Command};
+use std::{
+    fmt, iter,
+    ops::AddAssign,
+    path::Path,
+    process::{Command, Stdio},
+    sync::{Mutex, mpsc},
+    thread,
+};
 
 use anyhow::{Context, ensure};
 
 use crate::{
     console::say,
-    process::{cargo, command, run, run_reading},
+    process::{cargo, command, output, run, run_reading},
 };
+
+const BINARIES_AT_ONCE: usize = 2;
 
 /// Tests, as cargo's test runners count them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -30,16 +39,53 @@ pub(crate) fn cargo_test(top: &Path, targets: &[&str], threads: usize) -> Comman
 
 /// How many tests run at once. Most slow tests wait rather than compute, so this exceeds the number of cores.
 pub(crate) fn threads() -> usize {
-    std::thread::available_parallelism().map_or(2, |cores| (cores.get() * 2).min(8))
+    thread::available_parallelism().map_or(2, |cores| (cores.get() * 2).min(8))
 }
 
-/// Runs the tests. An ignored test is a failure, and so is a run without tests.
+/// Runs the tests and counts them.
 pub(crate) fn count(tests: &mut Command) -> anyhow::Result<Counts> {
     let mut counts = Counts::default();
     run_reading(tests, |line| counts.add(line))?;
-    ensure!(counts.ignored == 0, "{} tests are ignored; fix or remove them", counts.ignored);
-    ensure!(counts.passed > 0, "no test ran");
-    Ok(counts)
+    counts.checked()
+}
+
+/// Runs the first tier. Cargo would run one test binary at a time, and leave the cores idle while its last tests wait.
+pub(crate) fn unit_and_integration(top: &Path) -> anyhow::Result<Counts> {
+    let mut build = cargo_test(top, &["--no-run", "--message-format=json-render-diagnostics"], 1);
+    let messages = output(build.stderr(Stdio::inherit()))?;
+    let mut binaries: Vec<Command> = messages.lines().filter_map(test_binary).collect();
+    // Integration tests take longest, and their names sort first.
+    binaries.sort_by(|one, other| one.get_program().cmp(other.get_program()));
+    binaries.push(cargo_test(top, &["--doc"], threads()));
+    let queue = Mutex::new(binaries.into_iter());
+    let next = || queue.lock().ok()?.next();
+    let (sender, results) = mpsc::channel();
+    thread::scope(|scope| {
+        for sender in vec![sender; BINARIES_AT_ONCE] {
+            scope.spawn(move || iter::from_fn(next).all(|mut binary| sender.send((binary.output(), binary)).is_ok()));
+        }
+        let (mut counts, mut failed) = (Counts::default(), Vec::new());
+        for (result, binary) in results {
+            let name = binary.get_current_dir().unwrap_or(top).display().to_string();
+            let result = result.with_context(|| format!("cannot start the tests of {name}"))?;
+            let [stdout, stderr] = [&result.stdout, &result.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+            say(format_args!("--- {name}{stdout}{stderr}"));
+            stdout.lines().for_each(|line| counts.add(line));
+            failed.extend((!result.status.success()).then_some(name));
+        }
+        ensure!(failed.is_empty(), "tests failed in {}", failed.join(", "));
+        counts.checked()
+    })
+}
+
+/// The command that runs the test binary which a message of Cargo announces.
+fn test_binary(message: &str) -> Option<Command> {
+    let message: serde_json::Value = serde_json::from_str(message).ok()?;
+    let is_test = message["profile"]["test"] == true || message["target"]["kind"][0] == "test";
+    let package = Path::new(message["manifest_path"].as_str()?).parent()?;
+    let mut binary = command(package, message["executable"].as_str().filter(|_| is_test)?, &[]);
+    binary.env("CARGO_MANIFEST_DIR", package).env("RUST_TEST_THREADS", threads().to_string()).env("INSTA_UPDATE", "no");
+    Some(binary)
 }
 
 /// Compares with the expected results on file, or writes them anew.
@@ -55,6 +101,13 @@ pub(crate) fn golden(top: &Path, update: bool) -> anyhow::Result<()> {
 }
 
 impl Counts {
+    /// An ignored test is a failure, and so is a run without tests.
+    fn checked(self) -> anyhow::Result<Self> {
+        ensure!(self.ignored == 0, "{} tests are ignored; fix or remove them", self.ignored);
+        ensure!(self.passed > 0, "no test ran");
+        Ok(self)
+    }
+
     /// Adds what a closing line says, as in `test result: ok. 3 passed; 0 failed; 1 ignored; …`; others say nothing.
     fn add(&mut self, line: &str) {
         let Some(rest) = line.strip_prefix("test result: ").and_then(|rest| rest.split_once(". ")) else { return };

@@ -1,33 +1,31 @@
-//! Addresses for servers that have to be told their port.
+//! Addresses for servers that must be given a port.
 
 use std::{
-    collections::BTreeSet,
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
     ops::Range,
     sync::{Mutex, PoisonError},
 };
 
-/// Ports below those that systems give to clients (from 32,768 in Linux): no client takes one before the server does,
-/// or while the server starts again.
+/// Below the ephemeral range (from 32,768 on Linux), so that no client takes a port while its server restarts.
 const PORTS: Range<u16> = 10_000..32_000;
+/// A process reserves this many ports at a time, by listening on the first of them until it exits.
+const BLOCK: u16 = 100;
 
-/// An address of the loopback interface whose port is free over UDP and TCP, and that nobody else in this process is given.
+/// Returns a loopback address that is free over UDP and TCP, and that no other test process is given.
 ///
 /// # Panics
-/// None is left.
+/// If no port is left.
 #[track_caller]
 pub fn free_address() -> SocketAddr {
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
-    // Processes that run at the same time begin at different places.
-    let width = u32::from(PORTS.end - PORTS.start);
-    let start = PORTS.start + u16::try_from(std::process::id().wrapping_mul(97) % width).expect("less than the width");
-    let address = (start..PORTS.end)
-        .chain(PORTS.start..start)
-        .filter(|port| !given.contains(port))
-        .map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
-        .find(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok())
-        .expect("a free port");
-    given.insert(address.port());
-    address
+    static BLOCKS: Mutex<Vec<(TcpListener, Range<u16>)>> = Mutex::new(Vec::new());
+    let mut blocks = BLOCKS.lock().unwrap_or_else(PoisonError::into_inner);
+    let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let is_free = |address: &SocketAddr| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok();
+    loop {
+        if let Some(address) = blocks.last_mut().and_then(|(_, ports)| ports.map(local).find(is_free)) {
+            return address;
+        }
+        let reserve = |first| Some((TcpListener::bind(local(first)).ok()?, first + 1..first + BLOCK));
+        blocks.push(PORTS.step_by(BLOCK.into()).find_map(reserve).expect("a free port"));
+    }
 }

@@ -138,6 +138,9 @@ mod tests {
         }
         let locality = Locality::of(&from_host("us_east", &["us1"]), None);
         assert_eq!((locality.region.clone(), locality.availability_zones.len()), (None, 0));
-        assert_eq!(locality.missing(), ["region `us_east` is not a valid label, so only the global level is published"]);
+        assert_eq!(
+            locality.missing(),
+            ["region `us_east` is not a valid label, so only the global level is published"]
+        );
     }
 }

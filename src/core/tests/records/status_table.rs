@@ -136,7 +136,10 @@ fn s11_a_cluster_without_a_region_has_the_global_level_alone() {
              P.us1.us.example.com 180 A 10.20.30.1"
         )
     );
-    assert_eq!(federation.message(RecordKind::Service, "Degraded"), "cluster c2: no region, so only the global level is published");
+    assert_eq!(
+        federation.message(RecordKind::Service, "Degraded"),
+        "cluster c2: no region, so only the global level is published"
+    );
 }
 
 // Changed: as S11.
