@@ -18,6 +18,11 @@ const ADMINISTRATORS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 pub fn command(folder: &Path, program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder).stdin(Stdio::null());
+    // Cargo sets these for xtask. The build script of `ring` watches them, so passing them on causes rebuilds.
+    let is_of_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_package)) {
+        command.env_remove(name);
+    }
     if let Ok(path) = env::join_paths(search_path()) {
         command.env("PATH", path);
     }
@@ -26,14 +31,7 @@ pub fn command(folder: &Path, program: &str, arguments: &[&str]) -> Command {
 
 /// The cargo that runs this program, so that a toolchain named on its command line stays the one in use.
 pub fn cargo(folder: &Path, arguments: &[&str]) -> Command {
-    let mut command = command(folder, &env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments);
-    // What it told this program about its package. The build script of `ring` watches that, so that everything behind it
-    // would be built again whenever cargo is called here after it was called by hand, and the other way round.
-    let is_of_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-    for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_package)) {
-        command.env_remove(name);
-    }
-    command
+    command(folder, &env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
 }
 
 /// Runs it to its end; an error if it fails or cannot be started.
