@@ -10,5 +10,6 @@ pub mod faults;
 pub mod federation;
 pub mod generations;
 pub mod output;
-pub mod settings;
 pub mod telemetry;
+
+pub use mcdns_config as settings;

@@ -58,7 +58,12 @@ fn check_path(
         return Ok((loaded.findings, zone));
     }
     if is_settings(path) {
-        let settings = match Settings::resolve(Some(path), std::iter::empty(), &Flags::default()) {
+        let settings = match Settings::resolve_with(
+            Some(path),
+            std::iter::empty(),
+            &Flags::default(),
+            super::check_providers,
+        ) {
             Ok(settings) => settings,
             Err(refused) if refused.findings.iter().any(|one| one.field.as_deref() == Some("apiVersion")) => bail!(
                 "{} holds a Kubernetes object, not settings\n  help: check the federation directory that it belongs to, \

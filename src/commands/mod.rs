@@ -47,6 +47,8 @@ use crate::{
 };
 use zone_files::ZoneFiles;
 
+pub use publishers::check_providers;
+
 /// How a command that could do its work ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
@@ -98,7 +100,12 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
 
 fn resolve_settings(arguments: &Arguments, output: Output) -> Result<Settings, SettingsError> {
     if !matches!(arguments.command, Command::Demo(_)) {
-        return Settings::resolve(arguments.settings_file(), std::env::vars_os(), &arguments.flags());
+        return Settings::resolve_with(
+            arguments.settings_file(),
+            std::env::vars_os(),
+            &arguments.flags(),
+            check_providers,
+        );
     }
     // An operator's settings could publish the demo's records to a real zone, or overwrite real state.
     if let Some(file) = arguments.settings_file() {

@@ -11,7 +11,12 @@ use mcdns_core::{
 use mcdns_memory::{Memory, Store};
 use mcdns_publish::{Destination, Neighbour, Overlap, Publisher};
 
-use crate::settings::{DestinationSettings, ProviderSection, PublishSettings};
+use crate::settings::{DestinationSettings, ProviderSection, PublishSettings, Settings};
+
+/// Validates the provider sections, for [`Settings::resolve_with`].
+pub fn check_providers(settings: &Settings) -> Vec<Finding> {
+    destinations(&settings.publish.value, settings.empty_levels.value).1
+}
 
 /// The destinations of the settings, in order; `empty_levels` is the default for entries that do not set it. Entries
 /// that their provider refuses are left out and reported as findings.
@@ -104,7 +109,7 @@ mod tests {
     use rstest::rstest;
 
     use super::*;
-    use crate::settings::{Flags, Settings, SettingsError};
+    use crate::settings::{Flags, SettingsError};
 
     #[rstest]
     #[case::child_zone_in_one_etcd(
@@ -189,6 +194,33 @@ mod tests {
         assert_eq!(destinations.iter().map(|one| one.beside.len()).collect::<Vec<_>>(), [known, known]);
     }
 
+    #[test]
+    fn all_faults_of_a_provider_are_told_beside_the_others() {
+        let error = refused(
+            "version: 1\npublish:\n  manager: prod\n  to:\n    - name: coredns\n      zones: [a.test]\n      etcd:\n        \
+         endpoints: [localhost]\n        maxTxnOps: 0\n        leese: 5m\n        prefix: []\nlog: {level: loud}\n",
+        );
+        let told: Vec<&str> = error.lines().filter_map(|line| line.strip_prefix("settings.yaml:")).collect();
+        let starts = [
+            "8:9: error[refused-setting]: publish.to[0].etcd.endpoints: `localhost` ",
+            "9:9: error[refused-setting]: publish.to[0].etcd.maxTxnOps: 0 ",
+            "10:9: error[refused-setting]: publish.to[0].etcd.leese: ",
+            "11:9: error[refused-setting]: publish.to[0].etcd.prefix: ",
+            "12:14: error[refused-setting]: log.level: ",
+        ];
+        assert_eq!(told.len(), starts.len(), "{error}");
+        assert!(told.iter().zip(starts).all(|(told, start)| told.starts_with(start)), "{error}");
+        assert!(error.contains("did you mean `lease`?"), "{error}");
+    }
+
+    fn refused(text: &str) -> String {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, text).expect("written");
+        let error =
+            Settings::resolve_with(Some(file.path()), [], &Flags::default(), check_providers).expect_err("refused");
+        error.to_string().replace(&file.path().display().to_string(), "settings.yaml")
+    }
+
     fn resolved(first: &str, second: &str) -> Result<Vec<Destination>, SettingsError> {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("settings.yaml");
@@ -196,7 +228,7 @@ mod tests {
             "version: 1\npublish:\n  manager: prod\n  to:\n    - {{name: a, {first}}}\n    - {{name: b, {second}}}\n"
         );
         std::fs::write(&file, text).expect("written");
-        let settings = Settings::resolve(Some(&file), std::iter::empty(), &Flags::default())?;
+        let settings = Settings::resolve_with(Some(&file), std::iter::empty(), &Flags::default(), check_providers)?;
         Ok(destinations(&settings.publish.value, settings.empty_levels.value).0)
     }
 }

@@ -160,7 +160,8 @@ fn the_settings_example_is_accepted_and_no_key_is_left_out() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("mcdns.yaml");
     fs::write(&file, yaml).expect("written");
-    let settings = Settings::resolve(Some(&file), std::iter::empty(), &Flags::default());
+    let settings =
+        Settings::resolve_with(Some(&file), std::iter::empty(), &Flags::default(), mcdns::commands::check_providers);
     let settings = settings.unwrap_or_else(|refused| panic!("{refused}"));
     assert_eq!(settings.zones.len(), 1);
 
@@ -187,7 +188,12 @@ fn the_settings_that_the_chart_renders_are_accepted() {
         let [text] = texts.collect::<Vec<_>>()[..] else { panic!("{}: one settings file", golden.display()) };
         let file = folder.path().join("settings.yaml");
         fs::write(&file, text).expect("written");
-        match Settings::resolve(Some(&file), std::iter::empty(), &Flags::default()) {
+        match Settings::resolve_with(
+            Some(&file),
+            std::iter::empty(),
+            &Flags::default(),
+            mcdns::commands::check_providers,
+        ) {
             Ok(settings) => {
                 assert!(settings.state_dir.value.is_some(), "{}", golden.display());
                 // Else SkyDNS keys that somebody adds would switch it off.

@@ -108,7 +108,11 @@ impl Host {
             system_namespace: settings.system_namespace.value.clone(),
             selector: settings.member_selector.value.clone(),
             health: HealthOptions {
-                mode: kubernetes.mode.value,
+                mode: match kubernetes.mode.value {
+                    mcdns_config::HealthMode::Auto => mcdns_sources::kubernetes::HealthMode::Auto,
+                    mcdns_config::HealthMode::Own => mcdns_sources::kubernetes::HealthMode::Own,
+                    mcdns_config::HealthMode::Observe => mcdns_sources::kubernetes::HealthMode::Observe,
+                },
                 period: kubernetes.period.value,
                 timeout: kubernetes.timeout.value,
                 failure_threshold: kubernetes.failure_threshold.value,

@@ -2,9 +2,8 @@
 
 use std::{fmt, path::PathBuf, time::Duration};
 
-use mcdns_core::dns::{OwnerName, Serial};
-use mcdns_skydns::{LeaseLimits, Prefix, reverse_zones};
-use mcdns_sources::skydns::{Options, Password, Tls, User};
+use mcdns_core::dns::OwnerName;
+use mcdns_skydns::{LeaseLimits, reverse_zones};
 
 use super::{
     Fixed, Flags, keep,
@@ -105,24 +104,9 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> SkyDnsSettings {
 }
 
 impl SkyDnsSettings {
-    /// Options to open the source with; none if there is no endpoint. Serials of zones start at `serial`.
-    pub fn options(&self, serial: Serial) -> Option<Options> {
-        if self.endpoints.value.is_empty() {
-            return None;
-        }
-        let user = self.username.value.clone().zip(self.password_file.value.clone());
-        Some(Options {
-            endpoints: self.endpoints.value.clone(),
-            prefix: Prefix::new(&self.prefix.value),
-            zones: self.zones.value.iter().flat_map(|zones| zones.apexes.iter().cloned()).collect(),
-            user: user.map(|(name, file)| User { name, password: Password::File(file) }),
-            tls: Tls {
-                ca: self.ca.value.clone(),
-                identity: self.certificate.value.clone().zip(self.key.value.clone()),
-            },
-            leases: LeaseLimits { least: self.min_lease_ttl.value, greatest: self.max_lease_ttl.value },
-            serial,
-        })
+    /// The apexes of all zones, with networks expanded to their reverse zones.
+    pub fn apexes(&self) -> impl Iterator<Item = &OwnerName> {
+        self.zones.value.iter().flat_map(|zones| &zones.apexes)
     }
 
     /// Resets everything to the values of `running`, and adds what differed to `changed`.
@@ -187,7 +171,7 @@ impl SkyDnsSettings {
 }
 
 /// The apex of a zone, or a network such as `10.0.0.0/24`.
-pub(crate) fn zones_of(text: &str) -> Result<SkyDnsZones, Misfit> {
+pub fn zones_of(text: &str) -> Result<SkyDnsZones, Misfit> {
     let apexes = match reverse_zones(text) {
         Some(Ok(apexes)) => apexes,
         Some(Err(error)) => return Err(Misfit::new(error.to_string(), "write a network such as 10.0.0.0/24")),
@@ -208,45 +192,5 @@ fn endpoint(text: &str) -> Result<String, Misfit> {
     match rest.map(|rest| rest.trim_end_matches('/')) {
         Some(rest) if !rest.is_empty() && !rest.contains('/') => Ok(text.trim_end_matches('/').to_owned()),
         _ => Err(Misfit::new(format!("`{text}` is not an etcd endpoint"), "write http://127.0.0.1:2379 or https://…")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::settings::{Settings, tests::refused};
-
-    fn options(text: &str) -> Options {
-        let text = format!("version: 1\nsources: {{skydns: {{endpoints: [http://127.0.0.1:2379], {text}}}}}\n");
-        let folder = tempfile::tempdir().expect("a folder");
-        let file = folder.path().join("settings.yaml");
-        std::fs::write(&file, text).expect("a file");
-        let settings = Settings::resolve(Some(&file), [], &Flags::default()).expect("settings");
-        settings.skydns.options(Serial(1)).expect("a source")
-    }
-
-    #[test]
-    fn a_network_stands_for_the_zones_of_its_addresses() {
-        let zones = options("zones: [example.org, 10.1.2.0/23]").zones;
-        let zones: Vec<String> = zones.iter().map(ToString::to_string).collect();
-        assert_eq!(zones, ["example.org", "2.1.10.in-addr.arpa", "3.1.10.in-addr.arpa"]);
-        let told =
-            refused("version: 1\nsources: {skydns: {endpoints: [http://127.0.0.1:2379], zones: [10.0.0.0/33]}}\n");
-        assert!(told.contains("0 to 32 bits"), "{told}");
-    }
-
-    #[test]
-    fn ttls_of_leases_have_limits_as_in_a_corefile() {
-        for (text, least, greatest) in [
-            ("zones: [example.org]", 30, 86_400),
-            ("zones: [example.org], minLeaseTtl: 60, maxLeaseTtl: 1h", 60, 3600),
-            ("zones: [example.org], minLeaseTtl: 0, maxLeaseTtl: 2h30m", 30, 9000),
-        ] {
-            assert_eq!(options(text).leases, LeaseLimits { least, greatest }, "{text}");
-        }
-        let told = refused(
-            "version: 1\nsources: {skydns: {endpoints: [http://127.0.0.1:2379], zones: [a.example], minLeaseTtl: 2d}}\n",
-        );
-        assert!(told.contains("is above maxLeaseTtl"), "{told}");
     }
 }

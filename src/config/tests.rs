@@ -84,6 +84,7 @@ sources.directory                           -                           default
 sources.hosts                               -                           default
 sources.kubernetes.systemNamespace          kube-federation-system      default
 sources.kubernetes.health.grace             1m                          default
+sources.kubernetes.enabled                  -                           default
 sources.kubernetes.kubeconfig               -                           default
 sources.kubernetes.context                  -                           default
 sources.kubernetes.hostOnly                 false                       default

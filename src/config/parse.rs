@@ -13,9 +13,11 @@ const MAX_DURATION: Duration = Duration::from_hours(100 * 365 * 24);
 
 /// What is wrong with a text, and what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Misfit {
-    pub(crate) message: String,
-    pub(crate) help: String,
+pub struct Misfit {
+    /// What is wrong.
+    pub message: String,
+    /// How to correct it.
+    pub help: String,
 }
 
 impl Misfit {
@@ -25,7 +27,7 @@ impl Misfit {
 }
 
 /// `ADDR:PORT`; IPv6 in brackets.
-pub(crate) fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
+pub fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
     if let Ok(address) = text.parse() {
         return Ok(address);
     }
@@ -47,7 +49,7 @@ pub(crate) fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
 }
 
 /// An IP address without a port.
-pub(crate) fn address(text: &str) -> Result<IpAddr, Misfit> {
+pub fn address(text: &str) -> Result<IpAddr, Misfit> {
     text.parse().map_err(|_| {
         let help = if text.parse::<SocketAddr>().is_ok() {
             "write it without the port"
@@ -59,7 +61,7 @@ pub(crate) fn address(text: &str) -> Result<IpAddr, Misfit> {
 }
 
 /// `60s`, `5m`, `1h30m`, `500ms`; 0 without a unit.
-pub(crate) fn duration(text: &str) -> Result<Duration, Misfit> {
+pub fn duration(text: &str) -> Result<Duration, Misfit> {
     const HELP: &str = "write whole numbers with units: 500ms, 60s, 5m, 1h30m, 7d";
     let misfit = || Misfit::new(format!("`{text}` is not a valid duration"), HELP);
     if text == "0" {
@@ -89,7 +91,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, Misfit> {
 }
 
 /// The shortest text that [`duration`] reads as this duration.
-pub(crate) fn show_duration(time: Duration) -> String {
+pub fn show_duration(time: Duration) -> String {
     if time.is_zero() {
         return "0s".to_owned();
     }
@@ -106,7 +108,7 @@ pub(crate) fn show_duration(time: Duration) -> String {
 }
 
 /// Whole seconds, as a number or with units; a DNS timer (RFC 2181 section 8: up to 2147483647).
-pub(crate) fn seconds(text: &str) -> Result<u32, Misfit> {
+pub fn seconds(text: &str) -> Result<u32, Misfit> {
     const MAX: u32 = 0x7fff_ffff;
     let misfit = || {
         let help = format!("write 0 to {MAX} seconds, as 3600 or with a unit: 1h");
@@ -122,7 +124,7 @@ pub(crate) fn seconds(text: &str) -> Result<u32, Misfit> {
 }
 
 /// A number of octets: `16777216`, `16MiB`.
-pub(crate) fn size(text: &str) -> Result<u64, Misfit> {
+pub fn size(text: &str) -> Result<u64, Misfit> {
     let misfit = || {
         Misfit::new(format!("`{text}` is not a valid size"), "write octets, or a number with KiB, MiB or GiB: 16MiB")
     };
@@ -140,7 +142,7 @@ pub(crate) fn size(text: &str) -> Result<u64, Misfit> {
 }
 
 /// The shortest text that [`size`] reads as this number.
-pub(crate) fn show_size(octets: u64) -> String {
+pub fn show_size(octets: u64) -> String {
     for (unit, factor) in [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)] {
         if octets > 0 && octets.is_multiple_of(factor) {
             return format!("{}{unit}", octets / factor);
@@ -150,12 +152,12 @@ pub(crate) fn show_size(octets: u64) -> String {
 }
 
 /// A whole number from 0.
-pub(crate) fn count(text: &str) -> Result<usize, Misfit> {
+pub fn count(text: &str) -> Result<usize, Misfit> {
     text.parse().map_err(|_| Misfit::new(format!("`{text}` is not a whole number"), "write a number such as 10000"))
 }
 
 /// A whole number from 1.
-pub(crate) fn positive(text: &str) -> Result<usize, Misfit> {
+pub fn positive(text: &str) -> Result<usize, Misfit> {
     count(text)
         .ok()
         .filter(|count| *count > 0)
@@ -163,12 +165,12 @@ pub(crate) fn positive(text: &str) -> Result<usize, Misfit> {
 }
 
 /// Narrows a number to 32 bits.
-pub(crate) fn small(number: usize) -> Result<u32, Misfit> {
+pub fn small(number: usize) -> Result<u32, Misfit> {
     u32::try_from(number).map_err(|_| Misfit::new(format!("{number} is too large"), "write a number such as 100"))
 }
 
 /// `true` or `false`, or one of their YAML 1.1 synonyms.
-pub(crate) fn switch(text: &str) -> Result<bool, Misfit> {
+pub fn switch(text: &str) -> Result<bool, Misfit> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "on" | "yes" | "y" => Ok(true),
         "false" | "off" | "no" | "n" => Ok(false),
@@ -177,12 +179,12 @@ pub(crate) fn switch(text: &str) -> Result<bool, Misfit> {
 }
 
 /// Any text but an empty one.
-pub(crate) fn not_empty(text: &str) -> Result<String, Misfit> {
+pub fn not_empty(text: &str) -> Result<String, Misfit> {
     if text.is_empty() { Err(Misfit::new("is empty", "write a value, or remove the key")) } else { Ok(text.to_owned()) }
 }
 
 /// The apex of a zone.
-pub(crate) fn apex(text: &str) -> Result<OwnerName, Misfit> {
+pub fn apex(text: &str) -> Result<OwnerName, Misfit> {
     let help = "write a name such as example.com";
     let name =
         OwnerName::parse(text).map_err(|error| Misfit::new(format!("`{text}` is not a valid name: {error}"), help))?;
@@ -193,14 +195,14 @@ pub(crate) fn apex(text: &str) -> Result<OwnerName, Misfit> {
 }
 
 /// A host name, as a name server has.
-pub(crate) fn host_name(text: &str) -> Result<OwnerName, Misfit> {
+pub fn host_name(text: &str) -> Result<OwnerName, Misfit> {
     OwnerName::parse_host(text, false).map_err(|error| {
         Misfit::new(format!("`{text}` is not a valid host name: {error}"), "write a name such as ns1.example.com")
     })
 }
 
 /// A mailbox as the SOA writes it (RFC 1035 section 3.3.13).
-pub(crate) fn mailbox(text: &str) -> Result<OwnerName, Misfit> {
+pub fn mailbox(text: &str) -> Result<OwnerName, Misfit> {
     if let Some((local, domain)) = text.split_once('@') {
         let help = format!("write it as a name: {}.{domain}", local.replace('.', "\\."));
         return Err(Misfit::new(format!("`{text}` is a mail address"), help));
@@ -211,7 +213,7 @@ pub(crate) fn mailbox(text: &str) -> Result<OwnerName, Misfit> {
 }
 
 /// One of a few words.
-pub(crate) fn word<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, Misfit> {
+pub fn word<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, Misfit> {
     words.iter().find(|(word, _)| *word == text).map(|(_, value)| *value).ok_or_else(|| {
         let known: Vec<_> = words.iter().map(|(word, _)| *word).collect();
         let help = match nearest(text, known.iter().copied()) {

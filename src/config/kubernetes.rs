@@ -2,8 +2,6 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use mcdns_sources::kubernetes::HealthMode;
-
 use super::{
     Flags,
     layers::{Layers, Setting},
@@ -13,12 +11,27 @@ use super::{
 
 /// A server that is merely busy would lose a shorter lease.
 const SHORTEST_LEASE: Duration = Duration::from_secs(3);
+/// The maximum of `sources.kubernetes.lease.duration`.
+pub const LONGEST_LEASE: Duration = Duration::from_mins(2);
+
+/// Who maintains the status of KubeFedClusters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HealthMode {
+    /// Another program, as long as it has written the status within three periods; otherwise mcdns.
+    Auto,
+    /// mcdns maintains it.
+    Own,
+    /// Another program maintains it.
+    Observe,
+}
 
 /// `sources.kubernetes`, except what a federation directory needs too.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubernetesSettings {
     /// Whether anything was said about `sources.kubernetes`, if only `{}`.
     pub is_mentioned: bool,
+    /// `enabled`: whether Kubernetes is observed. If unset, this depends on the other sources.
+    pub enabled: Setting<Option<bool>>,
     /// `kubeconfig`: how the host is reached; none: as one of its pods, or as `kubectl` would reach it.
     pub kubeconfig: Setting<Option<PathBuf>>,
     /// `context`: context of the kubeconfig; none: its current one.
@@ -52,6 +65,13 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> KubernetesSettings
     let optional = |text: &str| parse::not_empty(text).map(Some);
     let show_optional = |text: &Option<String>| text.clone().unwrap_or_default();
     let show_time = |time: &Duration| parse::show_duration(*time);
+    let enabled = layers.value(
+        "sources.kubernetes.enabled",
+        None,
+        None,
+        |text| parse::switch(text).map(Some),
+        |enabled| enabled.map(|enabled| enabled.to_string()).unwrap_or_default(),
+    );
     let kubeconfig =
         layers.location("sources.kubernetes.kubeconfig", flags.kubeconfig.clone().map(|path| ("--kubeconfig", path)));
     let context = layers.value(
@@ -93,6 +113,7 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> KubernetesSettings
         layers.value("sources.kubernetes.lease.duration", None, Duration::from_secs(15), lease_duration, show_time);
     KubernetesSettings {
         is_mentioned: layers.mentions("sources.kubernetes"),
+        enabled,
         kubeconfig,
         context,
         host_only,
@@ -121,7 +142,7 @@ fn lease_duration(text: &str) -> Result<Duration, Misfit> {
         let message = format!("`{text}` is too short: a replica that is merely busy would lose the lease");
         return Err(Misfit::new(message, "write 3s or more; the default is 15s"));
     }
-    if time > mcdns_control::lease::LONGEST_DURATION {
+    if time > LONGEST_LEASE {
         let message = format!("`{text}` is too long: nobody would write for all that time after the holder is gone");
         return Err(Misfit::new(message, "write 2m or less; the default is 15s"));
     }

@@ -35,6 +35,7 @@ const TOP: Shape = Map(&[
             (
                 "kubernetes",
                 Map(&[
+                    ("enabled", Value),
                     ("kubeconfig", Value),
                     ("context", Value),
                     ("hostOnly", Value),

@@ -62,25 +62,6 @@ fn a_line_that_moves_is_no_change_of_a_provider() {
 }
 
 #[test]
-fn all_faults_of_a_provider_are_told_beside_the_others() {
-    let error = refused(
-        "version: 1\npublish:\n  manager: prod\n  to:\n    - name: coredns\n      zones: [a.test]\n      etcd:\n        \
-         endpoints: [localhost]\n        maxTxnOps: 0\n        leese: 5m\n        prefix: []\nlog: {level: loud}\n",
-    );
-    let told: Vec<&str> = error.lines().filter_map(|line| line.strip_prefix("settings.yaml:")).collect();
-    let starts = [
-        "8:9: error[refused-setting]: publish.to[0].etcd.endpoints: `localhost` ",
-        "9:9: error[refused-setting]: publish.to[0].etcd.maxTxnOps: 0 ",
-        "10:9: error[refused-setting]: publish.to[0].etcd.leese: ",
-        "11:9: error[refused-setting]: publish.to[0].etcd.prefix: ",
-        "12:14: error[refused-setting]: log.level: ",
-    ];
-    assert_eq!(told.len(), starts.len(), "{error}");
-    assert!(told.iter().zip(starts).all(|(told, start)| told.starts_with(start)), "{error}");
-    assert!(error.contains("did you mean `lease`?"), "{error}");
-}
-
-#[test]
 fn every_fault_is_told_with_its_place() {
     let to = |entry: &str| format!("version: 1\npublish:\n  manager: prod\n  to:\n    - {entry}\n");
     let rows = [

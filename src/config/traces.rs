@@ -72,7 +72,7 @@ fn collector(text: &str) -> Result<Uri, Misfit> {
 mod tests {
     use rstest::rstest;
 
-    use crate::settings::tests::refused;
+    use crate::tests::refused;
 
     #[rstest]
     #[case("endpoint: 'collector:4317'", "write http://collector:4317")]

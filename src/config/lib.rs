@@ -13,7 +13,7 @@ mod keys;
 mod kubernetes;
 mod layers;
 mod listeners;
-pub(crate) mod parse;
+pub mod parse;
 mod publish;
 mod schema;
 mod section;
@@ -55,16 +55,15 @@ use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, Transfe
 use mcdns_state::HistoryLimits;
 use thiserror::Error;
 
-use crate::commands::publishers::destinations;
 use layers::{Layers, Row};
 use parse::Misfit;
 use tree::{Content, Node};
 
-pub use kubernetes::KubernetesSettings;
+pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
-pub(crate) use skydns::zones_of as skydns_zones_of;
+pub use skydns::zones_of as skydns_zones_of;
 pub use skydns::{SkyDnsSettings, SkyDnsZones};
 pub use traces::TracingSettings;
 pub use transfer::TransferSettings;
@@ -144,6 +143,7 @@ struct Source {
     /// Only variables that may be settings.
     environment: Vec<(OsString, OsString)>,
     flags: Flags,
+    check: Option<fn(&Settings) -> Vec<Finding>>,
 }
 
 /// Flags and arguments, which win over everything else.
@@ -184,14 +184,30 @@ pub struct SettingsError {
 
 impl Settings {
     /// Reads the settings from the file, from `environment` (see [`std::env::vars_os`]) and from the flags.
+    /// Provider sections are not validated; see [`Settings::resolve_with`].
     pub fn resolve(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
         flags: &Flags,
     ) -> Result<Self, SettingsError> {
+        Self::resolve_with(file, environment, flags, |_| Vec::new())
+    }
+
+    /// Like [`Settings::resolve`], but also fails with the findings of `check`, as does [`Settings::again`].
+    /// `check` runs even if other settings are invalid, so that one run reports all errors.
+    pub fn resolve_with(
+        file: Option<&Path>,
+        environment: impl IntoIterator<Item = (OsString, OsString)>,
+        flags: &Flags,
+        check: fn(&Self) -> Vec<Finding>,
+    ) -> Result<Self, SettingsError> {
         let environment = environment.into_iter().filter(|(name, _)| layers::is_ours(name));
-        let source =
-            Source { file: file.map(Path::to_owned), environment: environment.collect(), flags: flags.clone() };
+        let source = Source {
+            file: file.map(Path::to_owned),
+            environment: environment.collect(),
+            flags: flags.clone(),
+            check: Some(check),
+        };
         Self::read_from(source)
     }
 
@@ -221,8 +237,7 @@ impl Settings {
             layers.findings.extend(schema::check(node, &name));
         }
         let settings = Self::read(&mut layers, &source.flags);
-        // What stands under the word of a provider is its own to read, and to refuse.
-        layers.findings.extend(destinations(&settings.publish.value, settings.empty_levels.value).1);
+        layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
             Ok(Self { rows: layers.rows, source, ..settings })
@@ -473,6 +488,7 @@ fn keep<T: Clone + PartialEq + fmt::Debug>(
 
 /// The source reads all of it once, when it is opened.
 fn keep_kubernetes(changed: &mut Vec<Fixed>, new: &mut KubernetesSettings, running: &KubernetesSettings) {
+    keep(changed, "sources.kubernetes.enabled", &mut new.enabled, &running.enabled);
     keep(changed, "sources.kubernetes.kubeconfig", &mut new.kubeconfig, &running.kubeconfig);
     keep(changed, "sources.kubernetes.context", &mut new.context, &running.context);
     keep(changed, "sources.kubernetes.hostOnly", &mut new.host_only, &running.host_only);
@@ -494,7 +510,7 @@ const EMPTY_LEVELS: [(&str, EmptyLevels); 2] = [("climb", EmptyLevels::Climb), (
 const STATUS_ENTRIES: [(&str, StatusEntries); 2] =
     [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
 /// The words of `log.format` and `serve.queryLog.format`.
-pub(crate) const LOG_FORMATS: [(&str, LineFormat); 2] = [("text", LineFormat::Text), ("json", LineFormat::Json)];
+pub const LOG_FORMATS: [(&str, LineFormat); 2] = [("text", LineFormat::Text), ("json", LineFormat::Json)];
 
 impl fmt::Display for SettingsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

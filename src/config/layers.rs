@@ -303,7 +303,7 @@ fn is_service_link(name: &str) -> bool {
 
 impl Origin {
     /// Adds this origin to a finding: file and line, or the variable or flag as its object.
-    pub(crate) fn place(&self, finding: Finding) -> Finding {
+    pub fn place(&self, finding: Finding) -> Finding {
         match self {
             Self::File { file, line } => finding.at(file, *line, 0),
             Self::Default => finding,
