@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::dns::OwnerName;
+use mcdns_core::{dns::OwnerName, units::TimeSpan};
 use mcdns_publish::{Overlap, read_section};
 use serde::Deserialize;
 use serde_json::Value;
@@ -344,16 +344,7 @@ fn read_name_servers(written: &BTreeMap<String, OneOrMany>) -> Result<BTreeMap<S
 
 fn read_lease(text: &str) -> Result<Duration, String> {
     let wrong = || format!("lease: `{text}` is not a valid duration; help: write 1m to 168h, such as 5m");
-    let digits = text.len() - text.trim_start_matches(|letter: char| letter.is_ascii_digit()).len();
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| wrong())?;
-    let seconds = match unit {
-        "" | "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        _ => return Err(wrong()),
-    };
-    let lease = Duration::from_secs(number.checked_mul(seconds).ok_or_else(wrong)?);
+    let TimeSpan(lease) = text.parse().map_err(|_| wrong())?;
     if lease < SHORTEST_LEASE || lease > LONGEST_LEASE { Err(wrong()) } else { Ok(lease) }
 }
 

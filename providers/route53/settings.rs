@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{dns::OwnerName, plan::ManagerId};
+use mcdns_core::{dns::OwnerName, plan::ManagerId, units::TimeSpan};
 use mcdns_publish::{
     Overlap,
     ownership::{TxtRegistry, TxtSettings},
@@ -273,13 +273,7 @@ fn zone_ids<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<Strin
 }
 
 fn period<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    let text = plain(Value::deserialize(deserializer)?).map_err(de::Error::custom)?;
-    let units = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400)];
-    let read = text.chars().last().and_then(|last| {
-        let seconds = units.iter().find(|(unit, _)| *unit == last)?.1;
-        text[..text.len() - 1].parse::<u32>().ok().map(|count| Duration::from_secs(u64::from(count) * seconds))
-    });
-    read.ok_or_else(|| de::Error::custom(format!("`{text}` is not a valid duration")))
+    TimeSpan::deserialize(deserializer).map(|span| span.0)
 }
 
 #[cfg(test)]

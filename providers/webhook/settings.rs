@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use mcdns_core::{dns::RecordType, plan::ManagerId};
+use mcdns_core::{
+    dns::RecordType,
+    plan::ManagerId,
+    units::{ByteSize, TimeSpan},
+};
 use mcdns_publish::{
     Overlap,
     ownership::{KNOWN_TYPES, TxtRegistry, TxtSettings},
@@ -23,8 +27,8 @@ const MAX_BODY: usize = 33_554_432;
 /// Help texts by key: what to write.
 const HELP: [(&str, &str); 5] = [
     ("url", "where the provider listens, such as http://127.0.0.1:8888"),
-    ("timeout", "a number of seconds"),
-    ("maxBody", "a number of octets"),
+    ("timeout", "a number of seconds, or a duration such as 1m"),
+    ("maxBody", "a number of octets, or a size such as 32MiB"),
     ("types", "a list of record types, such as [A, AAAA, CNAME]"),
     ("ownership", "a mapping of prefix, suffix, wildcardReplacement, formerOwners, encrypt and keyFile"),
 ];
@@ -34,8 +38,8 @@ const HELP: [(&str, &str); 5] = [
 #[serde(rename_all = "camelCase", default)]
 struct Section {
     url: Option<String>,
-    timeout: Option<u64>,
-    max_body: Option<usize>,
+    timeout: Option<TimeSpan>,
+    max_body: Option<ByteSize>,
     types: Option<Vec<String>>,
     ownership: TxtSettings,
 }
@@ -62,16 +66,17 @@ impl Settings {
     /// `KEY: what is wrong; help: what would be right`, for each fault.
     pub(crate) fn read(section: &Value, manager: &ManagerId) -> Result<Self, Vec<String>> {
         let (section, mut faults): (Section, _) = read_section(section, &HELP);
-        let timeout = section.timeout.unwrap_or(TIMEOUT);
-        if !(1..=LONGEST).contains(&timeout) {
+        let timeout = section.timeout.map_or(Duration::from_secs(TIMEOUT), |span| span.0);
+        if !(Duration::from_secs(1)..=Duration::from_secs(LONGEST)).contains(&timeout) {
+            let timeout = timeout.as_secs_f64();
             faults.push(format!("timeout: {timeout} s is out of range; help: write 1 to {LONGEST} seconds"));
         }
-        let max_body = section.max_body.unwrap_or(MAX_BODY);
+        let max_body = section.max_body.map_or(MAX_BODY, |size| usize::try_from(size.0).unwrap_or(usize::MAX));
         if max_body == 0 {
             faults.push(format!("maxBody: must be above 0; help: write a number of octets, such as {MAX_BODY}"));
         }
         let client = match section.url {
-            Some(url) => Client::new(&url, Duration::from_secs(timeout), max_body).map_err(|why| format!("url: {why}")),
+            Some(url) => Client::new(&url, timeout, max_body).map_err(|why| format!("url: {why}")),
             None => Err("url: is missing; help: write where the provider listens: http://127.0.0.1:8888".to_owned()),
         };
         let registry = section.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"));

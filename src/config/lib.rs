@@ -34,6 +34,8 @@ mod tests_faults;
 mod tests_publish;
 #[cfg(test)]
 mod tests_server;
+#[cfg(test)]
+mod tests_units;
 
 use std::{
     ffi::OsString,

@@ -1,12 +1,15 @@
 //! Parsers for the text of settings. Each error says what to write instead.
 
 use std::{
-    fmt::Write as _,
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
-use mcdns_core::{check::nearest, dns::OwnerName};
+use mcdns_core::{
+    check::nearest,
+    dns::OwnerName,
+    units::{ByteSize, TimeSpan},
+};
 
 /// Longest duration that a setting may have: more than a hundred years is a typing error.
 const MAX_DURATION: Duration = Duration::from_hours(100 * 365 * 24);
@@ -63,48 +66,16 @@ pub fn address(text: &str) -> Result<IpAddr, Misfit> {
 /// `60s`, `5m`, `1h30m`, `500ms`; 0 without a unit.
 pub fn duration(text: &str) -> Result<Duration, Misfit> {
     const HELP: &str = "write whole numbers with units: 500ms, 60s, 5m, 1h30m, 7d";
-    let misfit = || Misfit::new(format!("`{text}` is not a valid duration"), HELP);
-    if text == "0" {
-        return Ok(Duration::ZERO);
+    let has_unit = text == "0" || text.ends_with(char::is_alphabetic);
+    match text.parse() {
+        Ok(TimeSpan(time)) if has_unit && time <= MAX_DURATION => Ok(time),
+        _ => Err(Misfit::new(format!("`{text}` is not a valid duration"), HELP)),
     }
-    let mut total = Duration::ZERO;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let digits = rest.find(|letter: char| !letter.is_ascii_digit()).ok_or_else(misfit)?;
-        let (number, behind) = rest.split_at(digits);
-        let unit = behind.find(|letter: char| letter.is_ascii_digit()).unwrap_or(behind.len());
-        let (unit, behind) = behind.split_at(unit);
-        let number: u64 = number.parse().map_err(|_| misfit())?;
-        let milliseconds = match unit {
-            "ms" => 1,
-            "s" => 1000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return Err(misfit()),
-        };
-        let part = Duration::from_millis(number.checked_mul(milliseconds).ok_or_else(misfit)?);
-        total = total.checked_add(part).filter(|total| *total <= MAX_DURATION).ok_or_else(misfit)?;
-        rest = behind;
-    }
-    if text.is_empty() { Err(misfit()) } else { Ok(total) }
 }
 
 /// The shortest text that [`duration`] reads as this duration.
 pub fn show_duration(time: Duration) -> String {
-    if time.is_zero() {
-        return "0s".to_owned();
-    }
-    let mut rest = time.as_millis();
-    let mut text = String::new();
-    for (unit, milliseconds) in [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)] {
-        if rest >= milliseconds {
-            // Writing to a string cannot fail.
-            let _ = write!(text, "{}{unit}", rest / milliseconds);
-            rest %= milliseconds;
-        }
-    }
-    text
+    TimeSpan(time).to_string()
 }
 
 /// Whole seconds, as a number or with units; a DNS timer (RFC 2181 section 8: up to 2147483647).
@@ -125,30 +96,13 @@ pub fn seconds(text: &str) -> Result<u32, Misfit> {
 
 /// A number of octets: `16777216`, `16MiB`.
 pub fn size(text: &str) -> Result<u64, Misfit> {
-    let misfit = || {
-        Misfit::new(format!("`{text}` is not a valid size"), "write octets, or a number with KiB, MiB or GiB: 16MiB")
-    };
-    let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| misfit())?;
-    let factor = match unit.trim() {
-        "" => 1,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        _ => return Err(misfit()),
-    };
-    number.checked_mul(factor).ok_or_else(misfit)
+    let help = "write octets, or a number with KiB, MiB or GiB: 16MiB";
+    text.parse::<ByteSize>().map(|size| size.0).map_err(|error| Misfit::new(error.to_string(), help))
 }
 
 /// The shortest text that [`size`] reads as this number.
 pub fn show_size(octets: u64) -> String {
-    for (unit, factor) in [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)] {
-        if octets > 0 && octets.is_multiple_of(factor) {
-            return format!("{}{unit}", octets / factor);
-        }
-    }
-    octets.to_string()
+    ByteSize(octets).to_string()
 }
 
 /// A whole number from 0.

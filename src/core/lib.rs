@@ -21,3 +21,4 @@ pub mod model;
 pub mod plan;
 pub mod records;
 pub mod steering;
+pub mod units;

@@ -1,0 +1,127 @@
+//! Durations and sizes as they are written in settings.
+
+use std::{fmt, str::FromStr, time::Duration};
+
+use serde::Deserialize;
+use thiserror::Error;
+
+const MILLISECONDS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
+const BYTES: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("", 1)];
+
+/// A duration written as integers with units (`500ms`, `1h30m`, `7d`) or as a number of seconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "Literal")]
+pub struct TimeSpan(pub Duration);
+
+/// A size written as a number of bytes, `KiB`, `MiB` or `GiB`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "Literal")]
+pub struct ByteSize(pub u64);
+
+/// The text is malformed, or its value overflows.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("`{text}` is not a valid {quantity}")]
+pub struct UnitError {
+    text: String,
+    quantity: &'static str,
+}
+
+/// Splits a leading integer from the text.
+fn split_number(text: &str) -> Option<(u64, &str)> {
+    let (digits, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+    Some((digits.parse().ok()?, rest))
+}
+
+fn scale(number: u64, unit: &str, units: &[(&str, u64)]) -> Option<u64> {
+    number.checked_mul(units.iter().find(|(name, _)| *name == unit)?.1)
+}
+
+fn milliseconds(mut text: &str) -> Option<u64> {
+    if let (seconds, "") = split_number(text)? {
+        return seconds.checked_mul(1000);
+    }
+    let mut total = 0_u64;
+    while !text.is_empty() {
+        let (number, rest) = split_number(text)?;
+        let (unit, rest) = rest.split_at(rest.bytes().take_while(u8::is_ascii_alphabetic).count());
+        total = total.checked_add(scale(number, unit, &MILLISECONDS)?)?;
+        text = rest;
+    }
+    Some(total)
+}
+
+impl FromStr for TimeSpan {
+    type Err = UnitError;
+
+    fn from_str(text: &str) -> Result<Self, UnitError> {
+        let time = milliseconds(text.strip_prefix('+').unwrap_or(text)).map(Duration::from_millis);
+        time.map(Self).ok_or_else(|| UnitError { text: text.to_owned(), quantity: "duration" })
+    }
+}
+
+impl FromStr for ByteSize {
+    type Err = UnitError;
+
+    fn from_str(text: &str) -> Result<Self, UnitError> {
+        let bytes = split_number(text).and_then(|(number, unit)| scale(number, unit.trim(), &BYTES));
+        bytes.map(Self).ok_or_else(|| UnitError { text: text.to_owned(), quantity: "size" })
+    }
+}
+
+impl fmt::Display for TimeSpan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut rest = self.0.as_millis();
+        if rest == 0 {
+            return f.write_str("0s");
+        }
+        for (unit, factor) in MILLISECONDS {
+            let factor = u128::from(factor);
+            if rest >= factor {
+                write!(f, "{}{unit}", rest / factor)?;
+                rest %= factor;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for ByteSize {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match BYTES.iter().find(|(_, factor)| self.0 > 0 && self.0.is_multiple_of(*factor)) {
+            Some((unit, factor)) => write!(f, "{}{unit}", self.0 / factor),
+            None => f.write_str("0"),
+        }
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "is neither text nor a whole number")]
+enum Literal {
+    Number(i64),
+    Text(String),
+}
+
+impl Literal {
+    fn parse<T: FromStr>(self) -> Result<T, T::Err> {
+        match self {
+            Self::Number(number) => number.to_string().parse(),
+            Self::Text(text) => text.parse(),
+        }
+    }
+}
+
+impl TryFrom<Literal> for TimeSpan {
+    type Error = UnitError;
+
+    fn try_from(literal: Literal) -> Result<Self, UnitError> {
+        literal.parse()
+    }
+}
+
+impl TryFrom<Literal> for ByteSize {
+    type Error = UnitError;
+
+    fn try_from(literal: Literal) -> Result<Self, UnitError> {
+        literal.parse()
+    }
+}
