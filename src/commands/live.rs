@@ -16,7 +16,7 @@ use kube::Client;
 use mcdns_api::KubeFedCluster;
 use mcdns_control::join::Failure;
 use mcdns_core::{
-    check::{Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode},
     dns::OwnerName,
     health::Health,
     model::{
@@ -65,7 +65,7 @@ pub(super) fn is_meant(host: &Host) -> bool {
 /// What a host contains.
 struct Read {
     observations: Vec<Observation>,
-    findings: Vec<Finding>,
+    diagnostics: Vec<Diagnostic>,
     /// The KubeFedClusters as written.
     clusters: BTreeMap<String, KubeFedCluster>,
     /// Conditions in the statuses of records, each as `RecordCondition` is displayed, by [`RecordKey`].
@@ -110,18 +110,16 @@ pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<L
 }
 
 fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
-    let Read { observations, mut findings, .. } = read;
+    let Read { observations, mut diagnostics, .. } = read;
     let (options, more) = options(host, settings);
-    findings.extend(more);
+    diagnostics.extend(more.into_iter().map(Diagnostic::from));
     let mut engine = Engine::new(options);
     engine.observe(&observations, Some(now()));
     let resolved = load::resolve_once(&engine)?;
     engine.observe(&resolved, Some(now()));
     // A host cluster may not have a federation yet.
-    findings.extend(engine.findings().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
-    findings.sort();
-    findings.dedup();
-    Ok(Loaded { engine, findings, ignored: BTreeMap::new() })
+    diagnostics.extend(engine.diagnostics().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
+    Ok(Loaded::new(engine, diagnostics, BTreeMap::new()))
 }
 
 /// Reads a host and computes what follows, without resolving host names. Also returns the KubeFedClusters as written.
@@ -130,10 +128,11 @@ pub(super) fn clusters(
     settings: &Settings,
     output: Output,
 ) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
-    let Read { observations, findings, clusters, .. } = read(host, settings, KINDS, output)?;
+    let Read { observations, diagnostics, clusters, .. } = read(host, settings, KINDS, output)?;
     let (options, _) = options(host, settings);
     let mut engine = Engine::new(options);
     engine.observe(&observations, Some(now()));
+    let findings: Vec<Finding> = diagnostics.into_iter().map(Finding::from).collect();
     output.findings(&findings);
     Ok((engine, clusters))
 }
@@ -205,7 +204,7 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     let selector = objects::managed_selector();
     let context = objects::Context { file: &file, scope: &Scope::Host, selector: &selector };
     let text = serde_json::to_vec(&serde_json::json!({"apiVersion": "v1", "kind": "List", "items": objects}))?;
-    let content = objects::read(&text, objects::Format::Json, &context)?;
+    let (content, mut diagnostics) = objects::read_with_diagnostics(&text, objects::Format::Json, &context)?;
     // The text exists only here, so its line numbers are of no use.
     let without_origin = |object: Arc<Object>| Arc::new(Object { origin: None, ..(*object).clone() });
     let mut observations: Vec<Observation> = content
@@ -230,8 +229,10 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
             conditions.extend(written_conditions(record).map(|written| (key.to_string(), written)));
         }
     }
-    let findings = content.findings.into_iter().map(|finding| Finding { place: None, ..finding });
-    Ok(Read { observations, findings: findings.collect(), clusters, conditions })
+    for diagnostic in &mut diagnostics {
+        diagnostic.finding.place = None;
+    }
+    Ok(Read { observations, diagnostics, clusters, conditions })
 }
 
 /// All objects of a kind, page by page; none if the host does not know it.

@@ -6,7 +6,11 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use mcdns_core::{check::Finding, model::Observation, records::Engine};
+use mcdns_core::{
+    check::{Diagnostic, Finding},
+    model::Observation,
+    records::Engine,
+};
 use mcdns_sources::{
     directory::{self, Directory},
     hosts::HostsFile,
@@ -22,19 +26,32 @@ pub(super) struct Loaded {
     pub(super) engine: Engine,
     /// What is wrong, sorted.
     pub(super) findings: Vec<Finding>,
+    /// The findings with their subjects.
+    pub(super) diagnostics: Vec<Diagnostic>,
     /// Objects of kinds that nothing here reads.
     pub(super) ignored: BTreeMap<String, u64>,
+}
+
+impl Loaded {
+    /// Sorts the diagnostics and removes duplicates.
+    pub(super) fn new(engine: Engine, mut diagnostics: Vec<Diagnostic>, ignored: BTreeMap<String, u64>) -> Self {
+        diagnostics.sort();
+        diagnostics.dedup();
+        let findings = diagnostics.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
+        Self { engine, findings, diagnostics, ignored }
+    }
 }
 
 /// Reads and computes a directory. Time does not count: every grace period is over.
 pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<Loaded> {
     let progress = output.progress("reading the federation directory");
     let options = directory_options(settings);
-    let (_, batch) = Directory::open(path, options).context("the federation directory cannot be opened")?;
+    let (mut diagnostics, batch) = Directory::open(path, options)
+        .map(|(directory, batch)| (directory.diagnostics(), batch))
+        .context("the federation directory cannot be opened")?;
     let (options, mut findings) = core_options(settings);
     let mut engine = Engine::new(options);
     let mut observations = batch.observations;
-    findings.extend(batch.findings);
     progress.set_message("computing names");
     if let Some(hosts) = hosts_file(settings, path) {
         let (_, batch) =
@@ -49,10 +66,8 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
         engine.observe(&resolved, None);
     }
     progress.finish_and_clear();
-    findings.extend(engine.findings());
-    findings.sort();
-    findings.dedup();
-    Ok(Loaded { engine, findings, ignored: batch.ignored })
+    diagnostics.extend(findings.into_iter().map(Diagnostic::from).chain(engine.diagnostics()));
+    Ok(Loaded::new(engine, diagnostics, batch.ignored))
 }
 
 /// Options of the settings for reading a directory.

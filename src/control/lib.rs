@@ -34,6 +34,7 @@ pub mod events;
 mod host;
 pub mod join;
 pub mod lease;
+mod notice;
 mod time;
 pub mod tokens;
 pub mod unjoin;

@@ -1,10 +1,12 @@
 //! Findings: what is wrong or doubtful, where, and what to do about it.
 
+mod diagnostic;
 mod finding;
 mod words;
 
 pub mod delegation;
 pub mod zone;
 
+pub use diagnostic::{Diagnostic, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
 pub use words::{OneLine, causes, nearest, said, shorten, suggestion};

@@ -122,6 +122,16 @@ impl NamespacedName {
 }
 
 impl RecordKey {
+    /// Returns the record that `key` identifies, or `None` for any other kind.
+    pub(crate) fn of(key: &ObjectKey) -> Option<Self> {
+        let kind = match key.kind {
+            Kind::ServiceRecord => RecordKind::Service,
+            Kind::IngressRecord => RecordKind::Ingress,
+            _ => return None,
+        };
+        Some(Self { kind, name: NamespacedName { namespace: key.namespace.clone(), name: key.name.clone() } })
+    }
+
     /// The object key of the record itself.
     pub fn object_key(&self) -> ObjectKey {
         let kind = match self.kind {

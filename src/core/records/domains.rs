@@ -12,23 +12,22 @@ use std::{
 
 use super::{engine::Engine, status::RecordCondition};
 use crate::{
-    check::{Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode},
     dns::OwnerName,
     model::{
-        ClusterName, DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey,
-        RecordKind, Scope,
+        ClusterName, DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope,
     },
 };
 
 impl Engine {
     /// Conditions of every known Domain: `Ready`, and `Held` if a loss in the host is held.
     pub fn domain_conditions(&self) -> BTreeMap<NamespacedName, (&Object, Vec<RecordCondition>)> {
-        let wrong: BTreeMap<&str, &Finding> = self.zones.findings.iter().filter_map(|one| told_of(one)).collect();
+        let wrong: BTreeMap<&ObjectKey, &Finding> = self.zones.findings.iter().filter_map(|one| told_of(one)).collect();
         let mut conditions = BTreeMap::new();
         for (key, object) in &self.model.domains {
             let Fact::Domain(fact) = &object.fact else { continue };
-            let about = ObjectKey::host(Kind::Domain, &key.namespace, &key.name).to_string();
-            let mut own = vec![ready(&fact.domain, wrong.get(&*about).copied())];
+            let about = ObjectKey::host(Kind::Domain, &key.namespace, &key.name);
+            let mut own = vec![ready(&fact.domain, wrong.get(&about).copied())];
             if key.namespace == self.options.system_namespace {
                 own.extend(self.holds.condition(&Scope::Host, &key.name, &key.namespace));
             }
@@ -44,13 +43,13 @@ impl Engine {
 
     /// Every record for which [`Engine::is_held`] is true.
     pub fn held_records(&self) -> BTreeSet<RecordKey> {
-        self.holds.of_host().filter_map(record_of).collect()
+        self.holds.of_host().filter_map(RecordKey::of).collect()
     }
 
     /// Records that are back and still rank as held. Back as they were, they have not changed, but must be computed.
     pub(super) fn returned(&self, accepted: &[Observation]) -> Vec<RecordKey> {
         let back = accepted.iter().filter(|one| one.object.is_some() && one.key.scope == Scope::Host);
-        let records = back.filter_map(|one| record_of(&one.key));
+        let records = back.filter_map(|one| RecordKey::of(&one.key));
         let is_behind = |key: &RecordKey| self.records.get(key).is_some_and(|state| state.claimant.is_held());
         records.filter(|key| is_behind(key) && !self.is_held(key)).collect()
     }
@@ -64,16 +63,6 @@ impl Engine {
         });
         members.collect()
     }
-}
-
-/// The record that an object of the host is; none if it is something else.
-fn record_of(key: &ObjectKey) -> Option<RecordKey> {
-    let kind = match key.kind {
-        Kind::ServiceRecord => RecordKind::Service,
-        Kind::IngressRecord => RecordKind::Ingress,
-        _ => return None,
-    };
-    Some(RecordKey { kind, name: NamespacedName { namespace: key.namespace.clone(), name: key.name.clone() } })
 }
 
 /// Lets each Domain keep its zone when its `domain` becomes invalid: a typo must not cost every name of the zone.
@@ -95,10 +84,10 @@ pub(super) fn keep_zones(observations: &mut [Observation], model: &Model) {
 }
 
 /// The Domain that a finding keeps from being served under its own name.
-fn told_of(finding: &Finding) -> Option<(&str, &Finding)> {
+fn told_of(finding: &Diagnostic) -> Option<(&ObjectKey, &Finding)> {
     let counts =
         matches!(finding.code, FindingCode::DomainNamespace | FindingCode::DomainName | FindingCode::DomainShared);
-    finding.object.as_deref().filter(|_| counts).map(|object| (object, finding))
+    finding.key().filter(|_| counts).map(|key| (key, &finding.finding))
 }
 
 fn ready(domain: &str, wrong: Option<&Finding>) -> RecordCondition {

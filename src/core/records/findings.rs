@@ -12,7 +12,7 @@ use super::{
     status::{no_names, no_targets},
 };
 use crate::{
-    check::{Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode},
     dns::{OwnerName, RecordType},
     health::Health,
     model::{ClusterName, Fact, Kind, Locality, NamespacedName, Object, ObjectKey, Origin, RecordKey, RecordKind},
@@ -22,6 +22,11 @@ use crate::{
 impl Engine {
     /// All findings, sorted.
     pub fn findings(&self) -> Vec<Finding> {
+        self.diagnostics().into_iter().map(Finding::from).collect()
+    }
+
+    /// All findings with their subjects, sorted.
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
         let mut findings = self.zones.findings.clone();
         findings.extend(self.cluster_findings());
         findings.extend(self.placement_findings());
@@ -34,7 +39,8 @@ impl Engine {
         if self.model.clusters.is_empty() && self.records.is_empty() && self.zones.list.is_empty() {
             findings.push(
                 Finding::new(FindingCode::EmptyFederation, "there is no KubeFedCluster, no Domain and no record")
-                    .help("put host objects under host/ and the objects of each member under members/<cluster>/"),
+                    .help("put host objects under host/ and the objects of each member under members/<cluster>/")
+                    .into(),
             );
         }
         findings.sort();
@@ -44,7 +50,7 @@ impl Engine {
 
     /// What is wrong with a record by itself. Whose wildcard answers for a name without targets follows from others, which
     /// come and go.
-    fn findings_of(&self, state: &RecordState) -> Vec<Finding> {
+    fn findings_of(&self, state: &RecordState) -> Vec<Diagnostic> {
         let mut findings = state.findings.clone();
         for finding in findings.iter_mut().filter(|finding| finding.code == FindingCode::NoTargets) {
             let covered = state.claims().iter().filter_map(|claim| {
@@ -53,10 +59,11 @@ impl Engine {
             });
             finding.message.extend(covered);
         }
-        findings
+        let subject = || Some(state.claimant.key().object_key().into());
+        findings.into_iter().map(|finding| Diagnostic { finding, subject: subject() }).collect()
     }
 
-    fn cluster_findings(&self) -> Vec<Finding> {
+    fn cluster_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         for (key, object) in &self.model.clusters {
             if key.namespace != self.options.system_namespace {
@@ -64,7 +71,7 @@ impl Engine {
                 findings.push(
                     Finding::new(FindingCode::Misplaced, message)
                         .at_origin(object.origin.as_ref())
-                        .about(ObjectKey::host(Kind::Cluster, &key.namespace, &key.name))
+                        .with_subject(ObjectKey::host(Kind::Cluster, &key.namespace, &key.name))
                         .help(format!("move it to {}", self.options.system_namespace)),
                 );
             }
@@ -73,7 +80,7 @@ impl Engine {
         for (name, state) in &self.clusters.states {
             let about = |code, message: String| {
                 let key = ObjectKey::host(Kind::Cluster, &self.options.system_namespace, name);
-                Finding::new(code, message).about(key).at_origin(state.object.origin.as_ref())
+                Finding::new(code, message).with_subject(key).at_origin(state.object.origin.as_ref())
             };
             let is_of_file = state.object.origin.is_some();
             if state.health != Health::Ready {
@@ -142,7 +149,7 @@ impl Engine {
             if member.observed && !self.clusters.states.contains_key(name) {
                 let message = "the host has no KubeFedCluster of this name, so the member is ignored";
                 let finding = Finding::new(FindingCode::MemberWithoutCluster, message)
-                    .about(ObjectKey::observed_member(name))
+                    .with_subject(ObjectKey::observed_member(name))
                     .help(format!("add a KubeFedCluster {name} in {}", self.options.system_namespace));
                 findings.push(finding.at_origin(member.origin.as_ref()));
             }
@@ -170,7 +177,7 @@ impl Engine {
     }
 
     /// Name servers of Domains that are in a zone of ours but have no address there, so that nobody finds the zone.
-    fn name_server_findings(&self) -> Vec<Finding> {
+    fn name_server_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         let published = self.published();
         for zone in &self.zones.list {
@@ -193,7 +200,7 @@ impl Engine {
                 };
                 let key = NamespacedName::new(&self.options.system_namespace, &domain.name);
                 let finding = Finding::new(FindingCode::ZoneTarget, message)
-                    .about(ObjectKey::host(Kind::Domain, &key.namespace, &key.name))
+                    .with_subject(ObjectKey::host(Kind::Domain, &key.namespace, &key.name))
                     .field("nameServer")
                     .help(help);
                 findings.push(finding.at_origin(origin_of(self.model.domains.get(&key))));
@@ -203,12 +210,13 @@ impl Engine {
     }
 
     /// Names of foreign DNSEndpoints that belong to something with precedence.
-    fn foreign_conflict_findings(&self) -> Vec<Finding> {
+    fn foreign_conflict_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         let published = self.published();
         let foreign = |key: &NamespacedName| ObjectKey::host(Kind::ForeignRrsets, &key.namespace, &key.name);
         let mut tell = |giver: &NamespacedName, message: String, help: &str| {
-            let finding = Finding::new(FindingCode::NameTaken, message).about(foreign(giver)).field("spec.endpoints");
+            let finding =
+                Finding::new(FindingCode::NameTaken, message).with_subject(foreign(giver)).field("spec.endpoints");
             findings.push(finding.help(help).at_origin(origin_of(self.model.foreign.get(giver))));
         };
         for (name, givers, losers) in self.foreign.givers() {
@@ -232,7 +240,7 @@ impl Engine {
         findings
     }
 
-    fn placement_findings(&self) -> Vec<Finding> {
+    fn placement_findings(&self) -> Vec<Diagnostic> {
         let services = self.model.services.iter().map(|(name, facts)| (Kind::ServicePlacement, name, &facts.placement));
         let ingresses =
             self.model.ingresses.iter().map(|(name, facts)| (Kind::IngressPlacement, name, &facts.placement));
@@ -243,7 +251,7 @@ impl Engine {
                 findings.push(
                     Finding::new(FindingCode::UnknownCluster, format!("there is no cluster {cluster}"))
                         .at_origin(object.origin.as_ref())
-                        .about(ObjectKey::host(kind, &name.namespace, &name.name))
+                        .with_subject(ObjectKey::host(kind, &name.namespace, &name.name))
                         .field("spec.placement.clusters"),
                 );
             }
@@ -261,7 +269,7 @@ impl Engine {
     }
 
     /// Names that a record claims but another one has.
-    fn conflict_findings(&self) -> Vec<Finding> {
+    fn conflict_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         let contested = self.claims.contested();
         for name in &contested {
@@ -275,7 +283,7 @@ impl Engine {
                     } else {
                         "the older object takes precedence; use a different DNS name for this one"
                     };
-                    findings.push(finding.about(&key).help(help));
+                    findings.push(finding.with_subject(&key).help(help));
                 }
             }
         }
@@ -288,7 +296,7 @@ impl Engine {
                 |name: &OwnerName| !contested.contains(name) && !left_out(name) && self.published().is_reserved(name);
             for claim in state.claims().iter().filter(|claim| reserved(&claim.name)) {
                 let message = format!("{} belongs to static records or the zone itself", claim.name);
-                let finding = Finding::new(FindingCode::NameTaken, message).about(state.claimant.key());
+                let finding = Finding::new(FindingCode::NameTaken, message).with_subject(&state.claimant.key());
                 let object = self.record_object(&state.claimant.key());
                 findings.push(finding.at_origin(origin_of(object)));
             }

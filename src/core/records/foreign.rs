@@ -11,7 +11,7 @@ use super::{
     wire::{NameMap, address_rrsets},
 };
 use crate::{
-    check::{Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode},
     dns::{OwnerName, RecordType, Rrset, Ttl, parse_rdata_text, parse_txt},
     model::{Fact, ForeignRrset, Kind, NamespacedName, Object, ObjectKey, RecordKind},
 };
@@ -31,12 +31,12 @@ impl Context<'_> {
     }
 
     /// Reads what a DNSEndpoint gives, with findings for what cannot be served.
-    pub(super) fn foreign_names(&self, key: &NamespacedName, object: &Object) -> (ForeignNames, Vec<Finding>) {
+    pub(super) fn foreign_names(&self, key: &NamespacedName, object: &Object) -> (ForeignNames, Vec<Diagnostic>) {
         let (mut names, mut findings) = (ForeignNames::new(), Vec::new());
         let Fact::ForeignRrsets(rrsets) = &object.fact else { return (names, findings) };
         let about = ObjectKey::host(Kind::ForeignRrsets, &key.namespace, &key.name);
         let mut wrong = |index: usize, why: String| {
-            let finding = Finding::new(FindingCode::ForeignRrset, why).about(&about);
+            let finding = Finding::new(FindingCode::ForeignRrset, why).with_subject(&about);
             findings.push(finding.field(format!("spec.endpoints[{index}]")).at_origin(object.origin.as_ref()));
         };
         let mut aliases: BTreeMap<OwnerName, usize> = BTreeMap::new();
@@ -191,7 +191,7 @@ fn rdata(record_type: RecordType, target: &str) -> Result<Box<[u8]>, String> {
 /// oldest DNSEndpoint wins.
 #[derive(Debug, Default)]
 pub(super) struct Foreign {
-    objects: BTreeMap<NamespacedName, (ForeignNames, Vec<Finding>)>,
+    objects: BTreeMap<NamespacedName, (ForeignNames, Vec<Diagnostic>)>,
     by_name: NameMap<Vec<Rrset>>,
     givers: NameMap<BTreeSet<NamespacedName>>,
     /// RRsets that had to give way, of names that several give.
@@ -216,7 +216,7 @@ impl Foreign {
     pub(super) fn update(
         &mut self,
         key: &NamespacedName,
-        now: Option<(ForeignNames, Vec<Finding>)>,
+        now: Option<(ForeignNames, Vec<Diagnostic>)>,
         created: impl Fn(&NamespacedName) -> Option<i64>,
     ) -> Vec<OwnerName> {
         let before = self.objects.remove(key);
@@ -274,7 +274,7 @@ impl Foreign {
         self.givers.iter().map(|(name, givers)| (name, givers, self.losers.get(name).map_or(&[][..], Vec::as_slice)))
     }
 
-    pub(super) fn findings(&self) -> impl Iterator<Item = &Finding> {
+    pub(super) fn findings(&self) -> impl Iterator<Item = &Diagnostic> {
         self.objects.values().flat_map(|(_, findings)| findings)
     }
 

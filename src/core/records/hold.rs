@@ -38,7 +38,7 @@ use super::{
     status::RecordCondition,
 };
 use crate::{
-    check::{Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode},
     model::{ClusterName, Fact, Kind, Model, NamespacedName, ObjectKey, Observation, Scope, Timestamp},
 };
 
@@ -209,7 +209,7 @@ impl Holds {
     }
 
     /// One finding for each loss that is held; that of a member is about its KubeFedCluster in the system namespace.
-    pub(super) fn findings(&self, system_namespace: &Arc<str>, model: &Model) -> impl Iterator<Item = Finding> {
+    pub(super) fn findings(&self, system_namespace: &Arc<str>, model: &Model) -> impl Iterator<Item = Diagnostic> {
         let no_domain = self.held.iter().any(|hold| hold.scope == Scope::Host && hold.kind == Kind::Domain);
         let speaker = if no_domain { "kubefedcluster NAME" } else { "domain NAME" };
         self.releasable().map(move |hold| {
@@ -217,8 +217,10 @@ impl Holds {
             let help = self.help_for_files(hold, system_namespace, model).unwrap_or(help);
             let finding = Finding::new(FindingCode::Held, message).help(help);
             match &hold.scope {
-                Scope::Member(cluster) => finding.about(ObjectKey::host(Kind::Cluster, system_namespace, cluster)),
-                Scope::Host | Scope::World => finding,
+                Scope::Member(cluster) => {
+                    finding.with_subject(ObjectKey::host(Kind::Cluster, system_namespace, cluster))
+                }
+                Scope::Host | Scope::World => finding.into(),
             }
         })
     }

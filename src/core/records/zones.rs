@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     answer::{Levels, Soa},
-    check::{Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode},
     dns::{OwnerName, RecordType, Rrset},
     model::{DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Timestamp},
     plan::Infrastructure,
@@ -62,7 +62,7 @@ pub(crate) struct Zones {
     pub(crate) list: Vec<ZoneInfo>,
     by_apex: NameMap<usize>,
     domains: BTreeMap<Arc<str>, DomainInfo>,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<Diagnostic>,
 }
 
 impl Zones {
@@ -364,7 +364,7 @@ fn name_server_rrset(servers: &[NameServer]) -> Rrset {
     Rrset::new(RecordType::NS, INFRASTRUCTURE_TTL, data)
 }
 
-fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Finding>) -> BTreeMap<Arc<str>, DomainInfo> {
+fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Diagnostic>) -> BTreeMap<Arc<str>, DomainInfo> {
     let mut domains = BTreeMap::new();
     for (key, object) in &model.domains {
         let Fact::Domain(fact) = &object.fact else { continue };
@@ -405,7 +405,7 @@ fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Finding>) -
     domains
 }
 
-fn bad_name(key: &NamespacedName, object: &Object, message: &str) -> Finding {
+fn bad_name(key: &NamespacedName, object: &Object, message: &str) -> Diagnostic {
     about(FindingCode::DomainName, key, object, message).field("domain").help("use a host name such as example.com")
 }
 
@@ -416,7 +416,7 @@ fn read_name_server(
     fact: &DomainFact,
     apex: &OwnerName,
     options: &Options,
-    findings: &mut Vec<Finding>,
+    findings: &mut Vec<Diagnostic>,
 ) -> Option<NameServer> {
     let written = fact.name_server.as_deref().filter(|written| !written.is_empty())?;
     if let Ok(address) = written.parse::<IpAddr>() {
@@ -441,12 +441,12 @@ fn read_name_server(
     }
 }
 
-fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Finding {
+fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Diagnostic {
     let key = NamespacedName { namespace: options.system_namespace.clone(), name: other.name.clone() };
     let message = format!("Domain {} also uses {}; both create names in the same zone", first.name, other.apex);
     let finding = match model.domains.get(&key) {
         Some(object) => about(FindingCode::DomainShared, &key, object, &message),
-        None => Finding::new(FindingCode::DomainShared, message),
+        None => Finding::new(FindingCode::DomainShared, message).into(),
     };
     finding.field("domain").help(format!(
         "the older one, {}, sets the name servers; give one of them another domain if that is not intended",
@@ -454,7 +454,7 @@ fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &
     ))
 }
 
-fn about(code: FindingCode, key: &NamespacedName, object: &Object, message: &str) -> Finding {
+fn about(code: FindingCode, key: &NamespacedName, object: &Object, message: &str) -> Diagnostic {
     let key = ObjectKey::host(Kind::Domain, &key.namespace, &key.name);
-    Finding::new(code, message).about(key).at_origin(object.origin.as_ref())
+    Finding::new(code, message).with_subject(key).at_origin(object.origin.as_ref())
 }

@@ -53,10 +53,14 @@ impl Drop for Follower {
 }
 
 impl Follower {
-    pub(super) fn start(directory: Directory, sender: Sender<Batch>) -> io::Result<Self> {
+    pub(super) fn start<T: Send + 'static>(
+        directory: Directory,
+        sender: Sender<T>,
+        message: fn(&Directory, Batch) -> T,
+    ) -> io::Result<Self> {
         let (stop, notices) = mpsc::channel();
         let mut engine = Engine::new(directory, &stop);
-        Self::spawn("directory", stop, move || engine.run(&notices, &sender))
+        Self::spawn("directory", stop, move || engine.run(&notices, &sender, message))
     }
 
     /// Runs `work` on a thread of its own; it must end at [`Notice::Stop`], which is sent through `stop`.
@@ -109,12 +113,12 @@ impl Engine {
         engine
     }
 
-    fn run(&mut self, notices: &Receiver<Notice>, sender: &Sender<Batch>) {
+    fn run<T>(&mut self, notices: &Receiver<Notice>, sender: &Sender<T>, message: fn(&Directory, Batch) -> T) {
         loop {
             let now = Instant::now();
             self.look(now);
             if let Some(batch) = self.directory.first_or_next()
-                && sender.blocking_send(batch).is_err()
+                && sender.blocking_send(message(&self.directory, batch)).is_err()
             {
                 return;
             }

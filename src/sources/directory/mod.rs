@@ -52,7 +52,7 @@ use std::{
 };
 
 use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
+    check::{Diagnostic, Finding, FindingCode, Severity},
     model::{Fact, LabelSelector, Object, ObjectKey, Observation, Origin, Scope},
 };
 use thiserror::Error;
@@ -205,7 +205,7 @@ impl Directory {
         for (path, mut content) in files {
             content.objects.sort_by(|one, other| one.0.cmp(&other.0));
             content.objects.dedup_by(|one, other| one.0 == other.0);
-            self.table.replace(&path, None, content);
+            self.table.replace(&path, None, content, Vec::new());
         }
         if !self.scanned {
             // Nobody has been told of changes yet.
@@ -228,7 +228,15 @@ impl Directory {
     /// Follows the directory on a thread of its own until the [`Follower`] or the receiver is dropped. If nothing has
     /// been scanned yet, the first batch is sent as soon as the directory can be read.
     pub fn watch(self, sender: tokio::sync::mpsc::Sender<Batch>) -> io::Result<Follower> {
-        Follower::start(self, sender)
+        Follower::start(self, sender, |_, batch| batch)
+    }
+
+    /// Like [`Directory::watch`], but sends each batch with the current [`Directory::diagnostics`].
+    pub fn watch_with_diagnostics(
+        self,
+        sender: tokio::sync::mpsc::Sender<(Batch, Vec<Diagnostic>)>,
+    ) -> io::Result<Follower> {
+        Follower::start(self, sender, |directory, batch| (batch, directory.diagnostics()))
     }
 
     /// The first time a batch of everything, then of what has changed; `None` if nothing has.
@@ -250,20 +258,26 @@ impl Directory {
         Some(self.batch(observations))
     }
 
-    fn batch(&self, observations: Vec<Observation>) -> Batch {
+    /// Returns the findings of the latest batch with their subjects, sorted.
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
         let mut findings = self.table.findings();
         if let Some(reason) = &self.lost {
             findings.push(
                 Finding::new(FindingCode::Unreadable, format!("{reason}; the last known state stays"))
                     .at(&self.shown.as_str().into(), 0, 0)
-                    .help("restore the directory with its folders `host` and `members`"),
+                    .help("restore the directory with its folders `host` and `members`")
+                    .into(),
             );
         }
-        findings.extend(self.trouble.clone());
+        findings.extend(self.trouble.clone().map(Diagnostic::from));
         findings.sort_unstable();
+        findings
+    }
+
+    fn batch(&self, observations: Vec<Observation>) -> Batch {
         Batch {
             observations,
-            findings,
+            findings: self.diagnostics().into_iter().map(Finding::from).collect(),
             ignored: self.table.ignored().clone(),
             complete: self.scanned && self.lost.is_none() && self.table.is_complete(),
             lost: self.lost.is_some(),
@@ -319,7 +333,7 @@ impl Directory {
                     let origin = Some(Origin { file: self.shown(folder), line: 0 });
                     let object = Object { origin, ..Object::new(Fact::Member) };
                     let content = Content { objects: vec![(key, Arc::new(object))], ..Content::default() };
-                    self.table.replace(folder, None, content);
+                    self.table.replace(folder, None, content, Vec::new());
                 }
             }
         }
@@ -391,7 +405,7 @@ impl Directory {
         };
         let file = self.shown(path);
         let context = Context { file: &file, scope: &scope, selector: &self.options.selector };
-        Read::Done(stamp, objects::read(&text, format, &context))
+        Read::Done(stamp, objects::read_with_diagnostics(&text, format, &context))
     }
 
     /// Applies the result of reading a file.
@@ -403,9 +417,9 @@ impl Directory {
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
             Read::Done(stamp, Ok(_)) if stamp.size == 0 => self.take_empty(path, stamp),
-            Read::Done(stamp, Ok(content)) => {
+            Read::Done(stamp, Ok((content, diagnostics))) => {
                 self.table.clear_stale(path);
-                self.table.replace(path, Some(stamp), content);
+                self.table.replace(path, Some(stamp), content, diagnostics);
             }
             Read::Done(stamp, Err(SyntaxError { line, column, message })) => {
                 self.table.set_stamp(path, stamp);
@@ -426,7 +440,7 @@ impl Directory {
             self.table.set_stale(path, finding.help(help));
         } else {
             self.table.clear_stale(path);
-            self.table.replace(path, Some(stamp), Content::default());
+            self.table.replace(path, Some(stamp), Content::default(), Vec::new());
         }
     }
 
@@ -456,7 +470,7 @@ enum Read {
     /// It cannot be read.
     Failed(String),
     /// It was read.
-    Done(Stamp, Result<Content, SyntaxError>),
+    Done(Stamp, Result<(Content, Vec<Diagnostic>), SyntaxError>),
 }
 
 /// The complete file with a matching stamp; `None` if it is not a regular file.

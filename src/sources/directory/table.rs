@@ -10,7 +10,7 @@ use std::{
 };
 
 use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
+    check::{Diagnostic, Finding, FindingCode, Severity},
     model::{Object, ObjectKey, Observation},
 };
 
@@ -36,7 +36,7 @@ pub(super) struct Table {
     /// Objects that are in more than one file.
     repeated: BTreeSet<ObjectKey>,
     /// Findings about objects, by file.
-    findings: BTreeMap<Arc<str>, Vec<Finding>>,
+    findings: BTreeMap<Arc<str>, Vec<Diagnostic>>,
     /// Files and folders that could not be read or parsed, whose last objects stay.
     stale: BTreeMap<String, Finding>,
     /// Other findings about files and folders.
@@ -75,7 +75,13 @@ impl Table {
 
     /// Replaces the content of a file. An object that is invalid now stays as it was, since an API server would have
     /// refused the change.
-    pub(super) fn replace(&mut self, path: &str, stamp: Option<Stamp>, mut content: Content) {
+    pub(super) fn replace(
+        &mut self,
+        path: &str,
+        stamp: Option<Stamp>,
+        content: Content,
+        mut diagnostics: Vec<Diagnostic>,
+    ) {
         let path: Arc<str> = match self.files.get_key_value(path) {
             Some((known, _)) => known.clone(),
             None => path.into(),
@@ -108,16 +114,16 @@ impl Table {
             self.release(&key, &path);
         }
         if !stay.is_empty() {
-            tell_staying(&stay, &content.wrong, &mut content.findings);
+            tell_staying(&stay, &content.wrong, &mut diagnostics);
             objects.extend(stay);
             objects.sort_by(|one, other| one.0.cmp(&other.0));
         }
         self.count(&old.ignored, &content.ignored);
-        if self.findings.get(&path).map_or(!content.findings.is_empty(), |old| *old != content.findings) {
+        if self.findings.get(&path).map_or(!diagnostics.is_empty(), |old| *old != diagnostics) {
             self.touched = true;
             self.findings.remove(&path);
-            if !content.findings.is_empty() {
-                self.findings.insert(path.clone(), content.findings);
+            if !diagnostics.is_empty() {
+                self.findings.insert(path.clone(), diagnostics);
             }
         }
         if let Some(file) = self.files.get_mut(&path) {
@@ -128,7 +134,7 @@ impl Table {
 
     /// Removes a file with its objects and findings.
     pub(super) fn remove(&mut self, path: &str) {
-        self.replace(path, None, Content::default());
+        self.replace(path, None, Content::default(), Vec::new());
         self.files.remove(path);
         self.clear_stale(path);
     }
@@ -208,9 +214,9 @@ impl Table {
     }
 
     /// All current problems, sorted.
-    pub(super) fn findings(&self) -> Vec<Finding> {
-        let about_files = self.stale.values().chain(self.notes.values());
-        let mut findings: Vec<Finding> = self.findings.values().flatten().chain(about_files).cloned().collect();
+    pub(super) fn findings(&self) -> Vec<Diagnostic> {
+        let about_files = self.stale.values().chain(self.notes.values()).cloned().map(Diagnostic::from);
+        let mut findings: Vec<Diagnostic> = self.findings.values().flatten().cloned().chain(about_files).collect();
         for key in &self.repeated {
             let mut objects = self.paths_of(key).iter().filter_map(|path| self.object(path, key));
             let winner = objects.next();
@@ -314,13 +320,13 @@ impl Table {
 }
 
 /// Says beside what is wrong that objects stay for it.
-fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, findings: &mut [Finding]) {
+fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, findings: &mut [Diagnostic]) {
     let has_others = stay.iter().any(|(key, _)| !wrong.contains(key));
-    let wrong: BTreeMap<String, bool> =
-        wrong.iter().map(|key| (key.to_string(), stay.iter().any(|(stays, _)| stays == key))).collect();
+    let wrong: BTreeMap<&ObjectKey, bool> =
+        wrong.iter().map(|key| (key, stay.iter().any(|(stays, _)| stays == key))).collect();
     let errors = findings.iter_mut().filter(|finding| finding.severity == Severity::Error);
-    for finding in errors {
-        match finding.object.as_ref().and_then(|object| wrong.get(object)) {
+    for Diagnostic { finding, subject } in errors {
+        match subject.as_ref().and_then(|subject| wrong.get(subject.key()?)) {
             Some(true) => finding.message.push_str("; the object stays as it was"),
             None if has_others && finding.code == FindingCode::WrongObject => {
                 finding.message.push_str("; what the file does not hold any more stays until this is right");

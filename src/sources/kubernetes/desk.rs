@@ -19,6 +19,7 @@ use std::{
 use kube::Client;
 use mcdns_api::{FIELD_MANAGER, Standing, StandingChange, StandingKey};
 use mcdns_core::{
+    check::Diagnostic,
     health::{ProbeOutcome, Verdict, VerdictCondition},
     model::{ClusterName, Condition, Fact, HostWord, Kind, NodeFact, Object, ObjectKey, Observation, Scope, Timestamp},
 };
@@ -96,6 +97,7 @@ pub(super) struct Desk {
     common: Arc<Common>,
     clients: Clients,
     report: watch::Sender<Arc<Report>>,
+    pub(super) diagnostics: watch::Sender<Vec<Diagnostic>>,
     host: Cluster,
     members: BTreeMap<ClusterName, Member>,
     written: BTreeMap<ClusterName, Written>,
@@ -184,6 +186,7 @@ impl Desk {
             common: Arc::new(common),
             clients,
             report,
+            diagnostics: watch::Sender::default(),
             host,
             members: BTreeMap::new(),
             written: BTreeMap::new(),

@@ -15,7 +15,7 @@ use std::{
 
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_core::{
-    check::Finding,
+    check::{Diagnostic, Finding},
     model::{Kind, Object, ObjectKey, Observation, Scope},
 };
 use tokio::sync::mpsc;
@@ -106,8 +106,10 @@ impl Known {
     }
 
     /// Findings about objects.
-    pub(super) fn findings(&self) -> impl Iterator<Item = &Finding> {
-        self.findings.values().flatten()
+    pub(super) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+        self.findings.iter().flat_map(|(key, findings)| {
+            findings.iter().map(move |finding| Diagnostic { finding: finding.clone(), subject: Some(key.into()) })
+        })
     }
 
     fn note(&mut self, key: &ObjectKey, findings: Vec<Finding>) {

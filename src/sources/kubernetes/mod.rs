@@ -45,6 +45,7 @@ use std::{
 use kube::Client;
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_core::{
+    check::Diagnostic,
     health::Verdict,
     model::{ClusterName, HostWord, LabelSelector, Object, ObjectKey, Observation, Scope, Timestamp},
 };
@@ -173,6 +174,7 @@ type Clients = Arc<RwLock<BTreeMap<ClusterName, (Client, String)>>>;
 pub struct Handle {
     desk: JoinHandle<()>,
     reports: channel::Receiver<Arc<Report>>,
+    diagnostics: channel::Receiver<Vec<Diagnostic>>,
     clients: SharedClients,
 }
 
@@ -214,8 +216,9 @@ impl Kubernetes {
         let (report, reports) = channel::channel(Arc::new(Report::default()));
         let clients = Clients::default();
         let desk = desk::Desk::new(client, options, adopted, connect, Arc::clone(&clients), report);
+        let diagnostics = desk.diagnostics.subscribe();
         let desk = tokio::spawn(desk.run(batches));
-        Handle { desk, reports, clients: SharedClients(clients) }
+        Handle { desk, reports, diagnostics, clients: SharedClients(clients) }
     }
 }
 
@@ -223,6 +226,11 @@ impl Handle {
     /// The state of the watches; changes at most once a second.
     pub fn reports(&self) -> channel::Receiver<Arc<Report>> {
         self.reports.clone()
+    }
+
+    /// Returns [`Report::findings`] with their subjects. The result is never older than the latest report.
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+        self.diagnostics.borrow().clone()
     }
 
     /// The client of a member, with its current credentials; `None` while its connection settings cannot be used.

@@ -31,9 +31,10 @@ use std::{
 };
 
 use mcdns_core::{
-    check::{Finding, FindingCode, Severity, shorten},
+    check::{Diagnostic, Finding, FindingCode, Severity, shorten},
     model::{
-        ClusterName, Fact, Kind, LabelOperator, LabelRequirement, LabelSelector, Object, ObjectKey, Origin, Scope,
+        ClusterName, Fact, Kind, LabelOperator, LabelRequirement, LabelSelector, NamespacedName, Object, ObjectKey,
+        ObjectRef, Origin, Scope,
     },
 };
 use serde_json::{Value, value::RawValue};
@@ -108,9 +109,20 @@ pub fn managed_selector() -> LabelSelector {
 
 /// Reads all objects of a text.
 pub fn read(text: &[u8], format: Format, context: &Context<'_>) -> Result<Content, SyntaxError> {
+    let (content, diagnostics) = read_with_diagnostics(text, format, context)?;
+    Ok(Content { findings: diagnostics.into_iter().map(Finding::from).collect(), ..content })
+}
+
+/// Like [`read`], but returns the findings as diagnostics and leaves [`Content::findings`] empty.
+pub fn read_with_diagnostics(
+    text: &[u8],
+    format: Format,
+    context: &Context<'_>,
+) -> Result<(Content, Vec<Diagnostic>), SyntaxError> {
     let text = std::str::from_utf8(text).map_err(|error| not_utf8(text, error.valid_up_to()))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut reader = Reader { context, content: Content::default(), namespaces: HashSet::new() };
+    let mut reader =
+        Reader { context, content: Content::default(), diagnostics: Vec::new(), namespaces: HashSet::new() };
     match format {
         Format::Json => {
             let mut lines = json::Lines::new(text);
@@ -184,6 +196,7 @@ struct Parts<'a> {
 struct Reader<'c> {
     context: &'c Context<'c>,
     content: Content,
+    diagnostics: Vec<Diagnostic>,
     /// Namespaces are few and repeated in every object, so they are shared.
     namespaces: HashSet<Arc<str>>,
 }
@@ -295,10 +308,10 @@ impl Reader<'_> {
                     let message = format!("version {} is not supported", shorten(api_version));
                     let finding = Finding::new(FindingCode::UnknownVersion, message)
                         .at(self.context.file, line, 0)
-                        .about(&key)
                         .field("apiVersion")
-                        .help(format!("write one of: {readable}"));
-                    self.content.findings.push(finding);
+                        .help(format!("write one of: {readable}"))
+                        .with_subject(&key);
+                    self.diagnostics.push(finding);
                     self.content.wrong.insert(key);
                 }
                 return;
@@ -308,7 +321,16 @@ impl Reader<'_> {
                 let name = [&meta.namespace, &meta.name].map(|part| part.as_ref().map(wire::Text::as_str));
                 let name: Vec<&str> = name.into_iter().flatten().collect();
                 let error = FieldError::about("kind", format!("there is no such kind in {}", shorten(api_version)));
-                return self.wrong(&format!("{} {}", shorten(kind), name.join("/")), line, error.help(meant));
+                let finding = self.finding(line, error.help(meant));
+                self.diagnostics.push(match name[..] {
+                    [namespace, name] => finding.with_subject(ObjectRef::UnknownKind {
+                        kind: shorten(kind).into(),
+                        name: NamespacedName::new(namespace, name),
+                    }),
+                    _ => finding.about(format!("{} {}", shorten(kind), name.concat())).into(),
+                });
+                self.content.has_nameless = true;
+                return;
             }
             Recognised::Unknown => {
                 let name = format!("{}/{}", shorten(api_version), shorten(kind));
@@ -334,8 +356,8 @@ impl Reader<'_> {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
         match facts::fact(known.kind, &key.name, &meta, body, &mut minor) {
             Err(error) => {
-                let finding = self.finding(&key.to_string(), line, error);
-                self.content.findings.push(finding);
+                let finding = self.finding(line, error).with_subject(&key);
+                self.diagnostics.push(finding);
                 // What is missing may be there under a misspelt name.
                 self.warn(&key, line, unknown_fields(known.kind, body));
                 self.content.wrong.insert(key);
@@ -352,8 +374,8 @@ impl Reader<'_> {
     /// Tells what is wrong about an object and costs no more than itself.
     fn warn(&mut self, key: &ObjectKey, line: u32, errors: Vec<FieldError>) {
         for error in errors {
-            let finding = self.finding(&key.to_string(), line, error);
-            self.content.findings.push(Finding { severity: Severity::Warning, ..finding });
+            let finding = self.finding(line, error);
+            self.diagnostics.push(Finding { severity: Severity::Warning, ..finding }.with_subject(key));
         }
     }
 
@@ -376,20 +398,20 @@ impl Reader<'_> {
     }
 
     /// Sorts the objects; of several with the same key, the first stays.
-    fn finish(mut self) -> Content {
+    fn finish(mut self) -> (Content, Vec<Diagnostic>) {
         let objects = &mut self.content.objects;
         objects.sort_by(|one, other| one.0.cmp(&other.0));
         let mut unique: Vec<(ObjectKey, Arc<Object>)> = Vec::with_capacity(objects.len());
         for (key, object) in objects.drain(..) {
             match unique.last() {
                 Some((last, first)) if *last == key => {
-                    self.content.findings.extend(duplicate(&key, &object, first));
+                    self.diagnostics.extend(duplicate(&key, &object, first));
                 }
                 _ => unique.push((key, object)),
             }
         }
         self.content.objects = unique;
-        self.content
+        (self.content, self.diagnostics)
     }
 
     /// True for an object that takes effect: not being deleted, and selected if its kind requires that.
@@ -411,8 +433,8 @@ impl Reader<'_> {
             ("is an object of a member, not of the host cluster", "move it to a file under members/<cluster>/")
         };
         let finding =
-            Finding::new(FindingCode::Misplaced, message).at(self.context.file, line, 0).about(key).help(help);
-        self.content.findings.push(finding);
+            Finding::new(FindingCode::Misplaced, message).at(self.context.file, line, 0).help(help).with_subject(key);
+        self.diagnostics.push(finding);
     }
 
     fn key(&mut self, known: &Known, meta: &wire::Meta<'_>) -> ObjectKey {
@@ -435,14 +457,13 @@ impl Reader<'_> {
 
     /// Notes what is so wrong that it has no key.
     fn wrong(&mut self, object: &str, line: u32, error: FieldError) {
-        let finding = self.finding(object, line, error);
-        self.content.findings.push(finding);
+        let finding = self.finding(line, error).about(object);
+        self.diagnostics.push(finding.into());
         self.content.has_nameless = true;
     }
 
-    fn finding(&self, object: &str, line: u32, error: FieldError) -> Finding {
-        let mut finding =
-            Finding::new(FindingCode::WrongObject, error.message).at(self.context.file, line, 0).about(object);
+    fn finding(&self, line: u32, error: FieldError) -> Finding {
+        let mut finding = Finding::new(FindingCode::WrongObject, error.message).at(self.context.file, line, 0);
         finding.field = Some(error.field).filter(|field| !field.is_empty());
         finding.help = error.help;
         finding
@@ -450,11 +471,11 @@ impl Reader<'_> {
 }
 
 /// The finding about `loser`, which has the same key as `winner` but comes after it.
-pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Finding> {
+pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Diagnostic> {
     let (loser, winner) = (loser.origin.as_ref()?, winner.origin.as_ref()?);
     let message = format!("is also in {}:{}, which takes precedence", winner.file, winner.line);
     let finding = Finding::new(FindingCode::DuplicateObject, message);
-    Some(finding.at(&loser.file, loser.line, 0).about(key).help("keep one of them"))
+    Some(finding.at(&loser.file, loser.line, 0).help("keep one of them").with_subject(key))
 }
 
 /// Scope of the member `cluster`.

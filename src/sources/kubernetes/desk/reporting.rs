@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
+    check::{Diagnostic, Finding, FindingCode, Severity},
     health::ProbeOutcome,
-    model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectKey, Unreadable},
+    model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectKey, ObjectRef, Unreadable},
 };
 
 use super::{Desk, Member};
@@ -39,13 +39,13 @@ impl Desk {
             let mut of_member = of_cluster(&member.cluster, &mut findings);
             let unreadable = unreadable(member, &of_member.kinds);
             let about = |unreadable: &Unreadable| {
-                Finding::new(FindingCode::Unreadable, &*unreadable.message).about(object.to_string())
+                Finding::new(FindingCode::Unreadable, &*unreadable.message).with_subject(&object)
             };
             findings.extend(unreadable.values().map(about));
             // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
             let lost = lost(member).filter(|_| !is_judged_here);
             match member.unasked() {
-                Some(why) => findings.push(Finding::new(FindingCode::Unreadable, why).about(object)),
+                Some(why) => findings.push(Finding::new(FindingCode::Unreadable, why).with_subject(object)),
                 None => findings.extend(lost.as_ref().map(about)),
             }
             // Its targets stand still, and nothing else would say so on the records.
@@ -69,7 +69,9 @@ impl Desk {
             self.tell_cluster(&name);
         }
         findings.sort_unstable();
-        report.findings = findings;
+        report.findings = findings.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
+        // Stored first, so that a receiver of the report never reads older diagnostics.
+        self.diagnostics.send_replace(findings);
         self.report.send_if_modified(|current| {
             let changed = **current != report;
             if changed {
@@ -117,9 +119,9 @@ impl Desk {
     }
 }
 
-fn of_cluster(cluster: &Cluster, findings: &mut Vec<Finding>) -> ClusterReport {
+fn of_cluster(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterReport {
     let kinds = cluster.watches.iter().map(|watched| {
-        findings.extend(lock(&watched.known).findings().cloned());
+        findings.extend(lock(&watched.known).findings());
         KindReport { needed: watched.wanted.is_some(), ..watched.meter.report() }
     });
     let kinds = kinds.collect();
@@ -127,28 +129,32 @@ fn of_cluster(cluster: &Cluster, findings: &mut Vec<Finding>) -> ClusterReport {
 }
 
 /// The finding about a watch of the host that needs human attention.
-fn about_host(watched: &Watched, report: &KindReport) -> Option<Finding> {
-    let object = format!("{} in the host", report.name);
+fn about_host(watched: &Watched, report: &KindReport) -> Option<Diagnostic> {
+    let object = ObjectRef::HostResource(report.name.as_str().into());
     if report.missing {
         let help = watched.wanted?;
         let message = "the API server does not have this kind, so none of its objects are known";
-        return Some(Finding::new(FindingCode::Unreadable, message).about(object).help(help));
+        return Some(Finding::new(FindingCode::Unreadable, message).help(help).with_subject(object));
     }
     let error = report.error.as_ref().filter(|error| error.is_of_the_kind() || error.lasts())?;
     let waits = if watched.is_known() { "" } else { ", and what depends on it is not written" };
     let message = format!("{}; {}{waits}", error.message, stays(report));
-    let finding = Finding::new(FindingCode::Unreadable, message).about(object);
+    let finding = Finding::new(FindingCode::Unreadable, message);
     // Not being able to read an optional kind only matters while its objects are unknown.
     let optional = watched.wanted.is_none() && watched.is_known();
-    Some(if optional { Finding { severity: Severity::Info, ..finding } } else { finding })
+    let severity = if optional { Severity::Info } else { finding.severity };
+    Some(Finding { severity, ..finding }.with_subject(object))
 }
 
 /// The finding about the watch of Secrets, without which they are read one by one.
-fn about_secrets(report: &KindReport) -> Option<Finding> {
+fn about_secrets(report: &KindReport) -> Option<Diagnostic> {
     let error = report.error.as_ref().filter(|error| error.is_of_the_kind())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
-    let finding = Finding::new(FindingCode::Unreadable, message).about(format!("{} in the host", report.name));
-    Some(Finding { severity: Severity::Warning, ..finding })
+    let finding = Finding::new(FindingCode::Unreadable, message);
+    Some(
+        Finding { severity: Severity::Warning, ..finding }
+            .with_subject(ObjectRef::HostResource(report.name.as_str().into())),
+    )
 }
 
 /// Why nothing can be read of a member, by our own probes; none while it is well.
