@@ -20,7 +20,7 @@ mod state;
 pub use probe::{ProbeOutcome, Verdict, VerdictCondition};
 pub use state::{Monitor, Thresholds};
 
-use crate::model::{ClusterFact, Condition, ConditionStatus, Timestamp};
+use crate::model::{ClusterFact, ConditionStatus, Readiness, Timestamp};
 
 /// What the host says about a cluster. Unknown has the same effect as `NotReady`, but is shown differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,10 +52,14 @@ pub enum Standing {
 impl Health {
     /// Health as the conditions of a cluster have it.
     pub fn of(cluster: &ClusterFact) -> Self {
-        match cluster.ready.as_ref().map(|ready| ready.status) {
-            Some(ConditionStatus::True) => Self::Ready,
-            Some(ConditionStatus::False) => Self::NotReady,
-            Some(ConditionStatus::Unknown) | None => Self::Unknown,
+        Self::from_readiness(cluster.readiness())
+    }
+
+    pub(crate) fn from_readiness(readiness: Readiness) -> Self {
+        match readiness.status {
+            ConditionStatus::True => Self::Ready,
+            ConditionStatus::False => Self::NotReady,
+            ConditionStatus::Unknown => Self::Unknown,
         }
     }
 
@@ -80,31 +84,33 @@ impl Standing {
         now: Option<Timestamp>,
         grace_seconds: i64,
     ) -> Self {
-        if Health::of(cluster) == Health::Ready {
+        Self::from_readiness(cluster.readiness(), first_unready, now, grace_seconds)
+    }
+
+    /// Like [`Standing::of`], for a cluster of any inventory.
+    pub(crate) fn from_readiness(
+        readiness: Readiness,
+        first_unready: Option<Timestamp>,
+        now: Option<Timestamp>,
+        grace_seconds: i64,
+    ) -> Self {
+        if readiness.status == ConditionStatus::True {
             return Self::Counted;
         }
         let Some(now) = now else {
             return Self::Withdrawn;
         };
         let seen = first_unready.unwrap_or(now).min(now);
-        let since = written_since(cluster).map_or(seen, |written| written.min(seen));
+        let since = readiness.since.map_or(seen, |written| written.min(seen));
         let until = since.plus_seconds(grace_seconds);
         if now < until { Self::InGrace { until } } else { Self::Withdrawn }
-    }
-}
-
-/// Since when the cluster is unready according to its conditions.
-fn written_since(cluster: &ClusterFact) -> Option<Timestamp> {
-    let since = |condition: &Condition| condition.since;
-    match &cluster.ready {
-        Some(ready) => since(ready),
-        None => cluster.offline.as_ref().filter(|offline| offline.status == ConditionStatus::True).and_then(since),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::Condition;
 
     fn condition(status: ConditionStatus, since: Option<i64>) -> Condition {
         Condition { status, since: since.map(Timestamp), reason: None }

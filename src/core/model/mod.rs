@@ -1,13 +1,17 @@
 //! What is known: facts as sources observed them, filed by what depends on them.
 
+mod kubefed;
 mod locality;
+mod neutral;
 mod observation;
 mod placement;
 mod reference;
 mod store;
 mod time;
 
+pub(crate) use kubefed::Workload;
 pub use locality::{Locality, level_label};
+pub(crate) use neutral::{Backends, Cluster, ClusterSelection, NameClaim, NameTemplate, Names, Placement, Readiness};
 pub use observation::*;
 pub use reference::ObjectRef;
 pub use store::{

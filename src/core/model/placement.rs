@@ -8,11 +8,7 @@ impl PlacementFact {
     /// True if the object is placed in the cluster of this name and these labels. The explicit list wins over
     /// the selector whenever it is present, also when empty; without either the object is placed nowhere.
     pub fn includes(&self, cluster: &str, labels: &BTreeMap<String, String>) -> bool {
-        match (&self.clusters, &self.selector) {
-            (Some(clusters), _) => clusters.iter().any(|name| **name == *cluster),
-            (None, Some(selector)) => selector.matches(labels),
-            (None, None) => false,
-        }
+        self.selection().includes(cluster, labels)
     }
 }
 

@@ -6,7 +6,7 @@ use super::Options;
 use crate::{
     answer::Levels,
     health::{Health, Standing},
-    model::{ClusterFact, ClusterName, Fact, Kind, Locality, Model, NamespacedName, Object, RecordKind, Timestamp},
+    model::{ClusterFact, ClusterName, Fact, Kind, Locality, Model, Object, Placement, Timestamp},
 };
 
 /// One cluster that the host knows.
@@ -51,12 +51,13 @@ impl ClusterState {
         }
     }
 
-    /// What a record of this kind needs but cannot be read in the cluster; `None` if everything can be.
-    pub(crate) fn unreadable_for(&self, kind: RecordKind) -> Option<String> {
-        let needed: &[Kind] = match kind {
-            RecordKind::Service => &[Kind::Service, Kind::EndpointSlice, Kind::Endpoints],
-            RecordKind::Ingress => &[Kind::Ingress],
-        };
+    /// Whether a placement includes this cluster. A workload without a placement is placed everywhere.
+    pub(crate) fn is_placed(&self, name: &str, placement: Option<&Placement<'_>>) -> bool {
+        placement.is_none_or(|placement| placement.clusters.includes(name, &self.fact().labels))
+    }
+
+    /// Describes which of the `needed` kinds cannot be read in the cluster, if any.
+    pub(crate) fn unreadable_for(&self, needed: &[Kind]) -> Option<String> {
         let unreadable = &self.fact().unreadable;
         let missing: Vec<&str> =
             needed.iter().filter(|kind| unreadable.contains_key(kind)).map(|kind| kind.as_str()).collect();
@@ -90,12 +91,9 @@ impl Clusters {
         now: Option<Timestamp>,
     ) -> (Vec<ClusterName>, bool) {
         let (mut states, mut last_localities) = (BTreeMap::new(), BTreeMap::new());
-        for (NamespacedName { namespace, name }, object) in &model.clusters {
-            let Fact::Cluster(fact) = &object.fact else { continue };
-            if *namespace != options.system_namespace {
-                continue;
-            }
-            let health = Health::of(fact);
+        for cluster in model.inventory().filter(|cluster| *cluster.namespace == *options.system_namespace) {
+            let name = cluster.name;
+            let health = Health::from_readiness(cluster.readiness);
             if health == Health::Ready {
                 self.first_unready.remove(name);
             } else if let Some(now) = now {
@@ -104,8 +102,7 @@ impl Clusters {
                 *first = now.min(*first);
             }
             let first_unready = self.first_unready.get(name).copied();
-            let member = model.members.get(name);
-            let mut locality = Locality::of(fact, member);
+            let mut locality = model.locality(&cluster);
             if health != Health::Ready && locality.written_region.is_none() {
                 // KubeFed leaves region and zones out while it cannot reach a cluster, which is still where it was.
                 let before = self.states.get(name).map(|state| &state.locality);
@@ -115,18 +112,18 @@ impl Clusters {
                     last_localities.insert(name.clone(), last.clone());
                 }
             }
-            let cordoned = self.asked_cordons.get(name).copied().unwrap_or(fact.cordoned);
+            let cordoned = self.asked_cordons.get(name).copied().unwrap_or(cluster.cordoned);
             let state = ClusterState {
-                object: object.clone(),
+                object: cluster.object.clone(),
                 health,
                 standing: if cordoned {
                     Standing::Cordoned
                 } else {
-                    Standing::of(fact, first_unready, now, options.grace_seconds)
+                    Standing::from_readiness(cluster.readiness, first_unready, now, options.grace_seconds)
                 },
                 cordoned,
                 locality,
-                observed: member.is_some_and(|member| member.observed),
+                observed: cluster.observed,
             };
             states.insert(name.clone(), state);
         }

@@ -27,10 +27,7 @@ use super::{
 use crate::{
     answer::Levels,
     dns::{OwnerName, Rrset, Ttl},
-    model::{
-        ClusterName, Fact, IngressFacts, IngressRecordFact, LoadBalancerItem, NamespacedName, Object, RecordFacts,
-        RecordKey, RecordKind, ServiceFacts, ServiceRecordFact, ServiceShard,
-    },
+    model::{ClusterName, Fact, NameClaim, NameTemplate, Names, NamespacedName, RecordKey, Workload},
     steering::{Candidate, Chosen, Offer, choose},
 };
 
@@ -86,6 +83,8 @@ pub(crate) struct Claim {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Computed {
     pub(crate) refusals: Vec<Refusal>,
+    /// Whether the claim asks for region and availability-zone names.
+    pub(crate) has_levels: bool,
     /// Apex of the Domain of a service record.
     pub(crate) domain: Option<OwnerName>,
     /// Global name of a service record in force.
@@ -111,60 +110,61 @@ impl Context<'_> {
     /// Computes a record; none if there is no such record. With `all_clusters`, clusters that have nothing for the
     /// record are among the contributions too (for its status); the names are the same.
     pub(crate) fn compute(&self, key: &RecordKey, all_clusters: bool) -> Option<Computed> {
-        match key.kind {
-            RecordKind::Service => {
-                let facts = self.model.services.get(&key.name)?;
-                let object = facts.record.as_deref()?;
-                let Fact::ServiceRecord(spec) = &object.fact else { return None };
-                Some(self.service(key, spec, facts, all_clusters))
-            }
-            RecordKind::Ingress => {
-                let facts = self.model.ingresses.get(&key.name)?;
-                let object = facts.record.as_deref()?;
-                let Fact::IngressRecord(spec) = &object.fact else { return None };
-                Some(self.ingress(key, spec, facts, all_clusters))
-            }
+        let workload = self.model.workload(key)?;
+        Some(self.compute_claim(workload, &workload.claim()?, all_clusters))
+    }
+
+    /// Like `compute`, for a claim that has already been looked up.
+    pub(crate) fn compute_claim(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all_clusters: bool) -> Computed {
+        let chosen = self.choose_targets(workload, claim, all_clusters);
+        match claim.names {
+            Names::Levels(template) => self.compute_levels(claim, template, chosen),
+            Names::Hosts(hosts) => self.compute_hosts(claim, hosts, chosen),
         }
     }
 
-    fn service(&self, key: &RecordKey, spec: &ServiceRecordFact, facts: &ServiceFacts, all: bool) -> Computed {
-        let chosen = self.choose_targets(facts, all, |shard| shard.offer(spec.allow_without_endpoints));
-        let mut computed = Computed { chosen, ..Computed::default() };
-        let domain = self.zones.domain(&spec.domain_ref);
+    fn compute_levels(&self, claim: &NameClaim<'_>, template: NameTemplate<'_>, chosen: Chosen) -> Computed {
+        let mut computed = Computed { has_levels: true, chosen, ..Computed::default() };
+        let domain = self.zones.domain(template.domain_ref);
         computed.domain = domain.map(|domain| domain.apex.clone());
         // Where several Domains share an apex, each must allow it.
-        let allows = |apex| self.zones.by_apex(apex).is_none_or(|zone| zone.allows(&key.name.namespace));
+        let allows = |apex| self.zones.by_apex(apex).is_none_or(|zone| zone.allows(claim.namespace));
         match domain {
             None => {
-                let key = NamespacedName::new(&self.options.system_namespace, &spec.domain_ref);
+                let key = NamespacedName::new(&self.options.system_namespace, template.domain_ref);
                 let invalid = self.model.domains.get(&key).and_then(|object| match &object.fact {
                     Fact::Domain(fact) => Some(fact.domain.clone()),
                     _ => None,
                 });
-                computed.refusals.push(Refusal::DomainMissing { domain_ref: spec.domain_ref.clone(), invalid });
+                computed.refusals.push(Refusal::DomainMissing { domain_ref: template.domain_ref.clone(), invalid });
             }
             Some(domain) if !allows(&domain.apex) => {
                 computed.refusals.push(Refusal::NamespaceNotAllowed { name: None, apex: domain.apex.clone() });
             }
             Some(_) => {}
         }
-        computed.take_ttl(spec.ttl);
+        computed.take_ttl(claim.ttl);
         if let (Some(domain), true) = (domain, computed.in_force()) {
-            self.service_names(key, spec, domain, &mut computed);
+            self.level_names(claim, template, domain, &mut computed);
         }
         computed
     }
 
     /// Fills in claims and wanted names of a service record in force.
-    fn service_names(&self, key: &RecordKey, spec: &ServiceRecordFact, domain: &DomainInfo, computed: &mut Computed) {
-        let first = if spec.external_name.is_empty() { &*key.name.name } else { without_dot(&spec.external_name) };
-        let prefix = format!("{first}.{}.{}.svc", key.name.namespace, spec.domain_ref);
+    fn level_names(
+        &self,
+        claim: &NameClaim<'_>,
+        template: NameTemplate<'_>,
+        domain: &DomainInfo,
+        computed: &mut Computed,
+    ) {
+        let prefix = format!("{}.{}.{}.svc", template.service, claim.namespace, template.domain_ref);
         let parsed = OwnerName::parse_host(&prefix, false).map_err(|error| error.to_string()).and_then(|prefix| {
             let labels = prefix.as_wire()[..prefix.as_wire().len() - 1].to_vec();
             let global = domain.apex.prepend_wire(&labels).map_err(|error| error.to_string())?;
             Ok((labels, global))
         });
-        let field = if spec.external_name.is_empty() { "metadata.name" } else { "spec.externalName" };
+        let field = claim.names_field;
         let (prefix, global) = match parsed {
             Ok(parsed) => parsed,
             Err(why) => {
@@ -195,17 +195,17 @@ impl Context<'_> {
         for name in levels.too_long(&self.clusters.levels) {
             computed.left_out.push(LeftOut { name, field, why: "the name has more than 253 characters".to_owned() });
         }
-        if !spec.dns_prefix.is_empty() {
-            self.prefix_name(spec, domain, &global, computed);
+        if let Some(alias) = template.alias {
+            self.prefix_name(alias, domain, &global, computed);
         }
-        self.refuse_in_other_zones(&key.name.namespace, domain, computed);
+        self.refuse_in_other_zones(claim.namespace, domain, computed);
         self.leave_out_misplaced(field, computed);
         computed.global = Some(global);
     }
 
     /// The CNAME that `dnsPrefix` asks for; if its name is also a level of the record, the level keeps it.
-    fn prefix_name(&self, spec: &ServiceRecordFact, domain: &DomainInfo, global: &OwnerName, computed: &mut Computed) {
-        let text = format!("{}.{}", without_dot(&spec.dns_prefix), domain.apex);
+    fn prefix_name(&self, alias: &str, domain: &DomainInfo, global: &OwnerName, computed: &mut Computed) {
+        let text = format!("{alias}.{}", domain.apex);
         match OwnerName::parse_host(&text, false) {
             Ok(name) => {
                 let own_level = name == *global
@@ -245,13 +245,9 @@ impl Context<'_> {
         addresses
     }
 
-    fn ingress(&self, key: &RecordKey, spec: &IngressRecordFact, facts: &IngressFacts, all: bool) -> Computed {
-        let chosen = self.choose_targets(facts, all, |object| match &object.fact {
-            Fact::LoadBalancer(items) => Offer::LoadBalancer(items),
-            _ => Offer::Absent,
-        });
+    fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], chosen: Chosen) -> Computed {
         let mut computed = Computed { chosen, ..Computed::default() };
-        computed.take_ttl(spec.ttl);
+        computed.take_ttl(claim.ttl);
         if !computed.in_force() {
             return computed;
         }
@@ -261,12 +257,12 @@ impl Context<'_> {
         }
         let rrsets = address_rrsets(&addresses, computed.ttl);
         let mut seen = BTreeSet::new();
-        for host in &spec.hosts {
+        for host in hosts {
             let name = match OwnerName::parse_host(host, true) {
                 Ok(name) => name,
                 Err(error) => {
                     let (name, why) = (host.clone(), error.to_string());
-                    computed.left_out.push(LeftOut { name, field: "spec.hosts", why });
+                    computed.left_out.push(LeftOut { name, field: claim.names_field, why });
                     continue;
                 }
             };
@@ -274,7 +270,7 @@ impl Context<'_> {
                 continue;
             }
             let zone = self.zones.zone_of(&name).map(|index| &self.zones.list[index]);
-            if let Some(zone) = zone.filter(|zone| !zone.allows(&key.name.namespace)) {
+            if let Some(zone) = zone.filter(|zone| !zone.allows(claim.namespace)) {
                 let apex = zone.apex.clone();
                 computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), apex });
                 continue;
@@ -284,7 +280,7 @@ impl Context<'_> {
                 computed.wanted.insert(name, Wanted::Addresses(rrsets.clone()));
             }
         }
-        self.leave_out_misplaced("spec.hosts", &mut computed);
+        self.leave_out_misplaced(claim.names_field, &mut computed);
         computed
     }
 
@@ -329,20 +325,24 @@ impl Context<'_> {
         }
     }
 
-    /// Chooses the targets of a record; `offer` says what the shard of an observed member offers.
-    fn choose_targets<S>(&self, facts: &RecordFacts<S>, all: bool, offer: impl Fn(&S) -> Offer<'_>) -> Chosen {
-        let status = status_of(facts.status.as_deref());
-        let mut clusters: BTreeSet<&ClusterName> = facts.shards.keys().collect();
-        clusters.extend(status.iter().flat_map(|entries| entries.iter().map(|(cluster, _)| cluster)));
-        let candidates = self.candidates(clusters, all, |cluster, state| {
-            if !facts.is_placed(cluster, state) {
+    /// Chooses the targets of a claim among the workload's backends.
+    fn choose_targets(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all: bool) -> Chosen {
+        let placement = workload.placement();
+        let candidates = self.candidates(workload.clusters(), all, |cluster, state| {
+            if !state.is_placed(cluster, placement.as_ref()) {
                 return Offer::NotPlaced;
             }
             if !state.observed {
-                let told = status.and_then(|entries| entries.iter().find(|(name, _)| name == cluster));
-                return told.map_or(Offer::Unobserved, |(_, items)| Offer::LoadBalancer(items));
+                return workload.reported_in(cluster).map_or(Offer::Unobserved, Offer::LoadBalancer);
             }
-            facts.shards.get(cluster).map_or(Offer::Absent, &offer)
+            let backends = workload.backends(cluster);
+            match backends.addresses {
+                None => Offer::Absent,
+                Some(_) if claim.requires_ready_endpoint && backends.ready_endpoints == 0 => {
+                    Offer::NoReadyEndpoint { endpoints: backends.total_endpoints }
+                }
+                Some(addresses) => Offer::LoadBalancer(addresses),
+            }
         });
         choose(&candidates, &self.model.host_addresses)
     }
@@ -433,66 +433,6 @@ impl DomainInfo {
     pub(crate) fn allows(&self, namespace: &str) -> bool {
         self.allowed_namespaces.as_ref().is_none_or(|allowed| allowed.iter().any(|name| **name == *namespace))
     }
-}
-
-impl<S> RecordFacts<S> {
-    /// True if there is a record with something in the cluster.
-    pub(super) fn uses(&self, cluster: &ClusterName) -> bool {
-        self.record.is_some() && (self.shards.contains_key(cluster) || self.has_status_in(cluster))
-    }
-
-    /// True if there is a record that may have targets in the cluster, but no status has an entry for it.
-    pub(super) fn is_unobserved_in(&self, cluster: &ClusterName, state: &ClusterState) -> bool {
-        self.record.is_some() && !self.has_status_in(cluster) && self.is_placed(cluster, state)
-    }
-
-    /// True if the status has an entry for the cluster.
-    fn has_status_in(&self, cluster: &ClusterName) -> bool {
-        status_of(self.status.as_deref()).is_some_and(|entries| entries.iter().any(|(name, _)| name == cluster))
-    }
-
-    /// True if the record is placed in the cluster; without a federated object it is placed everywhere.
-    fn is_placed(&self, cluster: &ClusterName, state: &ClusterState) -> bool {
-        match self.placement.as_ref().map(|object| &object.fact) {
-            Some(Fact::Placement(placement)) => placement.includes(cluster, &state.fact().labels),
-            _ => true,
-        }
-    }
-}
-
-impl ServiceShard {
-    /// What the shard offers; if there are EndpointSlices, the Endpoints object is ignored.
-    fn offer(&self, allow_without_endpoints: bool) -> Offer<'_> {
-        let Some(Fact::LoadBalancer(items)) = self.service.as_deref().map(|object| &object.fact) else {
-            return Offer::Absent;
-        };
-        let objects: Vec<&Arc<Object>> =
-            if self.slices.is_empty() { self.endpoints.iter().collect() } else { self.slices.values().collect() };
-        let endpoints = || objects.iter().filter_map(|object| as_endpoints(object)).flatten();
-        if allow_without_endpoints || endpoints().any(|endpoint| endpoint.ready) {
-            Offer::LoadBalancer(items)
-        } else {
-            Offer::NoReadyEndpoint { endpoints: endpoints().count() }
-        }
-    }
-}
-
-fn as_endpoints(object: &Object) -> Option<&[crate::model::Endpoint]> {
-    match &object.fact {
-        Fact::Endpoints(endpoints) => Some(&endpoints.endpoints),
-        _ => None,
-    }
-}
-
-fn status_of(object: Option<&Object>) -> Option<&[(ClusterName, Vec<LoadBalancerItem>)]> {
-    match object.map(|object| &object.fact) {
-        Some(Fact::ServiceStatus(entries)) => Some(entries),
-        _ => None,
-    }
-}
-
-fn without_dot(text: &str) -> &str {
-    text.strip_suffix('.').unwrap_or(text)
 }
 
 /// Names of the levels of one service record. Names that would be too long are left out.

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     dns::{OwnerName, Rrset, Ttl, display_rdata},
-    model::{Fact, RecordKey, RecordKind},
+    model::RecordKey,
 };
 
 /// One RRset in the form of a DNSEndpoint: names without the trailing dot.
@@ -53,7 +53,7 @@ impl Engine {
         for (name, alias) in self.implied_levels(&computed) {
             names.entry(name).or_insert_with(|| vec![alias]);
         }
-        let service_name = self.service_label(key);
+        let service_name = self.model.workload(key)?.service_label();
         let mut endpoints = Vec::new();
         for (name, rrsets) in names {
             if !self.published().holds(&state.claimant, &name) {
@@ -78,18 +78,6 @@ impl Engine {
         let levels = LevelNames { prefix, apex };
         let names = levels.all(&self.clusters.levels, global);
         names.into_iter().map(|(name, above)| (name, alias_rrset(&above, ttl))).collect()
-    }
-
-    /// The `serviceName` label, which KubeFed sets on every endpoint of a record with `externalName` except the prefix
-    /// CNAME.
-    fn service_label(&self, key: &RecordKey) -> Option<String> {
-        if key.kind != RecordKind::Service {
-            return None;
-        }
-        match &self.record_object(key)?.fact {
-            Fact::ServiceRecord(spec) if !spec.external_name.is_empty() => Some(key.name.name.to_string()),
-            _ => None,
-        }
     }
 }
 

@@ -36,8 +36,8 @@ use crate::{
     answer::{Entry, Levels, Patch, PatchError, Snapshot, Soa, Zone, ZonePatch},
     dns::{OwnerName, Rrset, Serial},
     model::{
-        ClusterName, HostWord, Kind, Model, NamespacedName, Object, Observation, RecordKey, RecordKind, Scope,
-        Timestamp, Touched,
+        ClusterName, HostWord, Kind, Model, NamespacedName, Object, Observation, RecordKey, Scope, Timestamp, Touched,
+        Workload,
     },
     steering::Target,
 };
@@ -307,12 +307,7 @@ impl Engine {
         self.host_users.remove_all();
         self.waiting.clear();
         self.waiting_names = None;
-        let services = self.model.services.iter().filter(|(_, facts)| facts.record.is_some());
-        let ingresses = self.model.ingresses.iter().filter(|(_, facts)| facts.record.is_some());
-        let keys: Vec<RecordKey> = services
-            .map(|(name, _)| RecordKey { kind: RecordKind::Service, name: name.clone() })
-            .chain(ingresses.map(|(name, _)| RecordKey { kind: RecordKind::Ingress, name: name.clone() }))
-            .collect();
+        let keys: Vec<RecordKey> = self.model.workloads().filter_map(Workload::record_key).collect();
         for key in &keys {
             self.recompute_record(key, None);
         }
@@ -335,7 +330,7 @@ impl Engine {
         for touched in touched {
             match touched {
                 Touched::Record(key) => {
-                    foreign.extend(Foreign::of_record(&self.model.foreign, key.kind, &key.name));
+                    foreign.extend(Foreign::of_record(&self.model.foreign, key));
                     records.insert(key.clone());
                 }
                 Touched::HostName(host) => records.extend(self.host_users.of(host).cloned()),
@@ -368,10 +363,8 @@ impl Engine {
 
     /// Adds the records that have something in the cluster.
     fn records_of_cluster(&self, cluster: &ClusterName, records: &mut BTreeSet<RecordKey>) {
-        let services = self.model.services.iter().filter(|(_, facts)| facts.uses(cluster));
-        records.extend(services.map(|(name, _)| RecordKey { kind: RecordKind::Service, name: name.clone() }));
-        let ingresses = self.model.ingresses.iter().filter(|(_, facts)| facts.uses(cluster));
-        records.extend(ingresses.map(|(name, _)| RecordKey { kind: RecordKind::Ingress, name: name.clone() }));
+        let affected = self.model.workloads().filter(|workload| workload.record.is_some() && workload.is_in(cluster));
+        records.extend(affected.filter_map(Workload::record_key));
     }
 
     /// Recomputes one record, and notes in `affected` what may differ now.
@@ -407,18 +400,19 @@ impl Engine {
     }
 
     fn compute_state(&self, key: &RecordKey) -> Option<RecordState> {
-        let computed = self.context().compute(key, false)?;
-        let object = self.record_object(key)?;
-        let findings = self.record_findings(key, object, &computed);
+        let workload = self.model.workload(key)?;
+        let claim = workload.claim()?;
+        let computed = self.context().compute_claim(workload, &claim, false);
+        let findings = self.record_findings(key, &claim, &computed);
         let targets = computed.chosen.contributions.iter().flat_map(|contribution| &contribution.targets);
         let hosts = targets.filter_map(|target| match target {
             Target::HostName(host) => Some(host.clone()),
             Target::Address(_) => None,
         });
         let hosts = hosts.collect();
-        let unsettled = self.unsettled(key, &computed);
+        let unsettled = self.unsettled(&computed);
         let Computed { global, climb, claims, wanted, .. } = computed;
-        let claimant = Claimant::new(key, object.created, self.is_held(key));
+        let claimant = Claimant::new(key, claim.created, self.is_held(key));
         let wanted = wanted.into_iter().collect();
         Some(RecordState { claimant, global, climb, claims, wanted, hosts, unsettled, findings })
     }
@@ -429,10 +423,7 @@ impl Engine {
     }
 
     pub(super) fn record_object(&self, key: &RecordKey) -> Option<&Arc<Object>> {
-        match key.kind {
-            RecordKind::Service => self.model.services.get(&key.name)?.record.as_ref(),
-            RecordKind::Ingress => self.model.ingresses.get(&key.name)?.record.as_ref(),
-        }
+        self.model.workload(key)?.record
     }
 
     fn enter_claims(&mut self, state: &RecordState) {
@@ -509,7 +500,7 @@ impl Engine {
     fn recompute_foreign(&mut self, key: &NamespacedName) -> Vec<OwnerName> {
         let context =
             Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
-        let object = self.model.foreign.get(key).filter(|_| !context.is_ours(key));
+        let object = self.model.foreign.get(key).filter(|_| !self.model.is_output(key));
         let now = object.map(|object| context.foreign_names(key, object));
         let model = &self.model;
         self.foreign.update(key, now, |key| model.foreign.get(key)?.created.map(|created| created.0))

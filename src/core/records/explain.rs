@@ -10,7 +10,7 @@ use crate::{
     answer::{AuthoritativeZone, Negative, Outcome, QueryName},
     check::FindingCode,
     dns::{OwnerName, RecordType, rdata_target},
-    model::{Fact, Kind, ObjectKey, RecordKey, RecordKind},
+    model::{Kind, NameTemplate, ObjectKey, RecordKey},
     steering::{Choice, Contribution},
 };
 
@@ -204,7 +204,7 @@ impl Engine {
     /// Examples for the levels of a record: a global, a region and an availability-zone name with addresses, of the
     /// record with the most such names. Empty if no record has all three.
     pub fn example_names(&self) -> Vec<(&'static str, OwnerName)> {
-        let services = self.records.iter().filter(|(key, _)| key.kind == RecordKind::Service);
+        let services = self.records.iter().filter(|(_, state)| state.global.is_some());
         // The first of those that have equally many.
         let best = services.rev().max_by_key(|(_, state)| state.names_with_addresses().count());
         let Some((key, state)) = best else { return Vec::new() };
@@ -277,15 +277,16 @@ impl Engine {
 
     /// Condition `Held` if the record, or the Domain of its names, is gone and in force only because its loss is held.
     fn held_condition(&self, key: &RecordKey) -> Option<RecordCondition> {
-        let domain = match &self.record_object(key)?.fact {
-            Fact::ServiceRecord(spec) => {
-                Some(ObjectKey::host(Kind::Domain, &self.options.system_namespace, &spec.domain_ref))
-            }
-            _ => None,
-        };
+        let namespace = &self.options.system_namespace;
+        let domain = self.name_template(key).map(|names| ObjectKey::host(Kind::Domain, namespace, names.domain_ref));
         let condition = |key: &ObjectKey| self.holds.condition_of(key, &self.options.system_namespace, &self.model);
         let of_record = condition(&key.object_key());
         of_record.or_else(|| condition(&domain?))
+    }
+
+    /// Returns the template of a record whose names have levels.
+    fn name_template(&self, key: &RecordKey) -> Option<NameTemplate<'_>> {
+        self.model.workload(key)?.claim()?.names.template()
     }
 
     /// Explains one cluster, which gives its addresses only to the levels that it is in.
@@ -303,9 +304,12 @@ impl Engine {
         };
         let elsewhere = one.choice.is_used() && !here;
         let mut reason = one.choice.to_string();
-        if one.choice == Choice::Absent {
-            let kind = if key.kind == RecordKind::Service { "Service" } else { "Ingress" };
-            reason = format!("{reason} ({kind} {} in cluster {})", key.name, one.cluster);
+        let workload = self.model.workload(key);
+        if one.choice == Choice::Absent
+            && let Some(workload) = workload
+            && let Some(ObjectKey { kind, namespace, name, .. }) = workload.backends(&one.cluster).source.key()
+        {
+            reason = format!("{reason} ({} {namespace}/{name} in cluster {})", kind.as_str(), one.cluster);
         }
         if elsewhere {
             reason = format!("{reason}, but it is not at this level");
@@ -314,7 +318,7 @@ impl Engine {
             reason = format!("{reason}; {problem}");
         }
         let state = self.clusters.states.get(&one.cluster).filter(|_| one.choice != Choice::NotPlaced);
-        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(key.kind)) {
+        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(workload?.backend_kinds())) {
             reason = format!("{reason}; {unreadable}");
         }
         let addresses: Vec<String> = one.addresses.iter().map(ToString::to_string).collect();
@@ -336,7 +340,7 @@ impl Engine {
     fn role(&self, name: &OwnerName, key: &RecordKey) -> Role {
         let state = self.records.get(key);
         let Some(global) = state.and_then(|state| state.global.as_ref()) else {
-            return if key.kind == RecordKind::Ingress { Role::Host } else { Role::Prefix };
+            return if self.name_template(key).is_none() { Role::Host } else { Role::Prefix };
         };
         if name == global {
             return Role::Global;
@@ -388,7 +392,7 @@ impl Engine {
         for (key, state) in &self.records {
             // Names with the same first label or the same namespace: the rest may be mistyped.
             let same_name = *key.name.name == *first;
-            let same_namespace = key.kind == RecordKind::Service && *key.name.namespace == *second;
+            let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();
             let is_told = state.findings.iter().any(|finding| finding.message.contains(&text));
             let hints = match (is_told || same_name && same_namespace, same_name, same_namespace) {
                 (true, ..) => &mut hints[0],

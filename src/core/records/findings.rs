@@ -15,7 +15,10 @@ use crate::{
     check::{Diagnostic, Finding, FindingCode},
     dns::{OwnerName, RecordType},
     health::Health,
-    model::{ClusterName, Fact, Kind, Locality, NamespacedName, Object, ObjectKey, Origin, RecordKey, RecordKind},
+    model::{
+        ClusterName, ClusterSelection, Kind, Locality, NameClaim, NamespacedName, Object, ObjectKey, Origin, RecordKey,
+        Workload,
+    },
     steering::TargetProblem,
 };
 
@@ -65,13 +68,13 @@ impl Engine {
 
     fn cluster_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
-        for (key, object) in &self.model.clusters {
-            if key.namespace != self.options.system_namespace {
+        for cluster in self.model.inventory() {
+            if *cluster.namespace != *self.options.system_namespace {
                 let message = "a KubeFedCluster outside the system namespace is ignored";
                 findings.push(
                     Finding::new(FindingCode::Misplaced, message)
-                        .at_origin(object.origin.as_ref())
-                        .with_subject(ObjectKey::host(Kind::Cluster, &key.namespace, &key.name))
+                        .at_origin(cluster.object.origin.as_ref())
+                        .with_subject(cluster.source)
                         .help(format!("move it to {}", self.options.system_namespace)),
                 );
             }
@@ -160,20 +163,14 @@ impl Engine {
     /// Clusters that appear in some FederatedServiceStatus, or in the status of a record if this server observes no
     /// member.
     fn told_clusters(&self) -> BTreeSet<&ClusterName> {
-        let ingresses = self.model.ingresses.values().filter_map(|facts| facts.status.as_deref());
-        let statuses = self.model.services.values().filter_map(|facts| facts.status.as_deref()).chain(ingresses);
-        let entries = statuses.filter_map(|object| match &object.fact {
-            Fact::ServiceStatus(entries) => Some(entries),
-            _ => None,
-        });
-        entries.flatten().map(|(cluster, _)| cluster).collect()
+        self.model.workloads().flat_map(Workload::reported).map(|(cluster, _)| cluster).collect()
     }
 
     /// How many records may have targets in a cluster that is not observed and are not covered by any status either.
     fn unobserved_records(&self, name: &ClusterName, state: &ClusterState) -> usize {
-        let services = self.model.services.values().filter(|facts| facts.is_unobserved_in(name, state));
-        let ingresses = self.model.ingresses.values().filter(|facts| facts.is_unobserved_in(name, state));
-        services.count() + ingresses.count()
+        let claimed = self.model.workloads().filter(|workload| workload.record.is_some());
+        let unreported = claimed.filter(|workload| workload.reported_in(name).is_none());
+        unreported.filter(|workload| state.is_placed(name, workload.placement().as_ref())).count()
     }
 
     /// Name servers of Domains that are in a zone of ours but have no address there, so that nobody finds the zone.
@@ -241,17 +238,13 @@ impl Engine {
     }
 
     fn placement_findings(&self) -> Vec<Diagnostic> {
-        let services = self.model.services.iter().map(|(name, facts)| (Kind::ServicePlacement, name, &facts.placement));
-        let ingresses =
-            self.model.ingresses.iter().map(|(name, facts)| (Kind::IngressPlacement, name, &facts.placement));
         let mut findings = Vec::new();
-        for (kind, name, object) in services.chain(ingresses) {
-            let Some(object) = object else { continue };
-            for cluster in self.unknown_clusters(object) {
+        for placement in self.model.workloads().filter_map(Workload::placement) {
+            for cluster in self.unknown_clusters(placement.clusters) {
                 findings.push(
                     Finding::new(FindingCode::UnknownCluster, format!("there is no cluster {cluster}"))
-                        .at_origin(object.origin.as_ref())
-                        .with_subject(ObjectKey::host(kind, &name.namespace, &name.name))
+                        .at_origin(placement.origin)
+                        .with_subject(placement.source.clone())
                         .field("spec.placement.clusters"),
                 );
             }
@@ -260,11 +253,11 @@ impl Engine {
     }
 
     /// Clusters that a placement names but the host does not have.
-    pub(super) fn unknown_clusters<'a>(&'a self, placement: &'a Object) -> impl Iterator<Item = &'a ClusterName> {
-        let named = match &placement.fact {
-            Fact::Placement(placement) => placement.clusters.as_deref().unwrap_or_default(),
-            _ => &[],
-        };
+    pub(super) fn unknown_clusters<'a>(
+        &'a self,
+        clusters: ClusterSelection<'a>,
+    ) -> impl Iterator<Item = &'a ClusterName> {
+        let named = if let ClusterSelection::Named(names) = clusters { names } else { &[] };
         named.iter().filter(|cluster| !self.clusters.states.contains_key(*cluster))
     }
 
@@ -324,8 +317,8 @@ impl Engine {
     }
 
     /// Findings about one record by itself.
-    pub(super) fn record_findings(&self, key: &RecordKey, object: &Object, computed: &Computed) -> Vec<Finding> {
-        let about = |code, message: String| Finding::new(code, message).about(key).at_origin(object.origin.as_ref());
+    pub(super) fn record_findings(&self, key: &RecordKey, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Finding> {
+        let about = |code, message: String| Finding::new(code, message).about(&claim.source).at_origin(claim.origin);
         let mut findings = Vec::new();
         for refusal in &computed.refusals {
             let finding = about(refusal.code(), refusal.to_string());
@@ -382,7 +375,7 @@ impl Engine {
         if let Some(why) = no_names(computed) {
             findings.push(
                 about(FindingCode::NoTargets, why.to_owned())
-                    .field("spec.hosts")
+                    .field(claim.names_field)
                     .help("list the host names that the Ingress serves, such as www.example.com"),
             );
         }
@@ -394,11 +387,11 @@ impl Engine {
                 findings.push(about(FindingCode::ZoneOccluded, message));
             }
         }
-        if key.kind == RecordKind::Ingress {
-            for claim in computed.claims.iter().filter(|claim| self.zones.zone_of(&claim.name).is_none()) {
+        if !computed.has_levels {
+            for host in computed.claims.iter().filter(|host| self.zones.zone_of(&host.name).is_none()) {
                 let message =
-                    format!("{} is not in any zone of this server: published, but not answered here", claim.name);
-                findings.push(about(FindingCode::OutsideZones, message).field("spec.hosts"));
+                    format!("{} is not in any zone of this server: published, but not answered here", host.name);
+                findings.push(about(FindingCode::OutsideZones, message).field(claim.names_field));
             }
         }
         findings

@@ -13,23 +13,13 @@ use super::{
 use crate::{
     check::{Diagnostic, Finding, FindingCode},
     dns::{OwnerName, RecordType, Rrset, Ttl, parse_rdata_text, parse_txt},
-    model::{Fact, ForeignRrset, Kind, NamespacedName, Object, ObjectKey, RecordKind},
+    model::{Fact, ForeignRrset, Kind, NamespacedName, Object, ObjectKey, RecordKey},
 };
 
 /// What one foreign DNSEndpoint gives, by owner name.
 pub(super) type ForeignNames = BTreeMap<OwnerName, Vec<Rrset>>;
 
 impl Context<'_> {
-    /// True if the DNSEndpoint is the output of one of our records, and so never input.
-    pub(super) fn is_ours(&self, key: &NamespacedName) -> bool {
-        // Ours have the same name in every API group.
-        let plain = key.name.split_once('@').map_or(&*key.name, |(name, _)| name);
-        let named = |prefix: &str| plain.strip_prefix(prefix).map(|name| NamespacedName::new(&key.namespace, name));
-        let service = named("service-").and_then(|name| self.model.services.get(&name));
-        let ingress = named("ingress-").and_then(|name| self.model.ingresses.get(&name));
-        service.is_some_and(|facts| facts.record.is_some()) || ingress.is_some_and(|facts| facts.record.is_some())
-    }
-
     /// Reads what a DNSEndpoint gives, with findings for what cannot be served.
     pub(super) fn foreign_names(&self, key: &NamespacedName, object: &Object) -> (ForeignNames, Vec<Diagnostic>) {
         let (mut names, mut findings) = (ForeignNames::new(), Vec::new());
@@ -285,16 +275,8 @@ impl Foreign {
 
     /// Known DNSEndpoints that belong to the record of this name, in any API group: they stop being foreign when the
     /// record appears.
-    pub(super) fn of_record(
-        model: &BTreeMap<NamespacedName, Arc<Object>>,
-        kind: RecordKind,
-        name: &NamespacedName,
-    ) -> Vec<NamespacedName> {
-        let prefix = match kind {
-            RecordKind::Service => "service",
-            RecordKind::Ingress => "ingress",
-        };
-        let plain = format!("{prefix}-{}", name.name);
+    pub(super) fn of_record(model: &BTreeMap<NamespacedName, Arc<Object>>, record: &RecordKey) -> Vec<NamespacedName> {
+        let (name, plain) = (&record.name, record.endpoint_name());
         let marked = format!("{plain}@");
         let named = |text: &str| NamespacedName::new(&name.namespace, text);
         let in_groups = model.range(named(&marked)..).map(|(key, _)| key);

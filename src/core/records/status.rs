@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     health::Health,
-    model::{ClusterName, LoadBalancerItem, RecordKey, RecordKind},
+    model::{ClusterName, Kind, LoadBalancerItem, RecordKey, Workload},
     steering::{Choice, TargetProblem},
 };
 
@@ -61,14 +61,14 @@ impl Engine {
 
     /// Status of a record; none if there is no such record.
     pub fn record_status(&self, key: &RecordKey) -> Option<RecordStatus> {
-        let computed = self.context().compute(key, true)?;
-        let is_service = key.kind == RecordKind::Service;
+        let workload = self.model.workload(key)?;
+        let computed = self.context().compute_claim(workload, &workload.claim()?, true);
         let contributions = computed.chosen.contributions.iter();
         let clusters = contributions
             .filter(|one| self.options.status_entries == StatusEntries::All || !one.items.is_empty())
             .map(|one| {
                 let locality = self.clusters.states.get(&one.cluster).map(|state| &state.locality);
-                let locality = locality.filter(|_| is_service);
+                let locality = locality.filter(|_| computed.has_levels);
                 ClusterEntry {
                     cluster: one.cluster.clone(),
                     items: one.items.clone(),
@@ -79,7 +79,7 @@ impl Engine {
             .collect();
         let accepted = accepted(&computed);
         let conflict = self.conflict(key);
-        let degraded = self.degraded(&computed, key);
+        let degraded = self.degraded(&computed, workload);
         let ready = self.ready(key, &computed);
         let conditions = vec![accepted, conflict, degraded, ready];
         Some(RecordStatus { domain: computed.domain.map(|apex| apex.to_string()), clusters, conditions })
@@ -110,17 +110,16 @@ impl Engine {
         taken
     }
 
-    fn degraded(&self, computed: &Computed, key: &RecordKey) -> RecordCondition {
-        let is_service = key.kind == RecordKind::Service;
+    fn degraded(&self, computed: &Computed, workload: Workload<'_>) -> RecordCondition {
         let complaints: [Complaint; 8] = [
             // First what is wrong with the record itself: of the rest, its clusters tell.
             ("HostNameUnresolved", unresolved(computed)),
             ("NameLeftOut", left_out(computed)),
-            ("UnknownCluster", self.unknown(key)),
+            ("UnknownCluster", self.unknown(workload)),
             ("ClusterUnready", self.unready(computed)),
             ("ClusterCordoned", self.cordoned(computed)),
-            ("ClusterUnreadable", self.unreadable(computed, key.kind)),
-            ("LocalityMissing", if is_service { self.without_locality(computed) } else { Vec::new() }),
+            ("ClusterUnreadable", self.unreadable(computed, workload.backend_kinds())),
+            ("LocalityMissing", if computed.has_levels { self.without_locality(computed) } else { Vec::new() }),
             ("ClusterUnobserved", unobserved(computed)),
         ];
         let messages: Vec<&str> = complaints.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
@@ -160,19 +159,15 @@ impl Engine {
     }
 
     /// Messages about clusters that the record is placed in, but where objects that it needs cannot be read.
-    fn unreadable(&self, computed: &Computed, kind: RecordKind) -> Vec<String> {
+    fn unreadable(&self, computed: &Computed, kinds: &[Kind]) -> Vec<String> {
         let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
-        let told = placed.filter_map(|one| Some((one, self.clusters.states.get(&one.cluster)?.unreadable_for(kind)?)));
+        let told = placed.filter_map(|one| Some((one, self.clusters.states.get(&one.cluster)?.unreadable_for(kinds)?)));
         told.map(|(one, what)| format!("cluster {}: {what}", one.cluster)).collect()
     }
 
     /// Messages about clusters that the record's placement names but the host does not have.
-    fn unknown(&self, key: &RecordKey) -> Vec<String> {
-        let placement = match key.kind {
-            RecordKind::Service => self.model.services.get(&key.name).and_then(|facts| facts.placement.as_ref()),
-            RecordKind::Ingress => self.model.ingresses.get(&key.name).and_then(|facts| facts.placement.as_ref()),
-        };
-        let unknown = placement.into_iter().flat_map(|placement| self.unknown_clusters(placement));
+    fn unknown(&self, workload: Workload<'_>) -> Vec<String> {
+        let unknown = workload.placement().into_iter().flat_map(|placement| self.unknown_clusters(placement.clusters));
         unknown.map(|cluster| format!("the placement names cluster {cluster}, which does not exist")).collect()
     }
 

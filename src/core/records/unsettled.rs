@@ -168,7 +168,7 @@ impl Engine {
     }
 
     /// What is not settled yet about the record; none if everything is known.
-    pub(super) fn unsettled(&self, key: &RecordKey, computed: &Computed) -> Option<Unsettled> {
+    pub(super) fn unsettled(&self, computed: &Computed) -> Option<Unsettled> {
         if self.options.host_names_are_final {
             return None;
         }
@@ -195,7 +195,7 @@ impl Engine {
         }
         let has_addresses = contributions.iter().any(|one| one.choice.is_used() && !one.addresses.is_empty());
         let mut names: BTreeSet<OwnerName> = if has_addresses && !computed.chosen.all_down {
-            clusters.into_iter().flat_map(|cluster| self.names_of(key, computed, cluster)).collect()
+            clusters.into_iter().flat_map(|cluster| self.names_of(computed, cluster)).collect()
         } else {
             self.all_names_of(computed)
         };

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     answer::{AuthoritativeZone, Zone},
     dns::{OwnerName, RecordType, Rrset},
-    model::{RecordKey, RecordKind},
+    model::RecordKey,
     plan::{ClusterTarget, WantedName},
     steering::{Target, usable},
 };
@@ -69,9 +69,7 @@ impl Engine {
 
     /// True if the name is a level of a service record without targets, which holds a CNAME to the level above.
     pub fn is_empty_level(&self, wanted: &WantedName) -> bool {
-        let Some(record) = wanted.record.as_ref().filter(|record| record.kind == RecordKind::Service) else {
-            return false;
-        };
+        let Some(record) = &wanted.record else { return false };
         // While a host name has no answer, the name may hold less than before.
         let settled = wanted.unsettled.is_none();
         let Some(alias) = wanted.rrset(RecordType::CNAME).filter(|_| settled) else { return false };
@@ -217,7 +215,7 @@ impl Engine {
         let Some(computed) = self.context().compute(key, false) else { return BTreeMap::new() };
         let mut by_name: BTreeMap<OwnerName, BTreeSet<ClusterTarget>> = BTreeMap::new();
         for contribution in computed.chosen.contributions.iter().filter(|one| one.choice.is_used()) {
-            let names = self.names_of(key, &computed, &contribution.cluster);
+            let names = self.names_of(&computed, &contribution.cluster);
             for target in &contribution.targets {
                 let addresses: BTreeSet<_> = match target {
                     Target::Address(address) => [*address].into(),
@@ -240,8 +238,8 @@ impl Engine {
     }
 
     /// The names of a record at which a cluster's addresses are.
-    pub(super) fn names_of(&self, key: &RecordKey, computed: &Computed, cluster: &str) -> Vec<OwnerName> {
-        if key.kind == RecordKind::Ingress {
+    pub(super) fn names_of(&self, computed: &Computed, cluster: &str) -> Vec<OwnerName> {
+        if !computed.has_levels {
             return computed.claims.iter().map(|claim| claim.name.clone()).collect();
         }
         let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return Vec::new() };
