@@ -12,6 +12,7 @@ use std::{
 use comfy_table::{ContentArrangement, presets};
 use indicatif::{ProgressBar, ProgressStyle};
 use mcdns_core::check::{Finding, OneLine, Severity};
+pub use mcdns_runtime::plural;
 
 /// When to use colours; the help of `--color` shows these lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -208,11 +209,6 @@ impl Output {
         bar.enable_steady_tick(Duration::from_millis(120));
         bar
     }
-}
-
-/// `1 error`, `2 errors`.
-pub fn plural(count: usize, word: &str) -> String {
-    format!("{count} {word}{}", if count == 1 { "" } else { "s" })
 }
 
 /// An error with its causes on one line, followed by the help texts of all parts.

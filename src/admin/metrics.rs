@@ -4,40 +4,20 @@
 //! read when metrics are requested; they register a function with [`Metrics::add`]. Labels are bounded: transport,
 //! zone, RCODE, severity. Never owner names or error texts.
 
-use std::{
-    fmt,
-    sync::{Mutex, PoisonError},
-};
-
-use anyhow::Result;
 use mcdns_core::{answer::Snapshot, check::Severity};
-use mcdns_serve::Counters;
-use mcdns_state::StateStatus;
-use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder};
+use mcdns_runtime::Status;
+use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, IntGaugeVec, Opts, Registry, Result, TextEncoder};
 
-use super::{Sources, families::Families, server_metrics};
-use crate::federation::Federation;
+use crate::Families;
 
 /// Upper bounds of the time from observations to the snapshot, in seconds.
 const UPDATE_SECONDS: &[f64] = &[0.000_1, 0.000_3, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0];
 
 /// Appends the metrics of a component.
-type Collect = Box<dyn Fn(&mut Families) + Send>;
-
-/// Components with counters of their own.
-#[derive(Default)]
-struct Components(Mutex<Vec<Collect>>);
-
-impl fmt::Debug for Components {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Components").finish_non_exhaustive()
-    }
-}
+type Collect = Box<dyn Fn(&mut Families) + Send + Sync>;
 
 /// All metrics of this program.
-#[derive(Debug)]
 pub struct Metrics {
-    counters: Counters,
     registry: Registry,
     updates: IntCounter,
     changed_names: IntCounter,
@@ -49,11 +29,11 @@ pub struct Metrics {
     stale_sources: IntGauge,
     state_problems: IntGauge,
     state_waiting: IntGauge,
-    components: Components,
+    components: Vec<Collect>,
 }
 
 impl Metrics {
-    pub(super) fn new(counters: Counters) -> Result<Self> {
+    pub(super) fn new() -> Result<Self> {
         let registry = Registry::new();
         let counter = |name: &str, help: &str| -> Result<IntCounter> {
             let counter = IntCounter::new(name, help)?;
@@ -79,7 +59,6 @@ impl Metrics {
         let state_problems = gauge("mcdns_state_problems", "Problems of the state directory")?;
         let state_waiting = gauge("mcdns_state_waiting", "Changes that are not on disk yet")?;
         Ok(Self {
-            counters,
             registry,
             updates,
             changed_names,
@@ -91,52 +70,41 @@ impl Metrics {
             stale_sources,
             state_problems,
             state_waiting,
-            components: Components::default(),
+            components: Vec::new(),
         })
     }
 
     /// Registers `collect`, which is called whenever metrics are requested.
-    pub fn add(&self, collect: impl Fn(&mut Families) + Send + 'static) {
-        self.components.0.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(collect));
+    pub fn add(&mut self, collect: impl Fn(&mut Families) + Send + Sync + 'static) {
+        self.components.push(Box::new(collect));
     }
 
     /// Counts one processed batch.
-    pub fn updated(&self, seconds: f64, changed_names: usize) {
+    pub(crate) fn updated(&self, seconds: f64, changed_names: usize) {
         self.updates.inc();
         self.changed_names.inc_by(changed_names as u64);
         self.update_seconds.observe(seconds);
     }
 
-    pub(super) fn exposition(
-        &self,
-        snapshot: &Snapshot,
-        federation: Option<&Federation>,
-        state: Option<&StateStatus>,
-        sources: &Sources,
-    ) -> Result<String> {
+    pub(super) fn exposition(&self, snapshot: &Snapshot, status: &Status) -> Result<String> {
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         self.generation.set(i64::try_from(snapshot.generation().0).unwrap_or(i64::MAX));
         self.zones.set(number(snapshot.zones().count()));
-        let computed = federation.map_or_else(Vec::new, Federation::findings);
         for severity in [Severity::Error, Severity::Warning, Severity::Info] {
-            let all = computed.iter().chain(&sources.findings);
-            let count = all.filter(|finding| finding.severity == severity).count();
+            let count = status.findings.get(&severity).copied().unwrap_or_default();
             self.findings.with_label_values(&[&severity.to_string()]).set(number(count));
         }
-        self.stale_sources.set(number(sources.stale.len()));
-        if let Some(federation) = federation {
-            self.records.set(number(federation.engine().record_keys().count()));
-        }
-        if let Some(state) = state {
+        self.stale_sources.set(number(status.stale.len()));
+        self.records.set(number(status.records));
+        if let Some(state) = status.state.as_ref().map(|state| state.status()) {
             self.state_problems.set(number(state.problems.len()));
             self.state_waiting.set(number(state.waiting));
         }
         let mut families = Families::default();
-        server_metrics::collect(&self.counters, snapshot, &mut families);
-        for collect in self.components.0.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for collect in &self.components {
             collect(&mut families);
         }
         let all: Vec<_> = self.registry.gather().into_iter().chain(families.gathered()).collect();
-        Ok(TextEncoder::new().encode_to_string(&all)?)
+        TextEncoder::new().encode_to_string(&all)
     }
 }

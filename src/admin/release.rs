@@ -1,27 +1,23 @@
 //! Confirms deletions of SkyDNS keys that are being held back.
 
-use std::{
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     extract::{Path, State},
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use mcdns_runtime::plural;
 use mcdns_sources::skydns::Released;
 
 use super::Admin;
-use crate::output::plural;
 
 /// How long to wait while keys are being listed, before asking the client to try again; less than `mcdns release`
 /// waits.
 const PATIENCE: Duration = Duration::from_secs(4);
 
 pub(super) async fn release(State(admin): State<Arc<Admin>>, Path(word): Path<String>) -> Response {
-    let releases = admin.releases.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    let Some(releases) = releases else {
+    let Some(releases) = &admin.releases else {
         return (StatusCode::NOT_FOUND, "no SkyDNS keys are watched, so none are held\n").into_response();
     };
     match tokio::time::timeout(PATIENCE, releases.release(&word)).await {

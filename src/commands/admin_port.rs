@@ -1,12 +1,16 @@
-//! Asking a running program at its admin port: one request, one answer, HTTP/1.1.
+//! The client of a running server's admin port.
 
 use std::{
-    io::{Read, Write},
-    net::{SocketAddr, TcpStream, ToSocketAddrs},
+    net::{SocketAddr, ToSocketAddrs},
     time::Duration,
 };
 
 use anyhow::{Context, Result, bail};
+use http_body_util::BodyExt as _;
+use hyper_util::{
+    client::legacy::{Client, connect::HttpConnector},
+    rt::TokioExecutor,
+};
 
 /// How long the running program may take to answer from what it already knows.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -25,20 +29,24 @@ pub(super) fn ask_patiently(
     patience: Duration,
 ) -> Result<String> {
     let no_program = || format!("cannot connect to the admin port {admin}\n  help: {help}");
-    let mut stream = TcpStream::connect_timeout(&admin, PATIENCE).with_context(no_program)?;
-    stream.set_read_timeout(Some(patience))?;
-    let request = format!(
-        "{method} {path_and_query} HTTP/1.1\r\nHost: {admin}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
-    );
-    stream.write_all(request.as_bytes()).with_context(no_program)?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).with_context(no_program)?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("the admin port does not speak HTTP")?;
-    let status = head.split(' ').nth(1).unwrap_or_default();
-    if status != "200" {
+    let mut connector = HttpConnector::new();
+    connector.set_connect_timeout(Some(PATIENCE));
+    let client = Client::builder(TokioExecutor::new()).build(connector);
+    let request = http::Request::builder().method(method).uri(format!("http://{admin}{path_and_query}"));
+    let exchange = async {
+        let response = client.request(request.body(String::new())?).await?;
+        anyhow::Ok((response.status().as_u16(), response.collect().await?.to_bytes()))
+    };
+    let exchange = async { tokio::time::timeout(patience, exchange).await? };
+    let (status, body) = super::small_runtime()?
+        .block_on(exchange)
+        .map_err(|error| anyhow::anyhow!("{}", error.root_cause()))
+        .with_context(no_program)?;
+    let body = String::from_utf8_lossy(&body);
+    if status != 200 {
         bail!("the admin port answers {status}: {}", body.trim());
     }
-    Ok(body.to_owned())
+    Ok(body.into_owned())
 }
 
 /// Resolves `ADDR:PORT` or `http://HOST:PORT`.

@@ -5,19 +5,18 @@ use std::{
     time::Duration,
 };
 
+use crate::output::Output;
 use anyhow::{Context, Result, bail, ensure};
 use hickory_proto::{
     op::{Edns, Message, MessageType, OpCode, Query},
     rr::{DNSClass, Name, RData, RecordType},
 };
+use mcdns_admin::answer::UNREADABLE;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
     time::{Instant, timeout, timeout_at},
 };
-
-use super::answer::UNREADABLE;
-use crate::output::Output;
 
 /// How long one attempt waits for an answer.
 const TRY: Duration = Duration::from_secs(2);

@@ -9,7 +9,7 @@ use mcdns_core::{
 };
 use mcdns_serve::{CertificateFiles, Service};
 
-use super::{Outcome, core_options, delegation, load, say_ignored, small_runtime, zone_files};
+use super::{Outcome, core_options, delegation, load, say_ignored, small_runtime};
 use crate::{
     args,
     output::{Output, Paint},
@@ -95,7 +95,7 @@ fn check_path(
     }
     std::fs::File::open(path).with_context(|| format!("{} cannot be opened", path.display()))?;
     let zone = apex.and_then(|apex| delegation::in_file(apex, path));
-    Ok((zone_files::read(path, None).findings, zone))
+    Ok((mcdns_sources::master_file::read(path, None).findings, zone))
 }
 
 /// Findings for certificates that the listeners of the settings could not use.

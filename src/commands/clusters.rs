@@ -9,12 +9,12 @@ use mcdns_core::{
     model::{ClusterName, LoadBalancerItem, Timestamp},
     records::{CORDON_ANNOTATION, ClusterState, Engine},
 };
+use mcdns_runtime::now;
 use serde::Serialize;
 
 use super::{Outcome, live, load};
 use crate::{
     args::{Clusters, ClustersOutput},
-    federation::now,
     output::{Output, Paint},
     settings::Settings,
 };

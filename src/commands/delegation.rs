@@ -15,6 +15,7 @@ use hickory_proto::{
     op::{Message, ResponseCode},
     rr::{Name, RData, RecordType, rdata::NS},
 };
+use mcdns_admin::answer::mnemonic;
 use mcdns_core::{
     answer::{Entry, Snapshot},
     check::{
@@ -25,7 +26,7 @@ use mcdns_core::{
 };
 use tokio::task::JoinSet;
 
-use super::{answer::mnemonic, ask, zone_files};
+use super::ask;
 use crate::{args, output::Output};
 
 /// Port on which the servers of a zone listen.
@@ -96,7 +97,7 @@ pub(super) fn in_snapshot(apex: &OwnerName, snapshot: &Snapshot) -> Option<ZoneS
 
 /// The zone as a master file has it, if the file is for this zone.
 pub(super) fn in_file(apex: &OwnerName, path: &Path) -> Option<ZoneSays> {
-    let contents = zone_files::read(path, None).zone.filter(|contents| contents.apex == *apex)?;
+    let contents = mcdns_sources::master_file::read(path, None).zone.filter(|contents| contents.apex == *apex)?;
     let names: BTreeMap<OwnerName, Entry> = contents.names().collect();
     Some(says(apex, |name| names.get(name).cloned()))
 }

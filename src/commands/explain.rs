@@ -3,85 +3,21 @@
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result};
+use mcdns_admin::explain::{Changed, Explained, RrsetText, explained};
 use mcdns_core::{
-    answer::Snapshot,
-    check::{Finding, OneLine},
-    dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata},
+    check::OneLine,
+    dns::{OwnerName, RecordType},
     model::Timestamp,
-    records::{ClusterExplanation, Explanation, RecordExplanation},
+    records::{ClusterExplanation, RecordExplanation},
 };
-use mcdns_serve::Condition;
-use mcdns_state::Change;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 
-use super::{Outcome, admin_port, answer::answer, live, load, refusals};
+use super::{Outcome, admin_port, live, load};
 use crate::{
     args,
     output::{Output, Paint},
     settings::Settings,
 };
-
-/// An explanation together with the answers it explains.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Explained {
-    /// What a client gets, by type asked for.
-    pub answers: Vec<Answered>,
-    /// Why.
-    #[serde(flatten)]
-    pub explanation: Explanation,
-}
-
-/// What a client gets.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Answered {
-    /// Type asked for.
-    pub asked: RecordType,
-    /// RCODE.
-    pub rcode: String,
-    /// Records of the answer section in presentation format.
-    pub records: Vec<String>,
-}
-
-/// A change of a name, as it is told.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Changed {
-    /// When it was computed.
-    at: Timestamp,
-    /// The generation that it belongs to.
-    generation: u64,
-    /// Zone of the name.
-    apex: OwnerName,
-    /// The name.
-    owner: OwnerName,
-    /// Its RRsets until then; empty where it did not exist.
-    before: Vec<Held>,
-    /// Its RRsets from then on; empty where it is gone.
-    after: Vec<Held>,
-    /// Which observations caused it.
-    reason: String,
-}
-
-/// Type, TTL and the data in presentation format.
-type Held = (RecordType, Ttl, Vec<String>);
-
-impl From<&Change> for Changed {
-    fn from(change: &Change) -> Self {
-        let Change { at, generation, apex, owner, before, after, reason } = change;
-        let held = |rrset: &Rrset| {
-            let data = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data));
-            (rrset.record_type, rrset.ttl, data.collect())
-        };
-        Self {
-            at: *at,
-            generation: *generation,
-            apex: apex.clone(),
-            owner: owner.clone(),
-            before: before.iter().map(held).collect(),
-            after: after.iter().map(held).collect(),
-            reason: reason.clone(),
-        }
-    }
-}
 
 /// Prints why.
 pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
@@ -97,7 +33,7 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
                 loaded.engine.snapshot(),
                 false,
                 loaded.engine.explain(&arguments.name),
-                &loaded.findings,
+                &loaded.diagnostics,
             )
         }
         None if arguments.admin.is_none() && live::is_meant(&arguments.host) => {
@@ -108,7 +44,7 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
                 loaded.engine.snapshot(),
                 true,
                 explanation,
-                &loaded.findings,
+                &loaded.diagnostics,
             )
         }
         None => ask(settings.admin.value, "explain", &arguments.name, arguments.record_type)?,
@@ -118,24 +54,6 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
         args::Output::Text => output.print(&render(&explained, output))?,
     }
     Ok(Outcome::Fine)
-}
-
-/// Adds the answers to the explanation, A and AAAA unless one type is asked for, and what of the `findings` may be the
-/// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
-pub(crate) fn explained(
-    name: &OwnerName,
-    record_type: Option<RecordType>,
-    snapshot: &Snapshot,
-    knows_zones: bool,
-    mut explanation: Explanation,
-    findings: &[Finding],
-) -> Explained {
-    explanation.hints.splice(0..0, refusals::hints(name, explanation.record.is_none(), findings));
-    let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
-    let is_ready = knows_zones || snapshot.zones().len() > 0;
-    let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
-    let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked)).collect();
-    Explained { answers, explanation }
 }
 
 fn render(explained: &Explained, output: Output) -> String {
@@ -182,7 +100,7 @@ fn clusters_table(record: &RecordExplanation, output: Output) -> String {
 fn history(arguments: &args::Explain, admin: SocketAddr, output: Output) -> Result<Outcome> {
     let mut changes: Vec<Changed> = ask(admin, "history", &arguments.name, None)?;
     if let Some(wanted) = arguments.record_type {
-        let only = |rrsets: &mut Vec<Held>| rrsets.retain(|(record_type, ..)| *record_type == wanted);
+        let only = |rrsets: &mut Vec<RrsetText>| rrsets.retain(|(record_type, ..)| *record_type == wanted);
         for change in &mut changes {
             only(&mut change.before);
             only(&mut change.after);
@@ -205,7 +123,7 @@ fn history(arguments: &args::Explain, admin: SocketAddr, output: Output) -> Resu
 }
 
 /// `A 192.0.2.1 192.0.2.2, AAAA 2001:db8::1`, or `-` for a name that did not exist.
-fn held(rrsets: &[Held]) -> String {
+fn held(rrsets: &[RrsetText]) -> String {
     let texts: Vec<_> =
         rrsets.iter().map(|(record_type, _, data)| format!("{record_type} {}", data.join(" "))).collect();
     let text = texts.join(", ");

@@ -26,6 +26,7 @@ use mcdns_core::{
     records::{Engine, Explanation, Options},
     steering::Choice,
 };
+use mcdns_runtime::now;
 use mcdns_sources::objects;
 use serde_json::Value;
 
@@ -36,7 +37,6 @@ use super::{
 };
 use crate::{
     args::{self, Host},
-    federation::now,
     output::Output,
     settings::Settings,
 };

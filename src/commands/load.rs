@@ -1,9 +1,6 @@
 //! A federation directory, computed once.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, path::Path};
 
 use anyhow::{Context, Result};
 use mcdns_core::{
@@ -12,8 +9,9 @@ use mcdns_core::{
     records::Engine,
 };
 use mcdns_sources::{
-    directory::{self, Directory},
+    directory::Directory,
     hosts::HostsFile,
+    inputs::{directory_options, hosts_file},
     resolver::Resolver,
 };
 
@@ -53,7 +51,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
     let mut engine = Engine::new(options);
     let mut observations = batch.observations;
     progress.set_message("computing names");
-    if let Some(hosts) = hosts_file(settings, path) {
+    if let Some(hosts) = hosts_file(settings, Some(path)) {
         let (_, batch) =
             HostsFile::open(&hosts).with_context(|| format!("the hosts file {} cannot be read", hosts.display()))?;
         observations.extend(batch.observations);
@@ -68,17 +66,6 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
     progress.finish_and_clear();
     diagnostics.extend(findings.into_iter().map(Diagnostic::from).chain(engine.diagnostics()));
     Ok(Loaded::new(engine, diagnostics, batch.ignored))
-}
-
-/// Options of the settings for reading a directory.
-pub(super) fn directory_options(settings: &Settings) -> directory::Options {
-    directory::Options { selector: settings.member_selector.value.clone(), ..directory::Options::default() }
-}
-
-/// The hosts file that stands in for a resolver: the one that was named, else a file `hosts` in the directory.
-pub(super) fn hosts_file(settings: &Settings, directory: &Path) -> Option<PathBuf> {
-    let beside = directory.join("hosts");
-    settings.hosts.value.clone().or_else(|| beside.is_file().then_some(beside))
 }
 
 /// What the host names among the targets resolve to, asked once with the system's resolvers.

@@ -8,14 +8,11 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use hickory_proto::rr::{self, Name, RData};
+use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
 use mcdns_core::dns::{OwnerName, RecordType};
 use mcdns_serve::Service;
 
-use super::{
-    Outcome,
-    answer::{Received, UNREADABLE, mnemonic},
-    ask, live, small_runtime,
-};
+use super::{Outcome, ask, live, small_runtime};
 use crate::{
     args::{self, Arguments},
     output::{Output, Paint},
@@ -164,7 +161,13 @@ fn rows_of(output: Output, server: SocketAddr, asked: RecordType, said: &Said, t
 /// Asks one server: UDP, and TCP where the answer is truncated.
 async fn ask(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Said> {
     let answer = ask::ask(server, name, rr::RecordType::from(record_type.0)).await?;
-    let records = answer.answers.iter().map(Received::read).collect::<Result<Vec<Received>>>().context(UNREADABLE)?;
+    let records = answer
+        .answers
+        .iter()
+        .map(Received::read)
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(anyhow::Error::from_boxed)
+        .context(UNREADABLE)?;
     Ok(Said { status: mnemonic(answer.response_code), is_answer: true, records })
 }
 

@@ -1,33 +1,26 @@
 //! The commands; each module only wires components together.
 
 mod admin_port;
-mod answer;
-mod answering;
 mod ask;
 mod check;
 mod clusters;
-mod copies;
 mod cordon;
+mod daemon;
 mod delegation;
 mod demo;
-pub(crate) mod explain;
-mod kept;
+mod explain;
+mod host;
 mod kube_clients;
 mod live;
 mod load;
 mod lookup;
 mod members;
-pub(crate) mod plan;
-pub(crate) mod publishers;
+mod plan;
+mod publishers;
 mod records;
-mod refusals;
 mod release;
-mod reload;
 mod run;
 mod serve;
-mod signals;
-mod state;
-mod zone_files;
 
 use std::{collections::BTreeMap, io, process::ExitCode};
 
@@ -36,16 +29,16 @@ use mcdns_core::{
     check::{Finding, OneLine, Severity},
     records as core_records,
 };
+use mcdns_runtime::faults;
 use mcdns_serve::LineFormat;
+use mcdns_sources::inputs::StaticRecords;
 
 use crate::{
     args::{Arguments, Command},
-    faults,
     output::Output,
-    settings::{Settings, SettingsError, ZoneSettings},
+    settings::{Settings, SettingsError},
     telemetry::{self, Traces},
 };
-use zone_files::ZoneFiles;
 
 pub use publishers::check_providers;
 
@@ -80,7 +73,7 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
                 if settings.log_format.value == LineFormat::Json {
                     output = output.for_programs();
                 }
-                with_telemetry(arguments, settings, output)
+                with_telemetry(arguments, &settings, output)
             }
             Err(refused) => {
                 output.findings(&refused.findings);
@@ -114,7 +107,7 @@ fn resolve_settings(arguments: &Arguments, output: Output) -> Result<Settings, S
     Settings::resolve(None, [], &arguments.flags())
 }
 
-fn with_telemetry(arguments: &Arguments, settings: Settings, output: Output) -> Result<Outcome> {
+fn with_telemetry(arguments: &Arguments, settings: &Settings, output: Output) -> Result<Outcome> {
     // One-shot commands report errors themselves; a server logs the details.
     let serves = matches!(arguments.command, Command::Demo(_) | Command::Run(_) | Command::Serve(_));
     let level = &settings.log_level.value;
@@ -135,25 +128,25 @@ fn with_telemetry(arguments: &Arguments, settings: Settings, output: Output) -> 
     outcome
 }
 
-fn with_settings(arguments: &Arguments, settings: Settings, output: Output) -> Result<Outcome> {
+fn with_settings(arguments: &Arguments, settings: &Settings, output: Output) -> Result<Outcome> {
     if matches!(arguments.command, Command::Run(_) | Command::Serve(_) | Command::Settings(_)) {
         output.findings(&settings.warnings);
     }
     match &arguments.command {
         Command::Demo(_) => demo::run(arguments.flags(), output),
         Command::Run(_) => run::run(settings, output, |_| Vec::new()),
-        Command::Serve(serve) => serve::serve(&serve.files, &settings, output),
-        Command::Records(records) => records::print(records, &settings, output),
-        Command::Check(check) => check::check(check, &settings, output),
-        Command::Lookup(lookup) => lookup::lookup(lookup, arguments, &settings, output),
-        Command::Explain(explain) => explain::explain(explain, &settings, output),
-        Command::Plan(plan) => plan::plan(plan, &settings, output),
-        Command::Clusters(clusters) => clusters::clusters(clusters, &settings, output),
-        Command::Join(join) => members::join(join, &settings, output),
-        Command::Unjoin(unjoin) => members::unjoin(unjoin, &settings, output),
-        Command::Cordon(cordon) => cordon::cordon(cordon, &settings, output),
-        Command::Uncordon(uncordon) => cordon::uncordon(uncordon, &settings, output),
-        Command::Release(release) => release::release(release, &settings, output),
+        Command::Serve(serve) => serve::serve(&serve.files, settings, output),
+        Command::Records(records) => records::print(records, settings, output),
+        Command::Check(check) => check::check(check, settings, output),
+        Command::Lookup(lookup) => lookup::lookup(lookup, arguments, settings, output),
+        Command::Explain(explain) => explain::explain(explain, settings, output),
+        Command::Plan(plan) => plan::plan(plan, settings, output),
+        Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
+        Command::Join(join) => members::join(join, settings, output),
+        Command::Unjoin(unjoin) => members::unjoin(unjoin, settings, output),
+        Command::Cordon(cordon) => cordon::cordon(cordon, settings, output),
+        Command::Uncordon(uncordon) => cordon::uncordon(uncordon, settings, output),
+        Command::Release(release) => release::release(release, settings, output),
         Command::Settings(_) => {
             output.print(&settings.describe())?;
             Ok(Outcome::Fine)
@@ -164,42 +157,8 @@ fn with_settings(arguments: &Arguments, settings: Settings, output: Output) -> R
 
 /// The settings as options of the engine, with findings about the zones' master files, which are read here.
 fn core_options(settings: &Settings) -> (core_records::Options, Vec<Finding>) {
-    let mut files = ZoneFiles::default();
-    files.read(settings.zone_files(), None, None);
-    (options_with(settings, &files), files.findings().cloned().collect())
-}
-
-/// The settings as options of the engine, with the zones of these master files.
-fn options_with(settings: &Settings, files: &ZoneFiles) -> core_records::Options {
-    let zone_of_file = |zone: &ZoneSettings| zone.file.as_ref().and(files.zone(&zone.apex));
-    let options_of = |zone: &ZoneSettings| core_records::ZoneOptions {
-        apex: zone.apex.clone(),
-        name_servers: zone.name_servers.clone(),
-        soa: zone.soa.clone(),
-        static_zone: zone_of_file(zone).cloned(),
-        is_lost: zone.file.is_some() && zone_of_file(zone).is_none(),
-    };
-    let mut zones: Vec<_> = settings.zones.iter().map(options_of).collect();
-    // A zone that external-dns writes into exists even if nothing else mentions it.
-    for apex in &settings.webhook.zones.value {
-        match zones.iter_mut().find(|zone| zone.apex == *apex) {
-            Some(zone) => zone.is_lost = false,
-            None => zones.push(core_records::ZoneOptions::new(apex.clone())),
-        }
-    }
-    let hosts = match &settings.directory.value {
-        Some(path) => load::hosts_file(settings, path),
-        None => settings.hosts.value.clone(),
-    };
-    core_records::Options {
-        system_namespace: settings.system_namespace.value.as_str().into(),
-        grace_seconds: i64::try_from(settings.grace.value.as_secs()).unwrap_or(i64::MAX),
-        empty_levels: settings.empty_levels.value,
-        status_entries: settings.status_entries.value,
-        advertise: settings.advertised(),
-        host_names_are_final: hosts.is_some(),
-        zones,
-    }
+    let (files, _) = StaticRecords::open(settings, None);
+    (files.options(), files.findings())
 }
 
 /// Reports how many objects were ignored, by kind.

@@ -33,7 +33,7 @@ pub enum HostObject {
     ServiceRecord(ServiceDnsRecord),
 }
 
-/// Tells the writer what the host should contain. The engine is locked for each call, so the result is current, and
+/// Tells the writer what the host should contain. The engine is read for each call, so the result is current, and
 /// consistent for one record only.
 pub trait Desired: Send + Sync {
     /// The objects to write for a record; none if there is no such record.

@@ -3,11 +3,12 @@
 //! ```text
 //!   sources: what stands ─────────┐           ┌── status of records
 //!   sources: verdicts on members ─┤           ├── DNSEndpoints
-//!   root: records that changed ───┼─► writer ─┼── status of KubeFedClusters
-//!   root: published zones ────────┘     ▲     ├── annotation of Domains
+//!   commit: changed records ──────┼─► writer ─┼── status of KubeFedClusters
+//!   commit: published zones ──────┘     ▲     ├── annotation of Domains
 //!   lease: may I write? ────────────────┘     └── Events
 //! ```
 //!
+//! * [`controller`] connects all of this to the runtime.
 //! * [`desired`] renders the objects of the host from the engine.
 //! * [`lease`] says which replica may write. All replicas observe and serve; losing the lease only stops writing.
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
@@ -28,6 +29,7 @@
 //! * Digests of what was written are kept in memory only; no version reads another's.
 //! * A field that must survive a rollback belongs to a field manager of its own.
 
+pub mod controller;
 pub mod cordon;
 pub mod desired;
 pub mod events;

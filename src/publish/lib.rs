@@ -30,5 +30,5 @@ pub use publisher::{
 };
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use section::{Overlap, read_section};
-pub use together::{Destination, EngineSource, Publishing, ReportChanges, WithEngine};
+pub use together::{Destination, EngineSource, EngineView, Publishing, ReportChanges, WithEngine};
 pub use zone::{Neighbour, PublishedZone, Quarantined, Scope, Step, WantedSource};

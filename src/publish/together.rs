@@ -86,36 +86,41 @@ impl EngineSource {
         (self.engine)(&mut |engine| answer = ask.take().map(|ask| ask(engine)));
         answer
     }
+}
 
-    fn keeps(&self, engine: &Engine, wanted: &WantedName) -> bool {
-        self.empty_levels == EmptyLevels::Climb || !engine.is_empty_level(wanted)
+/// The names that an engine wants published, with empty levels treated as given.
+#[derive(Debug, Clone, Copy)]
+pub struct EngineView<'e>(pub &'e Engine, pub EmptyLevels);
+
+impl EngineView<'_> {
+    /// All names of a zone; `None` if there is no such zone.
+    pub fn all(self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        self.select(apex, || self.0.wanted_names(apex))
+    }
+
+    /// Those of `owners` that exist; `None` if there is no such zone.
+    pub fn some(self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
+        self.select(apex, || owners.iter().filter_map(|owner| self.0.wanted_name(apex, owner)).collect())
+    }
+
+    fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
+        let mut names = self.0.apexes().any(|known| known == apex).then(names)?;
+        names.retain(|wanted| self.1 == EmptyLevels::Climb || !self.0.is_empty_level(wanted));
+        Some(names)
     }
 }
 
 impl WantedSource for EngineSource {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.ask(|engine| {
-            engine.apexes().any(|known| known == apex).then(|| {
-                let names = engine.wanted_names(apex).into_iter();
-                names.filter(|wanted| self.keeps(engine, wanted)).collect()
-            })
-        })?
+        self.ask(|engine| EngineView(engine, self.empty_levels).all(apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.ask(|engine| {
-            let known = engine.apexes().any(|known| known == apex);
-            known.then(|| engine.wanted_name(apex, owner).filter(|wanted| self.keeps(engine, wanted)))
-        })?
+        Some(self.wanted_of(apex, &[owner.clone()].into())?.pop())
     }
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        self.ask(|engine| {
-            engine.apexes().any(|known| known == apex).then(|| {
-                let names = owners.iter().filter_map(|owner| engine.wanted_name(apex, owner));
-                names.filter(|wanted| self.keeps(engine, wanted)).collect()
-            })
-        })?
+        self.ask(|engine| EngineView(engine, self.empty_levels).some(apex, owners))?
     }
 }
 
@@ -130,10 +135,23 @@ impl Publishing {
         guard: GuardOptions,
         timing: Timing,
     ) -> Self {
+        let source = |levels| -> Arc<dyn WantedSource> { Arc::new(EngineSource::new(engine.clone(), levels)) };
+        Self::start_with(destinations, manager, source, leadership, guard, timing)
+    }
+
+    /// Like [`Publishing::start`], with any source of names for each destination.
+    pub fn start_with(
+        destinations: Vec<Destination>,
+        manager: &ManagerId,
+        source: impl Fn(EmptyLevels) -> Arc<dyn WantedSource>,
+        leadership: &Arc<dyn Leadership>,
+        guard: GuardOptions,
+        timing: Timing,
+    ) -> Self {
         let mut started = Vec::new();
         for Destination { publisher, zones, beside, options, empty_levels } in destinations {
             let comparing = Arc::new(Semaphore::new(1));
-            let source: Arc<dyn WantedSource> = Arc::new(EngineSource::new(engine.clone(), empty_levels));
+            let source = source(empty_levels);
             let own = zones.iter().map(|apex| Neighbour { apex: apex.clone(), publisher: publisher.clone() });
             let neighbours: Vec<Neighbour> = own.chain(beside).collect();
             for apex in &zones {
@@ -147,7 +165,7 @@ impl Publishing {
         Self { zones: started }
     }
 
-    /// Reports the result of observations. `engine` must have processed them already; call this under the same lock.
+    /// Reports the result of observations. `engine` must have processed them already; call this before it is read again.
     pub fn observed(&self, engine: &Engine, update: &Update) {
         if self.zones.is_empty() {
             return;

@@ -14,7 +14,9 @@
 
 pub mod directory;
 pub mod hosts;
+pub mod inputs;
 pub mod kubernetes;
+pub mod master_file;
 pub mod objects;
 pub mod resolution;
 pub mod resolver;

@@ -6,7 +6,6 @@ use std::{io, sync::OnceLock};
 
 use tracing_subscriber::{EnvFilter, Registry, fmt, prelude::*, reload};
 
-use mcdns_core::check::Finding;
 use mcdns_serve::LineFormat;
 
 pub use traces::Traces;
@@ -52,13 +51,5 @@ pub fn set_level(level: &str) -> Result<(), String> {
     match LEVEL.get() {
         Some(handle) => handle.reload(filter).map_err(|error| error.to_string()),
         None => Err("logging was not started".to_owned()),
-    }
-}
-
-/// Logs findings that were not there before.
-pub fn tell<'f>(new: impl IntoIterator<Item = &'f Finding>) {
-    for finding in new {
-        let headline = Finding { help: None, ..finding.clone() };
-        tracing::warn!(finding = %headline, help = finding.help, "new finding");
     }
 }

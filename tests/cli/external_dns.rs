@@ -27,9 +27,9 @@ struct Stage {
 impl Stage {
     fn new(more: &str) -> Self {
         let scratch = Scratch::new();
-        fs::create_dir_all(scratch.path("federation").join("host")).expect("a folder");
         let settings = format!(
-            "version: 1\nstateDir: {}\nserve: {{advertise: [192.0.2.53]}}\nwebhook: {{listen: '127.0.0.1:0', zones: [example.net]{more}}}\n",
+            "version: 1\nstateDir: {}\nsources: {{kubernetes: {{enabled: false}}}}\n\
+             serve: {{advertise: [192.0.2.53]}}\nwebhook: {{listen: '127.0.0.1:0', zones: [example.net]{more}}}\n",
             text(&scratch.path("state")),
         );
         fs::write(scratch.path("settings.yaml"), settings).expect("written");
@@ -39,8 +39,7 @@ impl Stage {
     }
 
     fn start(&mut self) {
-        let (federation, settings) = (self.scratch.path("federation"), self.scratch.path("settings.yaml"));
-        self.program = Some(Program::run_with(&[text(&federation), "--settings", text(&settings)]));
+        self.program = Some(Program::run_with(&["--settings", text(&self.scratch.path("settings.yaml"))]));
     }
 
     fn program(&self) -> &Program {

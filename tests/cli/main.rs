@@ -20,4 +20,5 @@ mod resolver;
 mod restart;
 mod secondaries;
 mod skydns;
+mod sources;
 mod transfers;

@@ -12,30 +12,25 @@ use std::{
     net::{TcpStream, UdpSocket},
     num::NonZeroU32,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
     time::Duration,
 };
 
-use mcdns::{
-    admin::{
-        self, Admin,
-        host_metrics::{collect_sources, collect_writer},
-        publish_metrics::collect_publishers,
-        webhook_metrics::collect_webhook,
-    },
-    federation::Federation,
-    settings::{Flags, Settings},
+use mcdns::settings::{Flags, Settings};
+use mcdns_admin::{
+    Admin,
+    host_metrics::{collect_sources, collect_writer},
+    publish_metrics::collect_publishers,
+    webhook_metrics::collect_webhook,
 };
 use mcdns_control::{
     EventCounts, Leadership, WriterReport,
     join::objects::{HEALTH_PATHS, READ, READ_VERBS},
     writer,
 };
-use mcdns_core::{check::FindingCode, model::Timestamp, records::Options};
+use mcdns_core::{check::FindingCode, model::Timestamp};
 use mcdns_publish::ZoneReport;
 use mcdns_serve::{Dnstap, DnstapOutput, Listener, PolicyStore, Server};
 use mcdns_sources::kubernetes::{ClusterReport, HealthMode, HealthReport, KindReport, Report};
-use mcdns_state::HistoryLimits;
 
 /// Patience for an answer on the loopback interface.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -215,11 +210,10 @@ fn the_settings_that_the_chart_renders_are_accepted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_metrics_of_the_manual_are_those_of_the_program() {
-    let federation = Federation::new(Options::default(), HistoryLimits::default());
+    let (runtime, _inbox) = mcdns_runtime::RuntimeHandle::new();
     let listeners = [Listener::plain("127.0.0.1:0".parse().expect("an address"))];
-    let server = Server::bind(&listeners, 1, federation.store(), &PolicyStore::default());
+    let server = Server::bind(&listeners, 1, runtime.store(), &PolicyStore::default());
     let server = server.expect("a server");
-    let store = federation.store().clone();
     // Some metrics are there only where dnstap is on; nobody listens to it.
     let folder = tempfile::tempdir().expect("a folder");
     let dnstap = Dnstap {
@@ -231,21 +225,20 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
         responses: true,
     };
     server.counters().taps().set(None, Some(&dnstap)).expect("a thread");
-    let admin = Admin::new(store, &server, Some(Arc::new(Mutex::new(federation)))).expect("an admin port");
+    let mut admin = Admin::new(runtime).expect("an admin port");
     // Others are there only where Kubernetes is observed.
     let kind = KindReport { heard: Some(Timestamp(0)), ..KindReport::default() };
     let host = ClusterReport { kinds: vec![kind], health: Some(health()), ..ClusterReport::default() };
     let report = Report { host, ..Report::default() };
-    admin.metrics().add(move |families| collect_sources(&report, 0, families));
+    admin.metrics.add(move |families| collect_sources(&report, 0, families));
     let writer = writer_report();
-    admin.metrics().add(move |families| collect_writer(&writer, families));
+    admin.metrics.add(move |families| collect_writer(&writer, families));
     // And others where something is published, or external-dns publishes here.
-    admin.metrics().add(|families| collect_publishers(&[zone_report()], families));
-    admin.metrics().add(|families| collect_webhook(&[(("/records", "ok"), 1)].into(), 0, families));
-    let address = "127.0.0.1:0".parse().expect("an address");
-    let listener = admin::bind(address, true).await.expect("a port").expect("that was asked for");
+    admin.metrics.add(|families| collect_publishers(&[zone_report()], families));
+    admin.metrics.add(|families| collect_webhook(&[(("/records", "ok"), 1)].into(), 0, families));
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address");
-    let task = tokio::spawn(admin::serve(listener, Arc::new(admin)));
+    let _admin = admin.serve(listener, &server).expect("a thread");
     let dns = server.addresses()[0];
     let exposition = tokio::task::spawn_blocking(move || {
         // One answer, so that the metric with a label for RCODEs has a line.
@@ -261,7 +254,6 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
         text
     });
     let exposition = exposition.await.expect("no panic");
-    task.abort();
     let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     let exposed: BTreeSet<String> = types.map(str::to_owned).collect();
     let written = first_cells(&read(&page("commands.md")));

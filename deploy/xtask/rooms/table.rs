@@ -128,7 +128,16 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/sources",
-        may_use: Rooms::These(&["src/core", "src/api", "src/skydns"]),
+        may_use: Rooms::These(&[
+            "src/core",
+            "src/api",
+            "src/skydns",
+            "src/backoff",
+            "src/catalog",
+            "src/config",
+            "src/runtime",
+            "src/state",
+        ]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -140,7 +149,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/control",
-        may_use: Rooms::These(&["src/core", "src/api"]),
+        may_use: Rooms::These(&["src/core", "src/api", "src/backoff", "src/config", "src/publish", "src/runtime"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -162,7 +171,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/publish",
-        may_use: Rooms::These(&["src/core"]),
+        may_use: Rooms::These(&["src/core", "src/backoff"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -176,7 +185,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/serve",
-        may_use: Rooms::These(&["src/core", "src/skydns"]),
+        may_use: Rooms::These(&["src/core", "src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[
@@ -190,7 +199,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/state",
-        may_use: Rooms::These(&["src/core"]),
+        may_use: Rooms::These(&["src/core", "src/backoff"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[NETWORK, KUBERNETES, VENDORS, PRESENTATION],
@@ -198,8 +207,61 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "the state directory does not know who reads it",
     },
     Room {
+        folder: "src/backoff",
+        may_use: NOBODY,
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[RUNTIME, NETWORK],
+        reaches_never: &[],
+        reason: "it only computes delays",
+    },
+    Room {
+        folder: "src/config",
+        may_use: Rooms::These(&["src/core", "src/serve", "src/skydns", "src/state"]),
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[VENDORS, PRESENTATION],
+        reaches_never: &[],
+        reason: "settings construct no source and no publisher",
+    },
+    Room {
+        folder: "src/catalog",
+        may_use: Rooms::These(&["src/core", "src/serve", "src/state"]),
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[RUNTIME, KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[],
+        reason: "the catalog does not know where zones come from",
+    },
+    Room {
+        folder: "src/runtime",
+        may_use: Rooms::These(&["src/catalog", "src/config", "src/core", "src/publish", "src/serve", "src/state"]),
+        tests_may_use: SUPPORT,
+        tests: Tests::Not,
+        never: &[KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[],
+        reason: "the runtime names no source and no provider",
+    },
+    Room {
+        folder: "src/admin",
+        may_use: Rooms::These(&[
+            "src/control",
+            "src/core",
+            "src/publish",
+            "src/runtime",
+            "src/serve",
+            "src/sources",
+            "src/state",
+        ]),
+        tests_may_use: Rooms::These(&["src/catalog"]),
+        tests: Tests::Not,
+        never: &[KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[],
+        reason: "the admin port reads the runtime through its handle, and renders reports as metrics",
+    },
+    Room {
         folder: "providers/*",
-        may_use: Rooms::These(&["src/core", "src/publish", "src/skydns"]),
+        may_use: Rooms::These(&["src/core", "src/publish", "src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, PRESENTATION],

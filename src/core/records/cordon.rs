@@ -63,6 +63,11 @@ impl Engine {
         Update { records, all_records: true, causes: Causes::of_clusters(&clusters), ..update }
     }
 
+    /// Restores local cordons before the first observation, so that no answer is ever computed without them.
+    pub fn preset_cordons(&mut self, cordons: BTreeMap<ClusterName, bool>) {
+        self.clusters.asked_cordons = cordons;
+    }
+
     /// Forgets the requests for clusters that the host reports now; true if there were any. One that is deleted, and only
     /// in force because that is held, keeps its cordon.
     pub(super) fn overrule_cordons(&mut self, heard: &BTreeSet<ClusterName>) -> bool {

@@ -17,6 +17,7 @@ mod publishing;
 mod quick_start;
 mod refusals;
 mod replicas;
+mod sources;
 mod traces;
 mod versions;
 mod webhook;

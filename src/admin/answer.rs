@@ -1,0 +1,197 @@
+//! What a client gets for a question, by the same code that answers on the wire, and the records of an answer as text.
+
+use std::{fmt, net::Ipv4Addr};
+
+use hickory_proto::{
+    op::{Message, MessageType, OpCode, Query, ResponseCode},
+    rr,
+    serialize::binary::{BinEncodable, BinEncoder, NameEncoding},
+};
+use mcdns_core::{
+    answer::Snapshot,
+    dns::{OwnerName, RecordType, Ttl, display_rdata},
+};
+use mcdns_serve::{Answer, Client, Condition, Policy, Responder, Transport};
+
+use super::explain::Answered;
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// The message for an answer that is not a DNS message, or has data that does not fit its type.
+pub const UNREADABLE: &str = "the answer cannot be read";
+
+/// Asks the snapshot, as a server in this condition would.
+pub fn answer(snapshot: &Snapshot, condition: Condition, name: &OwnerName, asked: RecordType) -> Answered {
+    let nothing = |rcode: &str| Answered { asked, rcode: rcode.to_owned(), records: Vec::new() };
+    let Ok(query_name) = rr::Name::from_labels(name.labels()) else { return nothing("FORMERR") };
+    let mut message = Message::new(0, MessageType::Query, OpCode::Query);
+    message.add_query(Query::query(query_name, rr::RecordType::from(asked.0)));
+    let Ok(octets) = message.to_vec() else { return nothing("FORMERR") };
+    let mut responder = Responder::default();
+    let policy = Policy { condition, ..Policy::default() };
+    let client = Client { address: (Ipv4Addr::LOCALHOST, 0).into(), transport: Transport::Tcp };
+    let answer = responder.respond(snapshot, &policy, &octets, &client);
+    let Answer::Message(reply) = answer else { return nothing("no answer") };
+    let Ok(reply) = Message::from_vec(reply.octets) else { return nothing(UNREADABLE) };
+    let records = reply.answers.iter().map(|record| Received::read(record).map(|record| record.to_string()));
+    let Ok(records) = records.collect::<Result<Vec<String>>>() else { return nothing(UNREADABLE) };
+    Answered { asked, rcode: mnemonic(reply.response_code), records }
+}
+
+/// A record of an answer.
+///
+/// Its text is that of master files. `hickory-proto` has text of its own, without quotes, and with octets that can do
+/// anything to a terminal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Received {
+    /// Owner name.
+    pub owner: OwnerName,
+    /// TTL.
+    pub ttl: Ttl,
+    /// Type.
+    pub record_type: RecordType,
+    /// RDATA in presentation format: names in lower case, everything else as it was sent.
+    pub data: String,
+}
+
+impl Received {
+    /// Converts a parsed record.
+    pub fn read(record: &rr::Record) -> Result<Self> {
+        let owner = OwnerName::from_wire(&octets(&record.name)?)?;
+        let record_type = RecordType(u16::from(record.record_type()));
+        let data = display_rdata(record_type, &octets(&record.data)?);
+        Ok(Self { owner, ttl: record.ttl, record_type, data })
+    }
+}
+
+impl fmt::Display for Received {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { owner, ttl, record_type, data } = self;
+        write!(f, "{} {ttl} IN {record_type} {data}", owner.fqdn())
+    }
+}
+
+/// A part of a message in wire format, names uncompressed.
+fn octets(part: &impl BinEncodable) -> Result<Vec<u8>> {
+    let mut octets = Vec::new();
+    let mut encoder = BinEncoder::new(&mut octets);
+    encoder.set_name_encoding(NameEncoding::Uncompressed);
+    part.emit(&mut encoder)?;
+    Ok(octets)
+}
+
+/// RCODE by its mnemonic of the IANA registry, as dig prints it.
+pub fn mnemonic(rcode: ResponseCode) -> String {
+    match rcode {
+        ResponseCode::NoError => "NOERROR".to_owned(),
+        ResponseCode::FormErr => "FORMERR".to_owned(),
+        ResponseCode::ServFail => "SERVFAIL".to_owned(),
+        ResponseCode::NXDomain => "NXDOMAIN".to_owned(),
+        ResponseCode::NotImp => "NOTIMP".to_owned(),
+        ResponseCode::Refused => "REFUSED".to_owned(),
+        ResponseCode::YXDomain => "YXDOMAIN".to_owned(),
+        other => format!("RCODE{}", u16::from(other)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use mcdns_core::{
+        model::{Fact, HostAddressesFact, Object, ObjectKey, Observation},
+        records::{Engine, Options},
+    };
+    use mcdns_sources::directory::{self, Directory};
+
+    use super::*;
+
+    struct Federation(Engine, mcdns_catalog::Catalog);
+
+    impl Federation {
+        fn new(options: Options, incomplete: bool) -> Self {
+            Self(Engine::new(options), mcdns_catalog::Catalog::new(Arc::default(), incomplete))
+        }
+
+        fn observe(&mut self, observations: &[Observation]) {
+            let now = mcdns_runtime::now();
+            let mut update = self.0.observe(observations, Some(now));
+            self.1.commit(&mut self.0, &mut update, false, now).unwrap();
+        }
+    }
+
+    /// The objects of the demo, with one more host for its ingress.
+    fn demo(host: &str) -> Vec<Observation> {
+        let (_, mut demo) =
+            Directory::open("../../deploy/demo/two-regions", directory::Options::default()).expect("the demo");
+        for object in demo.observations.iter_mut().filter_map(|one| one.object.as_mut()) {
+            if let Fact::IngressRecord(fact) = &mut Arc::make_mut(object).fact {
+                fact.hosts.push(host.to_owned());
+            }
+        }
+        demo.observations
+    }
+
+    fn rcode(federation: &Federation, name: &str) -> String {
+        let name = OwnerName::parse(name).expect("a name");
+        answer(&federation.1.store().load(), Condition::Ready, &name, RecordType::A).rcode
+    }
+
+    #[test]
+    fn a_wildcard_that_waits_stands_for_the_names_that_it_would_cover() {
+        let options = Options { advertise: vec![[192, 0, 2, 53].into()], ..Options::default() };
+        let mut federation = Federation::new(options, false);
+        federation.observe(&demo("*.example.com"));
+        let rcodes = ["any.example.com", "a.b.example.com", "a.ns1.example.com"].map(|name| rcode(&federation, name));
+        assert_eq!(rcodes, ["SERVFAIL", "SERVFAIL", "NXDOMAIN"]);
+    }
+
+    #[test]
+    fn names_that_may_exist_fail_and_only_others_are_denied() {
+        let mut federation = Federation::new(Options::default(), true);
+        federation.observe(&demo("www.example.com"));
+        assert_eq!(
+            (rcode(&federation, "example.com").as_str(), rcode(&federation, "other.example.com").as_str()),
+            ("NOERROR", "SERVFAIL")
+        );
+        // The name of the zone itself always has some records, and now waits for addresses.
+        federation.observe(&demo("example.com"));
+        assert_eq!(rcode(&federation, "example.com"), "SERVFAIL");
+        federation.1.set_complete(&mut federation.0);
+        // Their load balancers have host names, and no resolver has answered yet.
+        let waiting = ["checkout.shop.galactic.svc.example.com", "any.shop.example.com", "example.com"];
+        let rcodes = |federation: &Federation| waiting.map(|name| rcode(federation, name));
+        assert_eq!(rcodes(&federation), ["SERVFAIL"; 3]);
+        assert_eq!(rcode(&federation, "other.example.com"), "NXDOMAIN");
+        let hosts: Vec<Arc<str>> = federation.0.host_names().cloned().collect();
+        let fact = HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None };
+        let resolved = |host: &Arc<str>| Observation {
+            key: ObjectKey::host_addresses(host),
+            object: Some(Arc::new(Object::new(Fact::HostAddresses(fact.clone())))),
+        };
+        federation.observe(&hosts.iter().map(resolved).collect::<Vec<_>>());
+        assert_eq!(rcodes(&federation), ["NOERROR"; 3]);
+        assert_eq!(rcode(&federation, "other.example.com"), "NXDOMAIN");
+    }
+
+    #[test]
+    fn a_name_of_any_octets_can_be_asked_for() {
+        let name = OwnerName::parse("münchen.example.com").expect("a name");
+        let rcode = |condition| answer(&Snapshot::default(), condition, &name, RecordType::A).rcode;
+        assert_eq!(rcode(Condition::Ready), "REFUSED");
+        assert_eq!(rcode(Condition::NotReady), "SERVFAIL");
+    }
+
+    #[test]
+    fn records_read_as_in_a_master_file() {
+        let record = |number: u16, octets: &[u8]| {
+            let rdata = rr::rdata::NULL::with(octets.to_vec());
+            let data = rr::RData::Unknown { code: rr::RecordType::from(number), rdata };
+            let owner = rr::Name::from_ascii("A.test.").expect("a name");
+            Received::read(&rr::Record::from_rdata(owner, 60, data)).expect("a record").to_string()
+        };
+        assert_eq!(record(39, b"\x01B\x04test\x00"), "a.test. 60 IN DNAME b.test.");
+        assert_eq!(record(16, b"\x03A\x1bb\x01\\"), r#"a.test. 60 IN TXT "A\027b" "\\""#);
+        assert_eq!(record(65_400, &[0xde, 0xad, 0xbe, 0xef]), r"a.test. 60 IN TYPE65400 \# 4 DEADBEEF");
+    }
+}

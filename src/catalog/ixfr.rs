@@ -1,0 +1,95 @@
+//! The history of zones for incremental transfers, in memory and in the state directory.
+
+use std::{cmp::Ordering, sync::Arc};
+
+use mcdns_core::{
+    answer::{AuthoritativeZone, ZoneDifference, ZonePatch},
+    records::{Engine, Update},
+};
+use mcdns_state::Published;
+
+use crate::{Apexes, Catalog};
+
+impl Catalog {
+    /// Records the differences between the served snapshot and the next one, for incremental transfers.
+    pub(crate) fn record_differences(
+        &mut self,
+        engine: &Engine,
+        update: &Update,
+        zones: &Apexes,
+        removed: &Apexes,
+        lag: bool,
+    ) {
+        let before = self.computed.clone();
+        for zone in removed.iter().filter_map(|apex| before.authoritative(apex)) {
+            self.store.transfers().forget(zone.apex(), zone.soa().serial);
+        }
+        for apex in zones {
+            if self.is_replicated(engine, apex) {
+                continue;
+            }
+            let old = before.authoritative(apex).filter(|_| !removed.contains(apex));
+            let Some(new) = engine.snapshot().authoritative(apex).cloned() else { continue };
+            let Some(old) = old else {
+                self.resume_history(&new, self.digests.of(apex, engine.snapshot()));
+                continue;
+            };
+            let nothing = ZonePatch::default();
+            let patch = update.patch.zones.get(apex).unwrap_or(&nothing);
+            if !lag && old.soa() == new.soa() && patch.names.is_empty() && patch.levels.is_none() {
+                continue;
+            }
+            let difference =
+                if lag { ZoneDifference::between(old, &new) } else { ZoneDifference::of_patch(old, &new, patch) };
+            if !self.record_change(difference, &new, self.digests.of(apex, engine.snapshot()).unwrap_or_default()) {
+                tracing::warn!(
+                    zone = %apex,
+                    serial = %new.soa().serial,
+                    "the zone has changed, but its serial has not increased, so secondaries will not transfer it"
+                );
+            }
+        }
+    }
+
+    /// Continues with the differences from before the restart if the zone still has the content that they led to.
+    pub(crate) fn resume_history(&mut self, zone: &AuthoritativeZone, digest: Option<u128>) {
+        let Some(chain) = self.recovered.remove(zone.apex()) else { return };
+        let Some(last) = chain.differences.last() else { return };
+        let (from, to) = (last.to.clone(), zone.soa().clone());
+        if digest != Some(chain.digest)
+            || !matches!(from.serial.partial_cmp(&to.serial), Some(Ordering::Less | Ordering::Equal))
+        {
+            // Secondaries may have different content under that serial.
+            self.store.transfers().forget(zone.apex(), from.serial);
+            return;
+        }
+        self.store.transfers().recover(chain.differences);
+        if from != to {
+            // After an unclean shutdown, only the serial jumps.
+            let apex = zone.apex().clone();
+            let difference = ZoneDifference { apex, from, to, removed: Vec::new(), added: Vec::new() };
+            self.record_difference(Arc::new(difference), zone, digest.unwrap_or_default());
+        }
+    }
+
+    pub(crate) fn record_difference(&self, difference: Arc<ZoneDifference>, zone: &AuthoritativeZone, digest: u128) {
+        let transfers = self.store.transfers();
+        let begins = transfers.last(zone.apex()).is_none();
+        let is_useful = transfers.record(Arc::clone(&difference), zone);
+        if let Some(state) = self.state.as_ref().filter(|_| is_useful) {
+            state.record_difference(Published { difference, digest, begins });
+        }
+    }
+
+    /// Records the change that leads to `zone`. Returns false if its content changed without a higher serial; that is
+    /// recorded too, so that no incremental transfer starts from the ambiguous serial.
+    pub(crate) fn record_change(&self, difference: ZoneDifference, zone: &AuthoritativeZone, digest: u128) -> bool {
+        if difference.from.serial < difference.to.serial {
+            self.record_difference(Arc::new(difference), zone, digest);
+        } else if !difference.is_empty() || difference.from != difference.to {
+            self.record_difference(Arc::new(difference.without_records()), zone, digest);
+            return false;
+        }
+        true
+    }
+}

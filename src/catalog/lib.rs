@@ -1,0 +1,198 @@
+//! The zones that are served, with their serials and their history for incremental transfers.
+//!
+//! A [`Catalog`] takes zones from the engine ([`Catalog::commit`]) or whole from master files
+//! ([`Catalog::insert_zone`]), and stores the snapshot that queries are answered from. It reads no clock. It waits for
+//! the disk before serving a change only to reserve serials, once in a thousand changes.
+
+mod generations;
+mod ixfr;
+mod master_zones;
+mod replicated;
+mod serials;
+#[cfg(test)]
+mod tests;
+mod unread;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_core::{
+    answer::{OtherZone, PatchError, Snapshot, Zone, ZoneDifference},
+    dns::OwnerName,
+    model::Timestamp,
+    records::{Engine, Update, ZoneDigests},
+};
+use mcdns_serve::SnapshotStore;
+use mcdns_state::{Chain, Recovered, Serials, StateDirectory, StateWarning};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+pub use generations::Published;
+pub use master_zones::{Note, read_copy};
+pub use serials::unix_seconds;
+
+/// Key of the note that the initial sync has completed once.
+const COMPLETE_NOTE: &str = "complete";
+
+type Apexes = BTreeSet<OwnerName>;
+
+/// All served zones.
+#[derive(Debug)]
+pub struct Catalog {
+    store: Arc<SnapshotStore>,
+    /// The engine's snapshot as it was last served.
+    computed: Snapshot,
+    master: master_zones::MasterZones,
+    /// Zones that compute their own answers.
+    external: Vec<Arc<dyn OtherZone>>,
+    serials: Arc<Serials>,
+    digests: ZoneDigests,
+    state: Option<Arc<StateDirectory>>,
+    /// Zones that have a serial.
+    started: Apexes,
+    /// Zones that had a serial and were removed.
+    gone: Apexes,
+    /// IXFR history from before a restart, of zones that are not served yet.
+    recovered: BTreeMap<OwnerName, Chain>,
+    replication: replicated::Replication,
+    is_incomplete: bool,
+}
+
+impl Catalog {
+    /// An empty catalog. If it is `replicated`, replicas agree on the serials of Domains, and it starts incomplete.
+    pub fn new(store: Arc<SnapshotStore>, replicated: bool) -> Self {
+        Self {
+            store,
+            computed: Snapshot::default(),
+            master: master_zones::MasterZones::default(),
+            external: Vec::new(),
+            serials: Arc::new(Serials::in_memory()),
+            digests: ZoneDigests::default(),
+            state: None,
+            started: Apexes::new(),
+            gone: Apexes::new(),
+            recovered: BTreeMap::new(),
+            replication: replicated::Replication::new(replicated),
+            is_incomplete: replicated,
+        }
+    }
+
+    /// Continues from a state directory, and writes to it from now on. Call it before serving any zone.
+    pub fn recover(&mut self, state: Arc<StateDirectory>, recovered: &mut Recovered) {
+        self.recovered = std::mem::take(&mut recovered.differences);
+        self.serials = Arc::clone(&recovered.serials);
+        self.is_incomplete &= !recovered.notes.contains_key(COMPLETE_NOTE);
+        self.replication.recover(&recovered.notes);
+        self.state = Some(state);
+    }
+
+    /// Writes pending zone copies, and stops using the state directory.
+    pub fn detach(&mut self) {
+        self.save_copies();
+        self.state = None;
+    }
+
+    /// Resumes writing to a reopened state directory.
+    pub fn attach(&mut self, state: Arc<StateDirectory>, serials: Arc<Serials>) {
+        serials.go_on(&self.serials);
+        self.serials = serials;
+        self.state = Some(state);
+    }
+
+    /// True if an error kept a change from being served. Ask before the engine computes the next one.
+    pub fn lags(&self, engine: &Engine) -> bool {
+        self.computed.generation() != engine.snapshot().generation()
+    }
+
+    /// Assigns serials to an update, records its differences and serves it. With `lag` ([`Catalog::lags`]), whole
+    /// zones are compared, because the patch has only the last step. After an error the previous answers stay.
+    pub fn commit(
+        &mut self,
+        engine: &mut Engine,
+        update: &mut Update,
+        lag: bool,
+        now: Timestamp,
+    ) -> Result<(), PatchError> {
+        self.digests.apply(update);
+        self.replication.track_domains(engine, update);
+        let mut changed: Apexes = update.patch.zones.keys().cloned().collect();
+        let (mut zones, mut removed) = (changed.clone(), update.patch.removed_zones.clone());
+        let next = engine.snapshot();
+        if update.all_records {
+            // A master file may have a new serial and no other change.
+            zones.extend(next.zones().map(Zone::apex).filter(|apex| engine.static_serial(apex).is_some()).cloned());
+        }
+        if lag {
+            zones.extend(next.zones().map(Zone::apex).cloned());
+            changed.extend(zones.iter().filter(|apex| differs(&self.computed, next, apex)).cloned());
+            removed.extend(self.computed.zones().map(Zone::apex).filter(|apex| next.zone(apex).is_none()).cloned());
+        }
+        self.set_serials(engine, update, &zones, &changed, now)?;
+        self.record_differences(engine, update, &zones, &removed, lag);
+        for apex in &removed {
+            self.forget_generations(apex);
+        }
+        for apex in &zones {
+            self.record_generation(engine, apex, &mut update.patch, lag, now)?;
+        }
+        self.serve(engine);
+        Ok(())
+    }
+
+    /// Replaces the zones that compute their own answers.
+    pub fn set_external_zones(&mut self, engine: &mut Engine, zones: Vec<Arc<dyn OtherZone>>) {
+        self.external = zones;
+        self.serve(engine);
+    }
+
+    /// True if zones that compute their own answers are served.
+    pub fn has_external_zones(&self) -> bool {
+        !self.external.is_empty()
+    }
+
+    /// Ends the initial sync, also for later restarts: unknown names get NXDOMAIN instead of SERVFAIL.
+    pub fn set_complete(&mut self, engine: &mut Engine) {
+        self.is_incomplete = false;
+        if let Some(state) = &self.state {
+            state.record_note(COMPLETE_NOTE, true.into());
+        }
+        self.serve(engine);
+    }
+
+    /// True while there may be names that have not been read.
+    pub fn is_incomplete(&self) -> bool {
+        self.is_incomplete
+    }
+
+    /// The store that queries are answered from.
+    pub fn store(&self) -> &Arc<SnapshotStore> {
+        &self.store
+    }
+
+    /// Stores the snapshot of all zones.
+    pub fn serve(&mut self, engine: &mut Engine) {
+        self.computed = engine.snapshot().clone();
+        let snapshot = self.external.iter().cloned().fold(self.master.with(&self.computed), Snapshot::with_other);
+        self.store.store(unread::guard(snapshot, self.is_incomplete, &engine.waiting_names()));
+    }
+}
+
+/// True if a served zone has different content in the next snapshot.
+fn differs(served: &Snapshot, next: &Snapshot, apex: &OwnerName) -> bool {
+    let (Some(old), Some(new)) = (served.authoritative(apex), next.authoritative(apex)) else { return false };
+    !Arc::ptr_eq(old, new) && (old.soa() != new.soa() || !ZoneDifference::between(old, new).is_empty())
+}
+
+/// Parses a note of the state directory. An invalid one is logged and ignored.
+pub fn read_note<T: DeserializeOwned>(notes: &BTreeMap<String, Value>, key: &str) -> Option<T> {
+    T::deserialize(notes.get(key)?)
+        .inspect_err(|error| tracing::warn!(%error, "an entry in the state directory cannot be parsed and is ignored"))
+        .ok()
+}
+
+/// Logs which part of the state directory is ignored.
+pub fn log_ignored(warning: &StateWarning) {
+    tracing::warn!(file = %warning.file.display(), line = warning.line, reason = warning.reason, "state ignored");
+}

@@ -1,0 +1,197 @@
+//! Zones of Domains whose serials the replicas agree on; see [`crate::generations`].
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_core::{
+    answer::{Patch, PatchError, Soa},
+    dns::OwnerName,
+    model::{Kind, Observation, Timestamp},
+    records::{Engine, Update},
+};
+
+use crate::{
+    Catalog,
+    generations::{Adoption, Generations, Published},
+    read_note, unix_seconds,
+};
+
+/// Key of the note with the generations whose serials this replica serves.
+const PUBLISHED_NOTE: &str = "published";
+
+/// The state of the agreement.
+#[derive(Debug, Default)]
+pub(crate) struct Replication {
+    enabled: bool,
+    generations: Generations,
+    /// The generation last seen on each Domain.
+    seen: BTreeMap<String, Option<Published>>,
+    shown: BTreeMap<String, Published>,
+    /// Domains that come from files. They cannot be annotated, so each replica numbers their zones itself.
+    local: BTreeSet<Arc<str>>,
+}
+
+impl Replication {
+    pub(crate) fn new(enabled: bool) -> Self {
+        Self { enabled, ..Self::default() }
+    }
+
+    pub(crate) fn recover(&mut self, notes: &BTreeMap<String, serde_json::Value>) {
+        self.shown = read_note(notes, PUBLISHED_NOTE).unwrap_or_default();
+        self.seen = self.shown.iter().map(|(domain, published)| (domain.clone(), Some(*published))).collect();
+    }
+
+    pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) {
+        let is_domain =
+            |one: &&Observation| one.key.kind == Kind::Domain && one.key.namespace == engine.options().system_namespace;
+        for Observation { key, object } in update.accepted.iter().filter(is_domain) {
+            if object.as_ref().is_some_and(|object| object.origin.is_some()) {
+                self.local.insert(key.name.clone());
+            } else {
+                self.local.remove(&key.name);
+            }
+        }
+    }
+
+    fn domain_of(&self, engine: &Engine, apex: &OwnerName) -> Option<Arc<str>> {
+        engine.domain_of(apex).filter(|domain| self.enabled && !self.local.contains(*domain)).cloned()
+    }
+}
+
+impl Catalog {
+    /// Applies the generations that Domains are annotated with, by Domain name.
+    pub fn see_published(
+        &mut self,
+        engine: &mut Engine,
+        seen: Vec<(String, Option<Published>)>,
+        now: Timestamp,
+    ) -> Result<(), PatchError> {
+        if self.lags(engine) {
+            self.commit(engine, &mut Update::default(), true, now)?;
+        }
+        let (mut patch, mut result) = (Patch::default(), Ok(()));
+        for (domain, published) in seen {
+            if let Some(apex) = engine.apex_of(&domain).filter(|apex| self.is_replicated(engine, apex)).cloned() {
+                result = result.and(match self.replication.generations.see(&apex, published, now) {
+                    Some(adoption) => self.adopt(engine, &domain, adoption, &mut patch),
+                    None => self.show_serial(engine, &domain, &apex, &mut patch),
+                });
+            }
+            self.replication.seen.insert(domain, published);
+        }
+        self.serve(engine);
+        result
+    }
+
+    /// Takes the annotations that the leader must now write, by Domain name.
+    pub fn take_due_serials(&mut self, engine: &Engine, now: Timestamp) -> Vec<(String, Published)> {
+        let due = self.replication.generations.take_due(now, unix_seconds(now)).into_iter();
+        due.filter_map(|(apex, published)| Some((engine.domain_of(&apex)?.to_string(), published))).collect()
+    }
+
+    /// When [`Catalog::take_due_serials`] will return something.
+    pub fn next_serial_due(&self, now: Timestamp) -> Option<Timestamp> {
+        self.replication.generations.next_due(now, unix_seconds(now))
+    }
+
+    /// Zones whose published content this replica has lacked for a long time.
+    pub fn diverged(&self, now: Timestamp) -> impl Iterator<Item = &OwnerName> {
+        self.replication.generations.diverged(now)
+    }
+
+    /// When [`Catalog::diverged`] may next gain a zone.
+    pub fn next_divergence(&self, now: Timestamp) -> Option<Timestamp> {
+        self.replication.generations.next_divergence(now)
+    }
+
+    pub(crate) fn is_replicated(&self, engine: &Engine, apex: &OwnerName) -> bool {
+        self.replication.domain_of(engine, apex).is_some()
+    }
+
+    pub(crate) fn forget_generations(&mut self, apex: &OwnerName) {
+        if self.replication.enabled {
+            self.replication.generations.forget(apex);
+            self.store.transfers().published().forget(apex);
+        }
+    }
+
+    /// Keeps the current content of a replicated zone until the leader publishes it.
+    pub(crate) fn record_generation(
+        &mut self,
+        engine: &mut Engine,
+        apex: &OwnerName,
+        patch: &mut Patch,
+        lag: bool,
+        now: Timestamp,
+    ) -> Result<(), PatchError> {
+        let Some(domain) = self.replication.domain_of(engine, apex) else {
+            self.forget_generations(apex);
+            return Ok(());
+        };
+        let snapshot = engine.snapshot();
+        let Some((zone, digest)) = snapshot.authoritative(apex).zip(self.digests.of(apex, snapshot)) else {
+            return Ok(());
+        };
+        let Replication { generations, seen, .. } = &mut self.replication;
+        let new = generations.serial(apex).is_none();
+        let names = patch.zones.get(apex).filter(|patch| !lag && !new && patch.soa.is_none());
+        let mut adoption = generations.note(zone, digest, names, now);
+        if let Some(&seen) = seen.get(&*domain).filter(|_| new) {
+            adoption = generations.see(apex, seen, now);
+        }
+        if let Some(adoption) = adoption {
+            self.adopt(engine, &domain, adoption, patch)?;
+        } else if new {
+            self.store.transfers().published().hold_back(apex);
+            self.show_serial(engine, &domain, apex, patch)?;
+        }
+        Ok(())
+    }
+
+    /// Puts the serial of the current generation in the SOA, and stores it so that a restart cannot lower it.
+    fn show_serial(
+        &mut self,
+        engine: &mut Engine,
+        domain: &str,
+        apex: &OwnerName,
+        patch: &mut Patch,
+    ) -> Result<(), PatchError> {
+        let Some(shown) = self.replication.generations.shown(apex) else { return Ok(()) };
+        self.remember(domain, shown);
+        match engine.snapshot().authoritative(apex).map(|zone| zone.soa().clone()) {
+            Some(soa) if soa.serial != shown.serial => {
+                engine.set_serial(patch, apex, Soa { serial: shown.serial, ..soa })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn remember(&mut self, domain: &str, shown: Published) {
+        if self.replication.shown.insert(domain.to_owned(), shown) != Some(shown)
+            && let Some(state) = &self.state
+        {
+            state.record_note(PUBLISHED_NOTE, serde_json::json!(self.replication.shown));
+        }
+    }
+
+    /// Offers a published generation to secondaries from now on.
+    fn adopt(
+        &mut self,
+        engine: &mut Engine,
+        domain: &str,
+        adoption: Adoption,
+        patch: &mut Patch,
+    ) -> Result<(), PatchError> {
+        let Adoption { zone, difference, published } = adoption;
+        match difference {
+            Some(difference) => self.record_difference(difference, &zone, published.digest),
+            None => self.resume_history(&zone, Some(published.digest)),
+        }
+        self.store.transfers().published().publish(&zone);
+        engine.set_serial(patch, zone.apex(), Soa { serial: published.serial, ..zone.soa().clone() })?;
+        self.remember(domain, published);
+        Ok(())
+    }
+}

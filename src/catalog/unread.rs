@@ -1,0 +1,92 @@
+//! SERVFAIL for names that may exist but have not been read.
+//!
+//! A server that has just started may not know all names: a kind of object is listed slowly, or cannot be read; or no
+//! resolver has answered for a load balancer yet. A denial of such a name would be kept by resolvers, although other
+//! replicas know it. So it fails instead (SERVFAIL), and resolvers ask another server.
+
+use std::sync::Arc;
+
+use mcdns_core::{
+    answer::{
+        AuthoritativeZone, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, QueryName, Records, Snapshot, Soa,
+        Verdict, Zone,
+    },
+    dns::{OwnerName, RecordType},
+    records::WaitingNames,
+};
+
+/// Answers for the names that a zone does not have yet.
+#[derive(Debug)]
+struct UnreadNames {
+    zone: Arc<AuthoritativeZone>,
+    /// Any name may exist, and not only those that wait.
+    any: bool,
+    waiting: Arc<WaitingNames>,
+    /// The external zone with the same apex.
+    other: Option<Arc<dyn OtherZone>>,
+}
+
+impl UnreadNames {
+    /// True if a name that the zone does not have may exist.
+    fn may_have(&self, name: &QueryName) -> bool {
+        self.any
+            || OwnerName::from_wire(name.as_wire())
+                .is_ok_and(|name| self.waiting.names.contains(&name) || self.has_wildcard_for(name))
+    }
+
+    /// True if a wildcard that waits covers the name: nothing between them exists (RFC 4592 section 3.3.1).
+    fn has_wildcard_for(&self, mut name: OwnerName) -> bool {
+        if self.waiting.wildcards.is_empty() {
+            return false;
+        }
+        while let Some(above) = name.parent().filter(|above| above.is_at_or_below(self.zone.apex())) {
+            if above.child(b"*").is_ok_and(|wildcard| self.waiting.wildcards.contains(&wildcard)) {
+                return !self.exists(&name);
+            }
+            name = above;
+        }
+        false
+    }
+
+    fn exists(&self, name: &OwnerName) -> bool {
+        let mut asked = QueryName::new();
+        if asked.read(name.as_wire()).is_none() {
+            return false;
+        }
+        let apex = name.label_count() - self.zone.apex().label_count();
+        !matches!(self.zone.lookup(&asked, apex, RecordType::A), Outcome::Negative(Negative::NxDomain))
+    }
+}
+
+impl OtherZone for UnreadNames {
+    fn apex(&self) -> &OwnerName {
+        self.zone.apex()
+    }
+
+    fn soa(&self) -> &Soa {
+        self.zone.soa()
+    }
+
+    fn answer(&self, question: &OtherQuestion<'_>, elsewhere: &mut dyn Elsewhere, records: &mut Records) -> Verdict {
+        match self.other.as_ref().map_or(Verdict::NxDomain, |other| other.answer(question, elsewhere, records)) {
+            Verdict::NxDomain if self.may_have(question.name) => Verdict::Failure,
+            verdict => verdict,
+        }
+    }
+
+    fn awaits_addresses(&self, name: &QueryName) -> bool {
+        OwnerName::from_wire(name.as_wire()).is_ok_and(|name| self.waiting.names.contains(&name))
+    }
+}
+
+/// Makes the `waiting` names fail instead of being denied, or `any` unknown name.
+pub(crate) fn guard(snapshot: Snapshot, any: bool, waiting: &Arc<WaitingNames>) -> Snapshot {
+    if !any && waiting.names.is_empty() {
+        return snapshot;
+    }
+    let zones: Vec<_> = snapshot.zones().filter_map(Zone::authoritative).cloned().collect();
+    zones.into_iter().fold(snapshot, |snapshot, zone| {
+        let other = snapshot.other_zone(zone.apex()).cloned();
+        snapshot.with_other(Arc::new(UnreadNames { zone, any, waiting: waiting.clone(), other }))
+    })
+}

@@ -1,0 +1,77 @@
+//! The start-up that `run` and `serve` share.
+
+use std::{
+    net::{SocketAddr, TcpListener},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, bail};
+use mcdns_admin::Admin;
+use mcdns_core::check::Finding;
+use mcdns_runtime::{Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, State, open_state};
+
+use crate::{
+    settings::{Origin, Settings},
+    telemetry,
+};
+
+/// How long a predecessor may keep its admin port after it has handed over everything else.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
+const BIND_PAUSE: Duration = Duration::from_millis(50);
+
+/// Collects the parts of a server.
+pub(super) struct Builder {
+    pub(super) runtime: RuntimeHandle,
+    pub(super) components: Components,
+    pub(super) admin: Admin,
+    sockets: Sockets,
+    inbox: Inbox,
+}
+
+impl Builder {
+    /// Takes over from a predecessor, if there is one, and opens the state directory.
+    pub(super) fn new(settings: &Settings) -> Result<Self> {
+        let sockets = Sockets::new(settings)?;
+        let setup = Setup { history: settings.history.value, state: open_state(settings)?, ..Setup::default() };
+        let (runtime, inbox) = RuntimeHandle::new();
+        let components = Components { setup, ..Components::default() };
+        Ok(Self { admin: Admin::new(runtime.clone())?, runtime, components, sockets, inbox })
+    }
+
+    /// Starts to answer, and returns the address of the admin port too.
+    pub(super) async fn start(self, settings: &Settings) -> Result<(Runtime, Option<SocketAddr>)> {
+        let mut runtime = Runtime::start(settings, self.sockets, self.components, self.inbox, telemetry::set_level)?;
+        let Some(listener) = bind_admin(settings, runtime.server().took_over()).await? else {
+            return Ok((runtime, None));
+        };
+        let address = listener.local_addr()?;
+        runtime.subscribe(self.admin.serve(listener, runtime.server().server())?);
+        Ok((runtime, Some(address)))
+    }
+}
+
+/// The findings for the start-up summary. Those about the settings are printed earlier.
+pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Finding> {
+    let mut findings = state.findings();
+    findings.retain(|finding| !settings.warnings.contains(finding));
+    findings.dedup();
+    findings
+}
+
+/// Returns `None` if the default address is in use.
+async fn bind_admin(settings: &Settings, took_over: bool) -> Result<Option<TcpListener>> {
+    let (address, deadline) = (settings.admin.value, Instant::now() + HANDOVER_TIMEOUT);
+    loop {
+        match TcpListener::bind(address) {
+            Ok(listener) => return Ok(Some(listener)),
+            Err(_) if took_over && Instant::now() < deadline => tokio::time::sleep(BIND_PAUSE).await,
+            Err(error) if settings.admin.origin == Origin::Default => {
+                tracing::warn!(%address, %error, "admin port disabled: address in use; choose another with --admin");
+                return Ok(None);
+            }
+            Err(error) => bail!(
+                "the admin port {address} cannot be opened: {error}\n  help: choose another with --admin ADDR:PORT"
+            ),
+        }
+    }
+}

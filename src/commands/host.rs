@@ -1,0 +1,90 @@
+//! Connects the watches of a host cluster with its controller.
+
+use std::sync::Arc;
+
+use anyhow::Result;
+use futures::future::BoxFuture;
+use mcdns_admin::host_metrics::{collect_sources, collect_writer};
+use mcdns_api::EndpointItem;
+use mcdns_control::{
+    controller::{Controller, HostEvent, Progress},
+    tokens::{self, SecretRef},
+    writer::KeptEndpoints,
+};
+use mcdns_core::model::ClusterName;
+use mcdns_publish::Leadership;
+use mcdns_sources::{
+    inputs::{EndpointStore, KubernetesSource, RecoveredObjects, WebhookStorage},
+    kubernetes::{self, Batch, Handle, Report, host_client},
+};
+use tokio::sync::mpsc;
+
+use super::daemon::Builder;
+use crate::settings::Settings;
+
+/// Adds the source and the controller. Returns the leadership for publishers, and the storage for the webhook.
+pub(super) async fn add(
+    builder: &mut Builder,
+    settings: &Settings,
+    recovered: RecoveredObjects,
+) -> Result<(Arc<dyn Leadership>, WebhookStorage)> {
+    let kubernetes = &settings.kubernetes;
+    let client = host_client(kubernetes.kubeconfig.value.as_deref(), kubernetes.context.value.as_deref()).await?;
+    let (sender, events) = mpsc::unbounded_channel();
+    let (source, first) = KubernetesSource::open(client.clone(), settings, recovered, move |batch, report| {
+        drop(sender.send(host_event(batch, report)));
+    });
+    let reports = source.handle().reports();
+    builder.admin.metrics.add(move |families| collect_sources(&reports.borrow(), mcdns_runtime::now().0, families));
+
+    let mut controller = Controller::new(settings, builder.runtime.clone(), events);
+    let mut storage = WebhookStorage::ReadOnly;
+    if !kubernetes.host_only.value {
+        let members = Members { handle: source.handle().clone(), namespace: settings.system_namespace.value.clone() };
+        let (reports, endpoints) = controller.start_writing(client, settings, KubernetesSource::ID, Arc::new(members));
+        builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
+        storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
+    }
+    let leadership = controller.leadership();
+    builder.components.setup.replicated = true;
+    builder.components.add_source((source, first));
+    builder.components.subscribers.push(Box::new(controller));
+    Ok((leadership, storage))
+}
+
+fn host_event(batch: Option<Batch>, report: &Report) -> HostEvent {
+    let Some(batch) = batch else {
+        return HostEvent::Health { lost: report.host.is_lost(), refused: report.host.is_refused() };
+    };
+    let kubernetes::Progress { host, whole, stands, unread, .. } = batch.progress;
+    HostEvent::Batch(batch.standings, batch.verdicts, Progress { host, whole, complete: stands, unread })
+}
+
+/// The members whose tokens are renewed.
+struct Members {
+    handle: Arc<Handle>,
+    namespace: String,
+}
+
+impl tokens::Members for Members {
+    fn secrets(&self) -> Vec<(ClusterName, SecretRef)> {
+        let secrets = self.handle.member_secrets().into_iter();
+        secrets.map(|(name, secret)| (name, SecretRef { namespace: self.namespace.clone(), name: secret })).collect()
+    }
+
+    fn client(&self, cluster: &ClusterName) -> Option<kube::Client> {
+        self.handle.member_client(cluster)
+    }
+}
+
+struct Endpoints(KeptEndpoints);
+
+impl EndpointStore for Endpoints {
+    fn unavailable(&self) -> Option<String> {
+        self.0.not_here()
+    }
+
+    fn write(&self, objects: Vec<(String, Vec<EndpointItem>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)> {
+        Box::pin(self.0.reconcile(objects))
+    }
+}

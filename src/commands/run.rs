@@ -1,0 +1,166 @@
+//! `mcdns run`: connects the sources and publishers of the settings to the runtime.
+
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+
+use anyhow::{Result, ensure};
+use mcdns_admin::webhook_metrics::collect_webhook;
+use mcdns_core::model::Kind;
+use mcdns_publish::{Destination, Leadership};
+use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
+use mcdns_sources::inputs::{
+    DirectorySource, HostsSource, RecoveredObjects, ResolverSource, SkyDnsSource, StaticRecords, WebhookSource,
+    WebhookStorage, hosts_file,
+};
+
+use super::{
+    Outcome,
+    daemon::{Builder, initial_findings},
+    host,
+    publishers::destinations,
+    say_ignored,
+};
+use crate::{
+    output::{Output, Paint},
+    settings::Settings,
+};
+
+/// Runs until a signal ends it. `hints` gets the admin address and returns further lines for the start-up summary.
+pub(super) fn run(
+    settings: &Settings,
+    output: Output,
+    hints: impl FnOnce(Option<SocketAddr>) -> Vec<String>,
+) -> Result<Outcome> {
+    tokio::runtime::Runtime::new()?.block_on(async {
+        let mut builder = Builder::new(settings)?;
+        let progress = output.progress("reading the sources");
+        let (leadership, ignored) = add_sources(&mut builder, settings).await?;
+        // Settings with a refused entry do not get here.
+        let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
+        let to: Vec<String> = destinations.iter().map(describe).collect();
+        if let Some(manager) = settings.publish.value.manager.clone() {
+            let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership);
+            builder.components.subscribers.push(Box::new(publishers));
+        }
+        builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
+        progress.set_message("computing names");
+        let store = builder.runtime.store().clone();
+        let (runtime, admin) = builder.start(settings).await?;
+        progress.finish_and_clear();
+        let announce = |state: &State, server: &DnsServer| {
+            output.findings(&initial_findings(state, settings));
+            say_ignored(output, &ignored);
+            let mut zones: Vec<String> = store.load().zones().map(|zone| zone.apex().to_string()).collect();
+            zones.sort();
+            let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
+            let mut facts =
+                vec![("serving", format!("{zones}: {}", plural(state.engine().record_keys().count(), "record")))];
+            facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
+            facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
+            facts.extend(admin.map(|admin| ("admin", format!("http://{admin}/readyz"))));
+            print_summary(&facts, state, server, hints(admin), output);
+        };
+        Box::pin(runtime.run(announce)).await;
+        Ok(Outcome::Fine)
+    })
+}
+
+/// Opens all sources. Returns the leadership if there is an election, and the ignored objects by kind.
+async fn add_sources(
+    builder: &mut Builder,
+    settings: &Settings,
+) -> Result<(Option<Arc<dyn Leadership>>, BTreeMap<String, u64>)> {
+    let (directory, has_keys) = (settings.directory.value.as_deref(), !settings.skydns.endpoints.value.is_empty());
+    let by_default = directory.is_none() && (!has_keys || settings.kubernetes.is_mentioned);
+    let kubernetes = settings.kubernetes.enabled.value.unwrap_or(by_default);
+    ensure!(
+        kubernetes || directory.is_some() || has_keys || settings.webhook.is_on() || !settings.zones.is_empty(),
+        "sources.kubernetes.enabled is false and there is no other source\n  \
+         help: set sources.directory, sources.skydns, webhook.zones or serve.zones"
+    );
+
+    // Each source gets only its own recovered objects, because it reports any other as deleted.
+    let state = builder.components.setup.state.as_ref();
+    let recovered = state.iter().flat_map(|(_, recovered)| recovered.objects.iter().cloned());
+    let recovered = recovered.filter(|(key, _)| !(settings.webhook.is_on() && WebhookSource::owns(key)));
+    let (addresses, objects): (RecoveredObjects, RecoveredObjects) =
+        recovered.partition(|(key, _)| key.kind == Kind::HostAddresses);
+    let (of_files, of_host): (RecoveredObjects, RecoveredObjects) =
+        objects.into_iter().partition(|(_, object)| directory.is_some() && (!kubernetes || object.origin.is_some()));
+
+    let records = StaticRecords::open(settings, state);
+    let components = &mut builder.components;
+    components.setup.options = Some(records.0.options());
+    components.add_source(records);
+    if let Some(keys) = SkyDnsSource::open(&settings.skydns)? {
+        builder.admin.releases = Some(keys.0.releases());
+        components.add_source(keys);
+    }
+    let (mut hosts, mut ignored) = (hosts_file(settings, directory), BTreeMap::new());
+    if let Some(path) = directory {
+        components.setup.expects_objects = !kubernetes;
+        components.setup.overlay = kubernetes.then(|| Overlay::new(DirectorySource::ID, &of_files, &of_host));
+        let (source, first) = DirectorySource::open(path, settings, of_files)?;
+        // An unreadable directory still has the hosts file that it had before the restart.
+        let file = path.join("hosts");
+        let mut origins = addresses.iter().filter_map(|(_, object)| object.origin.as_ref());
+        if first.status.as_ref().is_some_and(|status| status.lost)
+            && origins.any(|origin| *origin.file == *file.to_string_lossy())
+        {
+            hosts.get_or_insert(file);
+        }
+        ignored.clone_from(&source.ignored);
+        components.add_source((source, first));
+    }
+    if let Some(file) = hosts {
+        components.add_source(HostsSource::open(&file, addresses)?);
+    } else {
+        let (resolver, host_names) = ResolverSource::start(addresses);
+        components.sources.push(Box::new(resolver));
+        components.subscribers.push(Box::new(host_names));
+    }
+    let (leadership, storage) =
+        if kubernetes { Some(host::add(builder, settings, of_host).await?) } else { None }.unzip();
+    if settings.webhook.is_on() {
+        let webhook =
+            WebhookSource::bind(settings, builder.runtime.clone(), storage.unwrap_or(WebhookStorage::Local)).await?;
+        let report = webhook.report.clone();
+        builder
+            .admin
+            .metrics
+            .add(move |families| collect_webhook(&report.counts(), report.findings().borrow().len(), families));
+        builder.components.sources.push(Box::new(webhook));
+    }
+    Ok((leadership, ignored))
+}
+
+fn describe(destination: &Destination) -> String {
+    let zones: Vec<String> = destination.zones.iter().map(ToString::to_string).collect();
+    format!("{} ({})", destination.publisher.name(), zones.join(", "))
+}
+
+/// Prints what is served and how to query it.
+fn print_summary(facts: &[(&str, String)], state: &State, server: &DnsServer, hints: Vec<String>, output: Output) {
+    if output.is_log() {
+        // Both streams of a pod end in one log, in which every line has to be JSON.
+        let facts: Vec<String> = facts.iter().map(|(word, fact)| format!("{word} {fact}")).collect();
+        output.say(&facts.join(" "));
+        return;
+    }
+    let mut lines: Vec<String> = facts.iter().map(|(word, fact)| format!("{word:>7} {fact}")).collect();
+    lines[0] = lines[0].replacen("serving", &output.paint(Paint::Strong, "serving"), 1);
+    if let Some(address) = server.server().addresses().first() {
+        let digs = state.engine().example_names();
+        if !digs.is_empty() {
+            lines.push("try:".to_owned());
+        }
+        for (level, name) in digs {
+            lines.push(format!("  dig @{} -p {} {name}  # {level}", address.ip(), address.port()));
+        }
+    }
+    lines.extend(hints);
+    lines.push(String::new());
+    // What the program was started for is not a log line; it is printed once, on standard output.
+    if output.print(&lines.join("\n")).is_err() {
+        tracing::warn!("standard output is closed");
+    }
+}

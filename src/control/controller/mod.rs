@@ -1,0 +1,328 @@
+//! The subscriber that keeps the host cluster up to date while this replica is the leader.
+
+mod gate;
+mod leadership;
+mod records;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    sync::Arc,
+    time::Instant,
+};
+
+use futures::future::BoxFuture;
+use mcdns_api::{Condition, StandingChange, StandingKind};
+use mcdns_config::Settings;
+use mcdns_core::{
+    health::Verdict,
+    model::{ClusterName, NamespacedName, RecordKey},
+};
+use mcdns_runtime::{
+    Commit, Input, Role, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, changed, sleep_until,
+};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinHandle,
+};
+
+use crate::{
+    Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, lease, member_conditions, tokens,
+    writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
+};
+use gate::Gate;
+use records::DesiredRecords;
+
+/// What the watches report beside their observations.
+#[derive(Debug)]
+pub enum HostEvent {
+    /// Changes of the objects that mcdns writes, probe results, and the progress of the initial sync.
+    Batch(Vec<StandingChange>, Vec<(ClusterName, Option<Verdict>)>, Progress),
+    /// The state of the watches has changed.
+    Health {
+        /// The host cannot be read.
+        lost: bool,
+        /// A CRD or a permission is missing.
+        refused: bool,
+    },
+}
+
+/// How much of the federation has been read.
+#[derive(Debug)]
+pub struct Progress {
+    /// Every kind that records depend on has been listed.
+    pub host: bool,
+    /// Every kind of the host has been listed.
+    pub whole: bool,
+    /// Written kinds whose existing objects have all been reported.
+    pub complete: Vec<StandingKind>,
+    /// New members that have not been read yet.
+    pub unread: BTreeSet<ClusterName>,
+}
+
+/// Decides the [`Role`] of this replica, and passes commits on to the writer.
+pub struct Controller {
+    runtime: RuntimeHandle,
+    events: mpsc::UnboundedReceiver<HostEvent>,
+    gate: Gate,
+    leadership: watch::Receiver<Leadership>,
+    /// `None` with `hostOnly`.
+    writing: Option<Writing>,
+    host_lost: bool,
+    /// What was last reported to the runtime.
+    reported: (Role, Vec<String>),
+}
+
+/// The tasks that write, and what they were last given.
+struct Writing {
+    lease: LeaseHandle,
+    writer: WriterHandle,
+    tokens: JoinHandle<()>,
+    desired: Arc<DesiredRecords>,
+    /// The Lease, which gets the Events about the host as a whole.
+    lease_object: Regarding,
+    term: Option<u64>,
+    complete: Vec<StandingKind>,
+    domains: BTreeMap<NamespacedName, Vec<Condition>>,
+    members: BTreeMap<ClusterName, Vec<Condition>>,
+    held: BTreeSet<RecordKey>,
+}
+
+impl Controller {
+    /// A controller that writes nothing. Each of `events` must arrive before the commit that it belongs to.
+    pub fn new(settings: &Settings, runtime: RuntimeHandle, events: mpsc::UnboundedReceiver<HostEvent>) -> Self {
+        let (gate, leadership) =
+            (Gate::new(settings.grace.value), watch::channel(Leadership::Follower { holder: None }).1);
+        Self {
+            runtime,
+            events,
+            gate,
+            leadership,
+            writing: None,
+            host_lost: false,
+            reported: (Role::default(), Vec::new()),
+        }
+    }
+
+    /// Joins the leader election and starts the writer. `source` is the source that watches the host. Returns the
+    /// writer's reports, and the store for the webhook's records.
+    pub fn start_writing(
+        &mut self,
+        client: kube::Client,
+        settings: &Settings,
+        source: SourceId,
+        members: Arc<dyn tokens::Members>,
+    ) -> (watch::Receiver<WriterReport>, KeptEndpoints) {
+        let (kubernetes, namespace) = (&settings.kubernetes, &settings.system_namespace.value);
+        // A configured identity may be used by several processes, so it is made unique.
+        let identity = lease::unique(&kubernetes.lease_identity.value.clone().unwrap_or_else(machine));
+        let duration = kubernetes.lease_duration.value;
+        let options = LeaseOptions {
+            name: kubernetes.lease_name.value.clone(),
+            duration,
+            // The proportions of Kubernetes' own controllers.
+            renew_deadline: duration * 2 / 3,
+            retry: duration * 2 / 15,
+            stage: self.gate.stage(),
+            ..LeaseOptions::new(namespace, &identity)
+        };
+        let lease = lease::spawn(client.clone(), options);
+        let leadership = lease.leadership.clone();
+        let recorder = events::recorder(client.clone(), &identity, leadership.clone());
+        let groups = settings.dns_endpoint_groups.value.clone();
+        let desired = Arc::new(DesiredRecords {
+            runtime: self.runtime.clone(),
+            source,
+            groups: groups.into(),
+            stage: self.gate.stage(),
+        });
+        let options = WriterOptions {
+            lease: kubernetes.lease_name.value.clone(),
+            endpoint_groups: settings.dns_endpoint_groups.value.clone(),
+            // A written condition counts for three periods.
+            probe_refresh: kubernetes.period.value * 2,
+            ..WriterOptions::new(namespace)
+        };
+        let writer = writer::spawn(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
+        let reports = writer.report();
+        self.writing = Some(Writing {
+            lease,
+            writer,
+            tokens: tokio::spawn(tokens::keep_renewed(client.clone(), members, leadership.clone(), recorder)),
+            desired,
+            lease_object: Regarding::lease(namespace, &kubernetes.lease_name.value),
+            term: None,
+            complete: Vec::new(),
+            domains: BTreeMap::new(),
+            members: BTreeMap::new(),
+            held: BTreeSet::new(),
+        });
+        self.leadership = leadership.clone();
+        (reports, KeptEndpoints::new(client, leadership, namespace))
+    }
+
+    /// The Lease, for publishers.
+    pub fn leadership(&self) -> Arc<dyn mcdns_publish::Leadership> {
+        Arc::new(leadership::Lease(self.leadership.clone()))
+    }
+
+    fn handle(&mut self, event: HostEvent) {
+        match event {
+            HostEvent::Batch(standings, verdicts, progress) => {
+                if let Some(Writing { writer, complete, .. }) = &mut self.writing {
+                    writer.stands(standings);
+                    writer.verdicts(verdicts);
+                    let new: Vec<_> =
+                        progress.complete.iter().filter(|kind| !complete.contains(kind)).copied().collect();
+                    if !new.is_empty() {
+                        writer.stands_complete(&new);
+                        complete.extend(new);
+                    }
+                }
+                if progress.host && !self.gate.has_listed() {
+                    self.runtime.send(Input::Refresh(BTreeSet::new()));
+                }
+                self.gate.update(progress, Instant::now());
+            }
+            HostEvent::Health { lost, refused } => {
+                self.host_lost = lost;
+                if refused {
+                    self.gate.refused();
+                }
+            }
+        }
+    }
+
+    /// One line for each reason why something is not written.
+    fn problems(&self) -> Vec<String> {
+        let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.is_shut() && !self.host_lost) else {
+            return Vec::new();
+        };
+        match &*self.leadership.borrow() {
+            Leadership::Unknown(why) => vec![format!("nothing is written without the leader lease: {why}")],
+            Leadership::Holder { .. } => {
+                let report = writing.writer.report();
+                report.borrow().problems.iter().map(|(kind, why)| format!("{kind} cannot be written: {why}")).collect()
+            }
+            Leadership::Follower { .. } => Vec::new(),
+        }
+    }
+}
+
+impl Subscriber for Controller {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        let was_open = self.gate.is_open();
+        while let Ok(event) = self.events.try_recv() {
+            self.handle(event);
+        }
+        let opened = self.gate.try_open(Instant::now());
+        let leadership = self.leadership.borrow().clone();
+        let role = Role { leads: leadership.may_write().is_some(), may_publish: self.gate.is_open_for_zones() };
+        if let Some(writing) = &mut self.writing {
+            let updates = if was_open { &commit.updates[..] } else { &[] };
+            for update in updates {
+                writing.writer.touch(update.records.iter().cloned(), Urgency::Answers);
+            }
+            if opened || updates.iter().any(|update| update.all_records) {
+                writing.writer.touch(state.engine().record_keys().cloned(), Urgency::Status);
+            }
+            if !commit.statuses.is_empty() {
+                writing.writer.touch(commit.statuses.iter().cloned(), Urgency::Status);
+            }
+            writing.send_events(commit, state, leadership.epoch().filter(|_| role.leads));
+            if commit.review && self.gate.has_listed() {
+                writing.update_conditions(state);
+            }
+            if role.leads && !commit.serials.is_empty() {
+                writing.write_serials(commit, state);
+            }
+        }
+        let stale = self.problems();
+        if (role, &stale) != (self.reported.0, &self.reported.1) {
+            self.reported = (role, stale.clone());
+            self.runtime.send(Input::Role(role));
+            self.runtime.report(SourceId("writer"), SourceStatus { stale, ..SourceStatus::default() });
+        }
+    }
+
+    fn wake(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let now = Instant::now();
+            tokio::select! {
+                () = changed(&mut self.leadership) => {}
+                () = sleep_until(self.gate.until_next(now).map(|wait| now + wait)) => {}
+            }
+        })
+    }
+
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            if let Some(Writing { lease, writer, tokens, .. }) = self.writing.take() {
+                tokens.abort();
+                writer.stop().await;
+                lease.release().await;
+            }
+        })
+    }
+}
+
+impl Writing {
+    /// Reports new findings as Events while this replica leads, and all of them at the start of a `term`.
+    fn send_events(&mut self, commit: &Commit, state: &State, term: Option<u64>) {
+        let sources = [SourceId::ENGINE, SourceId::PUBLISHERS, self.desired.source];
+        let findings: Vec<_> = match std::mem::replace(&mut self.term, term) {
+            _ if term.is_none() => return,
+            before if before == term => {
+                commit.new_findings.iter().filter(|new| sources.contains(&new.0)).map(|new| &new.1).collect()
+            }
+            _ => sources.into_iter().flat_map(|source| state.findings_of(source)).collect(),
+        };
+        // A finding with a position is about a file, not about an object in the host.
+        let findings = findings.into_iter().filter(|finding| finding.place.is_none());
+        findings
+            .filter_map(|finding| Notice::of(finding, &self.lease_object))
+            .for_each(|notice| self.writer.tell(notice));
+    }
+
+    /// Queues the changed conditions of Domains and members.
+    fn update_conditions(&mut self, state: &State) {
+        let domains = replace(&mut self.domains, self.desired.domain_conditions(state));
+        if !domains.is_empty() {
+            self.writer.domains(domains);
+        }
+        let members = replace(&mut self.members, member_conditions(state.engine()));
+        if !members.is_empty() {
+            self.writer.members(members);
+        }
+        let held = state.engine().held_records();
+        if held != self.held {
+            self.writer.hold(held.difference(&self.held).cloned());
+            self.held = held;
+        }
+    }
+
+    /// Queues SOA serials for writing to Domains.
+    fn write_serials(&self, commit: &Commit, state: &State) {
+        let zones = commit.serials.iter().map(|(domain, published)| PublishedZone {
+            domain: NamespacedName::new(&state.engine().options().system_namespace, domain),
+            serial: published.serial.0,
+            digest: published.digest_text(),
+        });
+        self.writer.publish(zones.collect());
+    }
+}
+
+/// Replaces a map. Returns new and changed entries with their value, and removed ones without.
+fn replace<K: Ord + Clone, V: PartialEq + Clone>(map: &mut BTreeMap<K, V>, new: BTreeMap<K, V>) -> Vec<(K, Option<V>)> {
+    let before = std::mem::replace(map, new);
+    let removed = before.keys().filter(|key| !map.contains_key(*key)).map(|key| (key.clone(), None));
+    let changed = map.iter().filter(|(key, value)| before.get(*key) != Some(*value));
+    removed.chain(changed.map(|(key, value)| (key.clone(), Some(value.clone())))).collect()
+}
+
+/// The name of the machine (of the pod).
+fn machine() -> String {
+    let name = std::env::var("HOSTNAME").ok().filter(|name| !name.is_empty());
+    let name = name.or_else(|| Some(fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned()));
+    name.filter(|name| !name.is_empty()).unwrap_or_else(|| "mcdns".to_owned())
+}

@@ -1,0 +1,104 @@
+//! What the host should contain, read from the runtime.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_api::Condition;
+use mcdns_core::{
+    check::Diagnostic,
+    model::{NamespacedName, RecordKey},
+};
+use mcdns_publish::PublishedCondition;
+use mcdns_runtime::{RuntimeHandle, SourceId, State};
+use tokio::sync::watch;
+
+use crate::{Desired, RecordObjects, Stage, domain_conditions, record_objects, refuse_domain, refused_record};
+
+#[derive(Clone)]
+pub(super) struct DesiredRecords {
+    pub(super) runtime: RuntimeHandle,
+    /// The source that watches the host.
+    pub(super) source: SourceId,
+    /// The API groups that DNSEndpoints are written in.
+    pub(super) groups: Arc<[String]>,
+    pub(super) stage: watch::Receiver<Stage>,
+}
+
+impl DesiredRecords {
+    /// The conditions of all Domains, including those of their zones at publishers.
+    pub(super) fn domain_conditions(&self, state: &State) -> BTreeMap<NamespacedName, Vec<Condition>> {
+        let mut domains = domain_conditions(state.engine());
+        for (name, conditions) in &mut domains {
+            let Some((apex, publishing)) = state.engine().apex_of(&name.name).zip(self.runtime.publishing()) else {
+                continue;
+            };
+            let generation = conditions.first().and_then(|one| one.observed_generation);
+            let published = publishing.zone_conditions(apex).into_iter().map(published_condition);
+            conditions.extend(published.map(|one| Condition { observed_generation: generation, ..one }));
+        }
+        for finding in state.findings_of(self.source) {
+            if let Some(name) = finding.refused_domain() {
+                refuse_domain(domains.entry(name).or_default(), &finding.reason(), &finding.summary());
+            }
+        }
+        domains
+    }
+
+    fn render(&self, key: &RecordKey, state: &State) -> Option<RecordObjects> {
+        let engine = state.engine();
+        if engine.object(key).is_some_and(|record| record.origin.is_some()) {
+            // A record from a file has nothing to write to.
+            return None;
+        }
+        let published = self.runtime.publishing().map(|publishing| publishing.conditions(&engine.names_of_record(key)));
+        let objects = record_objects(
+            engine,
+            key,
+            &self.groups,
+            published.into_iter().flatten().map(published_condition).collect(),
+        );
+        match state.findings_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {
+            Some(refusal) => Some(refused_record(objects, key, &refusal.reason(), &refusal.summary())),
+            None => objects,
+        }
+    }
+
+    /// `None` until enough has been read; until then, records in the host stay as they are.
+    fn view<T: Send + 'static>(&self, read: impl FnOnce(&Self, &State) -> T + Send + 'static) -> Option<T> {
+        let this = self.is_complete().then(|| self.clone())?;
+        self.runtime.blocking_view(move |state| read(&this, state))
+    }
+}
+
+impl Desired for DesiredRecords {
+    fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
+        let key = key.clone();
+        self.view(move |this, state| this.render(&key, state))?
+    }
+
+    fn record_keys(&self) -> Vec<RecordKey> {
+        let keys = self.view(|this, state| {
+            let refused = state.findings_of(this.source).iter().filter_map(Diagnostic::refused_record);
+            refused.chain(state.engine().record_keys().cloned()).collect::<BTreeSet<_>>()
+        });
+        keys.into_iter().flatten().collect()
+    }
+
+    fn is_complete(&self) -> bool {
+        *self.stage.borrow() == Stage::Open && self.runtime.is_running()
+    }
+}
+
+/// The condition of a record or a zone at a publisher, without times.
+fn published_condition((kind, condition): (String, PublishedCondition)) -> Condition {
+    Condition {
+        last_transition_time: None,
+        message: condition.message,
+        observed_generation: None,
+        reason: condition.reason.to_owned(),
+        status: condition.status.to_owned(),
+        kind,
+    }
+}

@@ -1,0 +1,47 @@
+//! How results leave the runtime.
+
+use std::{collections::BTreeSet, future, time::Duration};
+
+use futures::future::BoxFuture;
+use mcdns_core::{check::Diagnostic, model::RecordKey, records::Update};
+
+use crate::{Published, SourceId, State};
+
+/// The result of one step. Its changes are already served.
+#[derive(Debug, Default)]
+pub struct Commit {
+    /// True for the first commit, which has everything that was recovered or read at start-up.
+    pub initial: bool,
+    /// What the engine computed, in order.
+    pub updates: Vec<Update>,
+    /// Further records whose status may have changed.
+    pub statuses: BTreeSet<RecordKey>,
+    /// Findings that were not reported before.
+    pub new_findings: Vec<(SourceId, Diagnostic)>,
+    /// True at most every two seconds after changes: the time for work whose cost grows with the number of records.
+    pub review: bool,
+    /// Generations that the leader must write to Domains, by Domain name.
+    pub serials: Vec<(String, Published)>,
+    /// True if an internal error kept a change from being served.
+    pub failed: bool,
+    /// How long the step took. The event loop sets this.
+    pub duration: Duration,
+    /// The time from reading the change to serving it. The event loop sets this.
+    pub latency: Duration,
+}
+
+/// A component that acts on commits. It reports back with [`RuntimeHandle::send`](crate::RuntimeHandle::send).
+pub trait Subscriber: Send {
+    /// Called on the runtime's thread after every step; it must not block.
+    fn commit(&mut self, commit: &Commit, state: &State);
+
+    /// Completes when the subscriber needs a commit although no source has changed. Dropping it must lose nothing.
+    fn wake(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(future::pending())
+    }
+
+    /// Called once at shutdown, after the last commit.
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(future::ready(()))
+    }
+}

@@ -1,0 +1,299 @@
+//! Connects the state machine to sources, subscribers, time and signals.
+
+use std::{
+    future::pending,
+    panic::AssertUnwindSafe,
+    time::{Duration, Instant},
+};
+
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, select_all},
+};
+use mcdns_config::Settings;
+use tokio::{
+    signal::unix::{Signal, SignalKind, signal},
+    sync::mpsc,
+};
+use tracing::field::Empty;
+
+use crate::{
+    Change, Commit, DnsServer, Inbox, Input, Setup, Sockets, Source, SourceEvent, SourceId, SourceStatus, StartError,
+    State, Subscriber, error_chain, faults,
+    handle::Request,
+    handover::{HandoverRequest, HandoverSender},
+    now, open_state,
+    reload::Reload,
+    sleep_until,
+};
+
+/// Pause after an internal error, so that one that repeats does not fill the log and a core.
+const ERROR_PAUSE: Duration = Duration::from_secs(1);
+/// Pause between attempts to reopen the state directory, which a failed successor may hold for a moment.
+const REOPEN_PAUSE: Duration = Duration::from_millis(100);
+/// Pause between attempts to write a zone copy.
+const SAVE_PAUSE: Duration = Duration::from_secs(5);
+
+/// What a command plugs into the runtime.
+#[derive(Default)]
+pub struct Components {
+    /// The initial state.
+    pub setup: Setup,
+    /// Polled in turn.
+    pub sources: Vec<Box<dyn Source>>,
+    /// Called in order.
+    pub subscribers: Vec<Box<dyn Subscriber>>,
+}
+
+impl Components {
+    /// Adds a source with its first event.
+    pub fn add_source(&mut self, (source, first): (impl Source + 'static, SourceEvent)) {
+        self.sources.push(Box::new(source));
+        self.setup.events.push(first);
+    }
+}
+
+/// A DNS server with the state that it serves.
+pub struct Runtime {
+    state: State,
+    sources: Vec<Box<dyn Source>>,
+    subscribers: Vec<Box<dyn Subscriber>>,
+    inbox: Inbox,
+    reload: Reload,
+    // Before the server, whose handover thread may be waiting for this channel when both are dropped.
+    handover: mpsc::Receiver<HandoverRequest>,
+    server: DnsServer,
+    /// SIGINT, SIGTERM and SIGHUP.
+    signals: [Signal; 3],
+    reopen_at: Option<Instant>,
+    save_at: Option<Instant>,
+    /// The initial commit, until subscribers have it.
+    initial: Option<Commit>,
+}
+
+impl Runtime {
+    /// Computes the first answers and starts the DNS server. `set_log_level` is called when a reload changes the level.
+    pub fn start(
+        settings: &Settings,
+        sockets: Sockets,
+        components: Components,
+        inbox: Inbox,
+        set_log_level: fn(&str) -> Result<(), String>,
+    ) -> Result<Self, StartError> {
+        let Components { mut setup, sources, subscribers } = components;
+        inbox.store.transfers().set_limits(settings.transfer_limits);
+        let mut reload = Reload::new(settings, inbox.store.transfers(), set_log_level);
+        setup.events.push(settings_event(&reload));
+        let (state, commit) = State::start(setup, inbox.store.clone(), now());
+        if commit.failed {
+            return Err(StartError::Internal);
+        }
+        publish_status(&state, &mut reload, &inbox);
+        // Until here there is nothing to shut down, and a signal may simply end the process.
+        let listen = |kind| signal(kind).map_err(StartError::Signals);
+        let signals =
+            [listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?, listen(SignalKind::hangup())?];
+        let (sender, handover) = mpsc::channel(1);
+        let server = sockets.start(settings, &inbox.store, reload.policy(), HandoverSender(sender))?;
+        Ok(Self {
+            state,
+            sources,
+            subscribers,
+            inbox,
+            reload,
+            handover,
+            server,
+            signals,
+            reopen_at: None,
+            save_at: None,
+            initial: Some(commit),
+        })
+    }
+
+    /// The DNS server.
+    pub fn server(&self) -> &DnsServer {
+        &self.server
+    }
+
+    /// Adds a subscriber that needs the running server. Call it before [`Runtime::run`].
+    pub fn subscribe(&mut self, subscriber: impl Subscriber + 'static) {
+        self.subscribers.push(Box::new(subscriber));
+    }
+
+    /// Runs until a signal or a successor ends the process. `announce` is called once everything has started.
+    ///
+    /// Run this with `block_on`, not as a task: worker threads may block on views.
+    pub async fn run(mut self, announce: impl FnOnce(&State, &DnsServer)) {
+        if let Some(commit) = self.initial.take() {
+            self.fan_out(&commit);
+        }
+        announce(&self.state, &self.server);
+        self.save_copies();
+        loop {
+            match AssertUnwindSafe(self.turn()).catch_unwind().await {
+                Ok(true) => {}
+                Ok(false) => break,
+                // Not a Tokio timer: the workers that drive it may be waiting for a view.
+                Err(_) => std::thread::sleep(ERROR_PAUSE),
+            }
+        }
+        self.shut_down().await;
+    }
+
+    /// Waits for one event and handles it. Returns false if the process must end.
+    async fn turn(&mut self) -> bool {
+        let (active, time) = (!self.state.is_paused(), now());
+        let wait =
+            self.state.next_deadline(time).map(|at| u64::try_from(at.0.saturating_sub(time.0)).unwrap_or_default());
+        let deadline = wait.and_then(|wait| Instant::now().checked_add(Duration::from_millis(wait)));
+        let [interrupt, terminate, hangup] = &mut self.signals;
+        tokio::select! {
+            _ = interrupt.recv() => return false,
+            _ = terminate.recv() => return false,
+            () = self.server.taken_over() => return false,
+            _ = hangup.recv(), if active => self.reload(),
+            Some(request) = self.handover.recv() => self.hand_over(request),
+            Some(request) = self.inbox.requests.recv() => self.answer(request),
+            (event, index) = first(self.sources.iter_mut().map(|source| source.next())), if active => {
+                // A busy source must not starve those after it.
+                self.sources.rotate_left(index + 1);
+                self.step(Input::Source(event));
+            }
+            _ = first(self.subscribers.iter_mut().map(|subscriber| subscriber.wake())) => drop(self.step(Input::Tick)),
+            () = sleep_until(deadline) => drop(self.step(Input::Tick)),
+            () = sleep_until(self.reopen_at), if active => self.resume(),
+            () = sleep_until(self.save_at) => self.save_copies(),
+            () = sleep_until(Some(self.server.next_certificate_check)) => self.server.check_certificates(),
+        }
+        true
+    }
+
+    fn answer(&mut self, request: Request) {
+        match request {
+            Request::Command(input, reply) => reply(&self.step(input), &self.state),
+            Request::View(read) => drop(faults::survive(|| read(&self.state))),
+        }
+    }
+
+    fn step(&mut self, mut input: Input) -> Commit {
+        let (started, mut span) = (Instant::now(), tracing::Span::none());
+        let (mut read_at, mut on_applied, mut has_copies) = (started, None, false);
+        if let Input::Source(event) = &mut input {
+            (read_at, on_applied) = (event.read_at.unwrap_or(started), event.on_applied.take());
+            has_copies = event.changes.iter().any(|change| matches!(change, Change::Zones(_) | Change::Backup(..)));
+            if let Some(Change::Objects(objects, _)) = event.changes.first() {
+                span = tracing::debug_span!("observe", observations = objects.len(), names = Empty, reason = Empty);
+            }
+        }
+        let commit = span.in_scope(|| faults::survive(|| self.state.step(input, now())));
+        let mut commit = commit.unwrap_or_else(|| Commit { failed: true, ..Commit::default() });
+        (commit.duration, commit.latency) = (started.elapsed(), read_at.elapsed());
+        if let Some(update) = commit.updates.first().filter(|update| !span.is_disabled() && !update.changes.is_empty())
+        {
+            span.record("names", update.changes.len()).record("reason", update.reason());
+        }
+        publish_status(&self.state, &mut self.reload, &self.inbox);
+        if let Some(on_applied) = on_applied {
+            on_applied(!commit.failed);
+        }
+        self.fan_out(&commit);
+        if has_copies {
+            self.save_copies();
+        }
+        if commit.failed {
+            std::thread::sleep(ERROR_PAUSE);
+        }
+        commit
+    }
+
+    fn save_copies(&mut self) {
+        self.save_at = (!self.state.catalog.save_copies()).then(|| Instant::now() + SAVE_PAUSE);
+    }
+
+    fn fan_out(&mut self, commit: &Commit) {
+        for subscriber in &mut self.subscribers {
+            faults::survive(|| subscriber.commit(commit, &self.state));
+        }
+    }
+
+    /// Rereads the settings, and lets the sources reread their files.
+    fn reload(&mut self) {
+        self.reload.read(self.server.server());
+        self.step(Input::Source(settings_event(&self.reload)));
+        let events: Vec<_> =
+            self.sources.iter_mut().filter_map(|source| source.reload(self.reload.settings())).collect();
+        for event in events {
+            self.step(Input::Source(event));
+        }
+    }
+
+    fn hand_over(&mut self, request: HandoverRequest) {
+        match request {
+            HandoverRequest::Release(reply) => {
+                let released = self.state.release().map_err(|error| error_chain(&error));
+                // Subscribers stop publishing before the successor starts.
+                self.step(Input::Tick);
+                tracing::info!("handing over to a new process; watches paused");
+                // If the successor is gone, a request to resume follows.
+                let _ = reply.send(released);
+            }
+            HandoverRequest::Resume => {
+                self.resume();
+                tracing::warn!("handover failed; watches resumed");
+            }
+        }
+    }
+
+    fn resume(&mut self) {
+        let reopened = open_state(self.reload.settings());
+        match &reopened {
+            Ok(Some(_)) => tracing::info!("state directory reopened"),
+            Ok(None) => {}
+            Err(error) => tracing::debug!(error = error_chain(error), "the state directory cannot be reopened yet"),
+        }
+        self.reopen_at = reopened.is_err().then(|| Instant::now() + REOPEN_PAUSE);
+        self.state.resume(reopened.ok().flatten());
+        self.step(Input::Tick);
+        self.save_copies();
+    }
+
+    async fn shut_down(mut self) {
+        // From now on a successor is refused, instead of waiting for a loop that has ended.
+        drop(self.handover);
+        drop(self.sources);
+        for mut subscriber in self.subscribers {
+            // Views are answered while anything can still write, so that no record looks deleted.
+            let mut stopped = subscriber.stop();
+            loop {
+                tokio::select! {
+                    () = &mut stopped => break,
+                    Some(request) = self.inbox.requests.recv() => if let Request::View(read) = request {
+                        faults::survive(|| read(&self.state));
+                    },
+                }
+            }
+        }
+        self.inbox.requests.close();
+        while self.inbox.requests.recv().await.is_some() {}
+        self.server.stop();
+        if let Err(error) = self.state.release() {
+            tracing::error!(error = error_chain(&error), "the state directory could not be closed");
+        }
+    }
+}
+
+fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
+    let status = state.status(now());
+    reload.set_condition(status.condition);
+    inbox.status.send_replace(status);
+}
+
+fn settings_event(reload: &Reload) -> SourceEvent {
+    SourceEvent::new(SourceId::SETTINGS, Vec::new(), Some(SourceStatus::with_findings(reload.findings().to_vec())))
+}
+
+/// The output and the index of the first future to complete.
+async fn first<'f, T: Send + 'f>(futures: impl Iterator<Item = BoxFuture<'f, T>>) -> (T, usize) {
+    let (output, index, _) = select_all(futures.chain([pending().boxed()])).await;
+    (output, index)
+}

@@ -1,0 +1,100 @@
+//! Access to the runtime from other tasks and threads.
+
+use std::sync::{Arc, OnceLock};
+
+use mcdns_publish::Publishing;
+use mcdns_serve::SnapshotStore;
+use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::{Commit, Input, SourceEvent, SourceId, SourceStatus, State, Status};
+
+/// Sends commands to the runtime and reads its state. Commands and views return `None` once it has stopped.
+#[derive(Debug, Clone)]
+pub struct RuntimeHandle {
+    requests: mpsc::UnboundedSender<Request>,
+    status: watch::Receiver<Status>,
+    store: Arc<SnapshotStore>,
+    pub(crate) publishing: Arc<OnceLock<Publishing>>,
+}
+
+/// The runtime's end of all handles.
+#[derive(Debug)]
+pub struct Inbox {
+    pub(crate) requests: mpsc::UnboundedReceiver<Request>,
+    pub(crate) status: watch::Sender<Status>,
+    pub(crate) store: Arc<SnapshotStore>,
+}
+
+type Reply = Box<dyn FnOnce(&Commit, &State) + Send>;
+
+pub(crate) enum Request {
+    Command(Input, Reply),
+    View(Box<dyn FnOnce(&State) + Send>),
+}
+
+impl RuntimeHandle {
+    /// Creates a handle before its runtime, so that sources and subscribers can have one.
+    pub fn new() -> (Self, Inbox) {
+        let (requests, status) = (mpsc::unbounded_channel(), watch::channel(Status::default()));
+        let handle = Self { requests: requests.0, status: status.1, store: Arc::default(), publishing: Arc::default() };
+        let inbox = Inbox { requests: requests.1, status: status.0, store: handle.store.clone() };
+        (handle, inbox)
+    }
+
+    /// The status as of the last step. This never waits for the engine.
+    pub fn status(&self) -> Status {
+        self.status.borrow().clone()
+    }
+
+    /// The served zones. Reading them never waits for the engine.
+    pub fn store(&self) -> &Arc<SnapshotStore> {
+        &self.store
+    }
+
+    /// The publishers, once they have started.
+    pub fn publishing(&self) -> Option<&Publishing> {
+        self.publishing.get()
+    }
+
+    /// False once the runtime accepts no more requests.
+    pub fn is_running(&self) -> bool {
+        !self.requests.is_closed()
+    }
+
+    /// Queues an input. A stopped runtime ignores it.
+    pub fn send(&self, input: Input) {
+        let _ = self.requests.send(Request::Command(input, Box::new(|_, _| {})));
+    }
+
+    /// Queues the status of a component that is not a [`Source`](crate::Source).
+    pub fn report(&self, component: SourceId, status: SourceStatus) {
+        self.send(Input::Source(SourceEvent::new(component, Vec::new(), Some(status))));
+    }
+
+    /// Applies an input, and returns what `read` makes of its commit.
+    pub async fn command<T: Send + 'static>(
+        &self,
+        input: Input,
+        read: impl FnOnce(&Commit, &State) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (reply, result) = oneshot::channel();
+        self.requests
+            .send(Request::Command(input, Box::new(|commit, state| drop(reply.send(read(commit, state))))))
+            .ok()?;
+        result.await.ok()
+    }
+
+    /// Runs `read` on the runtime's thread, between two steps.
+    pub async fn view<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> Option<T> {
+        let (reply, result) = oneshot::channel();
+        self.requests.send(Request::View(Box::new(|state| drop(reply.send(read(state)))))).ok()?;
+        result.await.ok()
+    }
+
+    /// [`RuntimeHandle::view`] for synchronous callbacks. It would deadlock on the runtime's own thread.
+    pub fn blocking_view<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> Option<T> {
+        let (reply, result) = std::sync::mpsc::sync_channel(1);
+        self.requests.send(Request::View(Box::new(move |state| drop(reply.send(read(state)))))).ok()?;
+        result.recv().ok()
+    }
+}

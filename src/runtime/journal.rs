@@ -1,0 +1,93 @@
+//! Records observations and the history of names, in the state directory if there is one.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_config::Settings;
+use mcdns_core::{
+    model::{Object, ObjectKey, Observation, Timestamp},
+    records::{Engine, Update},
+};
+use mcdns_state::{Change, History, HistoryLimits, Recovered, StateDirectory, StateError};
+use serde_json::{Value, json};
+
+/// Key of the note with [`Engine::memory`].
+pub(crate) const MEMORY_NOTE: &str = "engine";
+/// Key of the note with the cordons that were set at this replica.
+pub(crate) const CORDONS_NOTE: &str = "cordons";
+
+/// A locked state directory with its contents.
+pub type OpenState = (Arc<StateDirectory>, Recovered);
+
+/// Opens the state directory, if the settings name one.
+pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> {
+    let Some(path) = &settings.state_dir.value else { return Ok(None) };
+    let (state, recovered, warnings) = StateDirectory::open(path, settings.history.value)?;
+    warnings.iter().for_each(mcdns_catalog::log_ignored);
+    Ok(Some((Arc::new(state), recovered)))
+}
+
+#[derive(Debug)]
+pub(crate) struct Journal {
+    pub(crate) history: Arc<History>,
+    pub(crate) state: Option<Arc<StateDirectory>>,
+    /// What was observed since the state directory was released to a successor.
+    unrecorded: Option<BTreeMap<ObjectKey, Option<Arc<Object>>>>,
+    /// The notes as they were last written.
+    notes: BTreeMap<String, Value>,
+    /// False until the first computation, which is not a change.
+    has_baseline: bool,
+}
+
+impl Journal {
+    pub(crate) fn new(limits: HistoryLimits) -> Self {
+        let history = Arc::new(History::in_memory(limits));
+        Self { history, state: None, unrecorded: None, notes: BTreeMap::new(), has_baseline: false }
+    }
+
+    /// Writes to `state` from now on, beginning with what was observed while it was released.
+    pub(crate) fn attach(&mut self, state: Arc<StateDirectory>, recovered: Recovered) {
+        let unrecorded = self.unrecorded.take().into_iter().flatten();
+        state.record_observations(&unrecorded.map(|(key, object)| Observation { key, object }).collect::<Vec<_>>());
+        (self.history, self.notes, self.state) = (recovered.history, recovered.notes, Some(state));
+    }
+
+    /// Flushes and unlocks the state directory.
+    pub(crate) fn release(&mut self) -> Result<(), StateError> {
+        let Some(state) = self.state.take() else { return Ok(()) };
+        self.unrecorded = Some(BTreeMap::new());
+        state.shutdown()
+    }
+
+    pub(crate) fn record(&mut self, engine: &Engine, update: &Update, now: Timestamp) {
+        if self.has_baseline {
+            self.record_history(engine, update, now);
+        }
+        self.has_baseline |= !update.accepted.is_empty() || !update.patch.is_empty();
+        if let Some(unrecorded) = &mut self.unrecorded {
+            unrecorded.extend(update.accepted.iter().map(|one| (one.key.clone(), one.object.clone())));
+        }
+        let Some(state) = &self.state else { return };
+        state.record_observations(&update.accepted);
+        for (key, value) in [(MEMORY_NOTE, json!(engine.memory())), (CORDONS_NOTE, json!(engine.asked_cordons()))] {
+            if self.notes.get(key).unwrap_or(&json!({})) != &value {
+                state.record_note(key, value.clone());
+                self.notes.insert(key.to_owned(), value);
+            }
+        }
+    }
+
+    fn record_history(&self, engine: &Engine, update: &Update, at: Timestamp) {
+        let generation = engine.snapshot().generation().0;
+        let general = update.reason();
+        for change in &update.changes {
+            let before = engine.shown(&change.owner, change.before.as_ref());
+            let after = engine.shown(&change.owner, change.after.as_ref());
+            if before != after {
+                let reason = update.causes.event(&change.owner).unwrap_or_else(|| general.clone());
+                let (apex, owner) = (change.apex.clone(), change.owner.clone());
+                let change = Change { at, generation, apex, owner, before, after, reason };
+                self.history.record(change);
+            }
+        }
+    }
+}

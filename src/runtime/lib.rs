@@ -1,0 +1,64 @@
+//! The event loop of `run` and `serve`, and the only owner of the engine.
+//!
+//! ```text
+//!   Source ── SourceEvent ──► State::step(Input, now) ── Commit ──► Subscriber
+//!                                   ▲        │
+//!   RuntimeHandle ── commands ──────┘        └── Status, views ──► RuntimeHandle
+//! ```
+//!
+//! [`State::step`] decides everything and reads no clock. [`Runtime`] supplies time, signals and sockets.
+
+mod commit;
+mod event_loop;
+pub mod faults;
+mod handle;
+mod handover;
+mod journal;
+mod log;
+mod overlay;
+mod publishers;
+mod reload;
+mod server;
+mod source;
+mod state;
+mod status;
+
+use std::{error::Error, time::SystemTime};
+
+use mcdns_core::model::Timestamp;
+
+pub use commit::{Commit, Subscriber};
+pub use event_loop::{Components, Runtime};
+pub use handle::{Inbox, RuntimeHandle};
+pub use journal::{OpenState, open_state};
+pub use log::{ChangeLog, log_findings};
+pub use mcdns_catalog::{Note, Published};
+pub use overlay::Overlay;
+pub use publishers::Publishers;
+pub use server::{DnsServer, Sockets, StartError};
+pub use source::{Change, InitialSync, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
+pub use state::{Input, Role, Setup, State};
+pub use status::Status;
+
+/// The current wall-clock time.
+pub fn now() -> Timestamp {
+    SystemTime::now().into()
+}
+
+/// An error with its causes, on one line.
+pub fn error_chain(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {}", error_chain(cause)))
+}
+
+/// A count with its noun, as in `1 zone` and `2 zones`.
+pub fn plural(count: usize, word: &str) -> String {
+    format!("{count} {word}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Sleeps until `deadline`, or for ever without one.
+pub async fn sleep_until(deadline: Option<std::time::Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline.into()).await,
+        None => std::future::pending().await,
+    }
+}

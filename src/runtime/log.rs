@@ -1,0 +1,102 @@
+//! Logs new findings, and changed answers at a limited rate.
+
+use std::time::{Duration, Instant};
+
+use mcdns_core::{check::Finding, records::Update};
+
+use crate::{Commit, SourceId, State, Subscriber};
+
+/// Most lines in each [`SPAN`]. A federation in which a thousand endpoints change a second would fill a disk with them.
+const LINES: u32 = 10;
+const SPAN: Duration = Duration::from_secs(1);
+
+type ReportFindings = dyn Fn(&[Finding]) + Send;
+
+/// Writes the lines, and counts changes that have none yet.
+pub struct ChangeLog {
+    report: Box<ReportFindings>,
+    /// Start of the span, and the lines in it.
+    span: Option<(Instant, u32)>,
+    /// Names and updates since the last line.
+    names: usize,
+    updates: usize,
+}
+
+/// Logs each finding as a warning.
+pub fn log_findings(findings: &[Finding]) {
+    for finding in findings {
+        let headline = Finding { help: None, ..finding.clone() };
+        tracing::warn!(finding = %headline, help = finding.help, "new finding");
+    }
+}
+
+impl Subscriber for ChangeLog {
+    fn commit(&mut self, commit: &Commit, _: &State) {
+        // The start-up summary reports the initial state, and a reload its own findings.
+        if commit.initial {
+            return;
+        }
+        commit.updates.iter().for_each(|update| self.add(update, commit.duration));
+        if commit.review {
+            self.flush();
+        }
+        let new = commit.new_findings.iter().filter(|(source, _)| *source != SourceId::SETTINGS);
+        (self.report)(&new.map(|(_, new)| new.finding.clone()).collect::<Vec<_>>());
+    }
+}
+
+impl ChangeLog {
+    /// New findings go to `report`.
+    pub fn new(report: impl Fn(&[Finding]) + Send + 'static) -> Self {
+        Self { report: Box::new(report), span: None, names: 0, updates: 0 }
+    }
+
+    /// Logs an update that `took` this long to compute. If there were enough lines, a later one counts it too.
+    fn add(&mut self, update: &Update, took: Duration) {
+        if update.changes.is_empty() {
+            return;
+        }
+        self.names += update.changes.len();
+        self.updates += 1;
+        if self.has_line(Instant::now()) {
+            tracing::info!(
+                names = self.names,
+                updates = (self.updates > 1).then_some(self.updates),
+                reason = update.reason(),
+                microseconds = u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
+                "answers changed"
+            );
+            (self.names, self.updates) = (0, 0);
+        }
+    }
+
+    /// Logs what no line has counted.
+    fn flush(&mut self) {
+        if self.updates > 0 {
+            tracing::info!(names = self.names, updates = self.updates, "answers changed");
+            (self.names, self.updates) = (0, 0);
+        }
+    }
+
+    /// Takes one of the lines of this span; false if none is left.
+    fn has_line(&mut self, now: Instant) -> bool {
+        let (_, lines) = match &mut self.span {
+            Some(span) if now.duration_since(span.0) < SPAN => span,
+            span => span.insert((now, 0)),
+        };
+        *lines += 1;
+        *lines <= LINES
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_second_has_ten_lines() {
+        let (mut log, now) = (ChangeLog::new(log_findings), Instant::now());
+        let mut lines = |after| (0..25).filter(|_| log.has_line(now + Duration::from_millis(after))).count();
+        assert_eq!([0, 999, 1000, 1500, 2500].map(&mut lines), [10, 0, 10, 0, 10]);
+    }
+}

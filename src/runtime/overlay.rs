@@ -1,0 +1,61 @@
+//! Resolves objects that two sources report under the same key.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_core::{
+    check::{Finding, FindingCode, Severity},
+    model::{Object, ObjectKey, Observation},
+};
+
+use crate::SourceId;
+
+/// Gives one source precedence. A source never deletes an object that the other still has.
+#[derive(Debug)]
+pub struct Overlay {
+    source: SourceId,
+    upper: BTreeSet<ObjectKey>,
+    lower: BTreeMap<ObjectKey, Arc<Object>>,
+}
+
+impl Overlay {
+    /// `upper` are the recovered objects of the overriding `source`, `lower` those of the others.
+    pub fn new(source: SourceId, upper: &[(ObjectKey, Arc<Object>)], lower: &[(ObjectKey, Arc<Object>)]) -> Self {
+        Self {
+            source,
+            upper: upper.iter().map(|(key, _)| key.clone()).collect(),
+            lower: lower.iter().cloned().collect(),
+        }
+    }
+
+    /// Turns the observations of one source into those of the merged view.
+    pub(crate) fn merge(&mut self, source: SourceId, observations: &mut Vec<Observation>) {
+        observations.retain_mut(|Observation { key, object }| {
+            if source != self.source {
+                match object {
+                    Some(object) => self.lower.insert(key.clone(), object.clone()),
+                    None => self.lower.remove(key),
+                };
+                return !self.upper.contains(key);
+            }
+            if object.is_some() {
+                self.upper.insert(key.clone());
+            } else {
+                self.upper.remove(key);
+                *object = self.lower.get(key).cloned();
+            }
+            true
+        });
+    }
+
+    /// One warning for each overridden object.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
+        self.upper.iter().filter(|key| self.lower.contains_key(key)).map(|key| {
+            let message = format!("is defined by two sources; the {} takes precedence", self.source.0);
+            let finding = Finding::new(FindingCode::DuplicateObject, message).about(key.to_string());
+            Finding { severity: Severity::Warning, ..finding.help("remove one of the definitions") }
+        })
+    }
+}

@@ -1,0 +1,213 @@
+//! Starts the publishers once the sources are read, passes commits on to them, and reports their problems.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use futures::future::BoxFuture;
+use mcdns_core::{
+    check::{Diagnostic, Finding, FindingCode},
+    dns::OwnerName,
+    model::{DomainFact, Fact, Kind, ObjectRef},
+    plan::{GuardOptions, ManagerId, WantedName},
+    records::{EmptyLevels, Engine},
+};
+use mcdns_publish::{Destination, EngineView, Leadership, Publishing, ReportChanges, Timing, WantedSource, ZoneReport};
+use tokio::sync::watch;
+
+use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, plural, sleep_until};
+
+/// How long the start waits for host names to resolve. Names that depend on an unresolved host name are left unchanged
+/// in any case; the wait avoids findings that would end a moment later.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Reports are read this long after the first change, because each batch of a large publication changes one.
+const REPORT_DELAY: Duration = Duration::from_millis(500);
+
+/// The subscriber for all entries of `publish.to`.
+pub struct Publishers {
+    runtime: RuntimeHandle,
+    /// Empty once they have started.
+    destinations: Vec<Destination>,
+    manager: ManagerId,
+    leadership: Arc<dyn Leadership>,
+    /// The leadership without an election: true unless a successor is taking over.
+    active: watch::Sender<bool>,
+    changes: Option<ReportChanges>,
+    /// Before the start, when to stop waiting for host names; afterwards, when to read the reports.
+    deadline: Option<Instant>,
+    /// The names that each zone of each publisher skipped at the last report.
+    skipped: BTreeMap<(String, OwnerName), BTreeSet<OwnerName>>,
+    /// The release annotation of each Domain. It may be older than the publishers, or than this replica's leadership.
+    releases: BTreeMap<Arc<str>, String>,
+}
+
+impl Publishers {
+    /// Without `leadership`, this process is the only writer.
+    pub fn new(
+        runtime: RuntimeHandle,
+        destinations: Vec<Destination>,
+        manager: ManagerId,
+        leadership: Option<Arc<dyn Leadership>>,
+    ) -> Self {
+        let (active, alone) = watch::channel(true);
+        let leadership = leadership.unwrap_or_else(|| Arc::new(alone));
+        Self {
+            runtime,
+            destinations,
+            manager,
+            leadership,
+            active,
+            changes: None,
+            deadline: None,
+            skipped: BTreeMap::new(),
+            releases: BTreeMap::new(),
+        }
+    }
+
+    /// Starts the publishers if it is time to, and returns whether it did.
+    fn start(&mut self, state: &State) -> bool {
+        if self.destinations.is_empty() || !state.role().may_publish {
+            return false;
+        }
+        let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + RESOLVE_TIMEOUT);
+        if !state.engine().knows_host_names() && Instant::now() < deadline {
+            return false;
+        }
+        let source = |levels| -> Arc<dyn WantedSource> { Arc::new(DesiredNames(self.runtime.clone(), levels)) };
+        let (destinations, guard) = (std::mem::take(&mut self.destinations), GuardOptions::default());
+        let publishing =
+            Publishing::start_with(destinations, &self.manager, source, &self.leadership, guard, Timing::default());
+        self.changes = Some(self.runtime.publishing.get_or_init(|| publishing).changes());
+        self.deadline = None;
+        tracing::info!("publishers started");
+        true
+    }
+
+    /// Returns true if a Domain changed.
+    fn track_releases(&mut self, commit: &Commit, engine: &Engine) -> bool {
+        let mut changed = false;
+        let observations = commit.updates.iter().flat_map(|update| &update.accepted);
+        for domain in observations
+            .filter(|one| one.key.kind == Kind::Domain && one.key.namespace == engine.options().system_namespace)
+        {
+            match domain.object.as_ref().map(|object| &object.fact) {
+                Some(Fact::Domain(DomainFact { release: Some(release), .. })) => {
+                    self.releases.insert(domain.key.name.clone(), release.clone())
+                }
+                _ => self.releases.remove(&domain.key.name),
+            };
+            changed = true;
+        }
+        changed
+    }
+
+    fn report(&mut self, reports: &[ZoneReport], engine: &Engine) {
+        let mut records = BTreeSet::new();
+        for report in reports {
+            let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect();
+            let before = self.skipped.entry((report.publisher.clone(), report.zone.clone())).or_default();
+            // A name that is still skipped may have a new reason.
+            records.extend(before.union(&now).filter_map(|name| engine.record_at(name)));
+            *before = now;
+        }
+        self.runtime.report(SourceId::PUBLISHERS, SourceStatus::with_findings(findings(reports, engine)));
+        self.runtime.send(Input::Refresh(records));
+    }
+}
+
+impl Subscriber for Publishers {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        let (engine, active) = (state.engine(), !state.is_paused());
+        self.active.send_if_modified(|was| std::mem::replace(was, active) != active);
+        let (domains_changed, started) = (self.track_releases(commit, engine), self.start(state));
+        let Some(publishing) = self.runtime.publishing() else { return };
+        if !started {
+            commit.updates.iter().for_each(|update| publishing.observed(engine, update));
+        }
+        if domains_changed || started {
+            let offers = self
+                .releases
+                .iter()
+                .filter_map(|(domain, checksum)| Some((engine.apex_of(domain)?.clone(), &**checksum)));
+            publishing.offer(&offers.collect());
+        }
+        if self.deadline.take_if(|at| *at <= Instant::now()).is_some() {
+            self.report(&publishing.reports(), engine);
+        }
+    }
+
+    fn wake(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            if let (None, Some(changes)) = (self.deadline, &mut self.changes) {
+                changes.changed().await;
+                self.deadline = Some(Instant::now() + REPORT_DELAY);
+            }
+            sleep_until(self.deadline).await;
+        })
+    }
+
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        self.active.send_replace(false);
+        Box::pin(async {})
+    }
+}
+
+/// The engine's names, read through views.
+struct DesiredNames(RuntimeHandle, EmptyLevels);
+
+impl WantedSource for DesiredNames {
+    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        let (apex, levels) = (apex.clone(), self.1);
+        self.0.blocking_view(move |state| EngineView(state.engine(), levels).all(&apex))?
+    }
+
+    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
+        Some(self.wanted_of(apex, &[owner.clone()].into())?.pop())
+    }
+
+    fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
+        let (apex, owners, levels) = (apex.clone(), owners.clone(), self.1);
+        self.0.blocking_view(move |state| EngineView(state.engine(), levels).some(&apex, &owners))?
+    }
+}
+
+/// Findings about the published zones, each about the zone's Domain.
+fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
+    let about = |report: &ZoneReport, finding: Finding| match engine.domain_of(&report.zone) {
+        Some(domain) => finding.with_subject(ObjectRef::domain(&engine.options().system_namespace, domain)),
+        None => finding.into(),
+    };
+    let mut findings = Vec::new();
+    for report in reports {
+        let to = format!("{} at {}", report.zone, report.publisher);
+        if let Some(words) = report.last_error.as_ref().filter(|_| report.leading) {
+            let message = format!("{} cannot be published to {}: {words}", report.zone, report.publisher);
+            let help = "existing records stay, and mcdns retries; `mcdns plan` shows what is missing";
+            findings.push(about(report, Finding::new(FindingCode::PublisherFailing, message).help(help)));
+        }
+        for held in &report.held {
+            let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.why);
+            let help = format!(
+                "if that is intended: mcdns plan --apply --checksum {} --force, or annotate the Domain with \
+                 mcdns.io/release: {0}",
+                held.checksum
+            );
+            findings.push(about(report, Finding::new(FindingCode::PublishHeld, message).help(help)));
+        }
+        let quarantined = report.quarantined.iter().map(|one| (&one.owner, one.words.clone()));
+        let skipped = report.skipped.iter().map(|one| (&one.owner, one.why.to_string()));
+        let left_out: Vec<(&OwnerName, String)> = quarantined.chain(skipped).collect();
+        if let Some((name, why)) = left_out.first() {
+            let more = match left_out.len() - 1 {
+                0 => String::new(),
+                more => format!(" (and {more} more)"),
+            };
+            let message = format!("{to}: {name} is skipped{more}: {why}");
+            let help = "`mcdns plan` lists all of them; the conditions of their records say why";
+            findings.push(about(report, Finding::new(FindingCode::NotPublished, message).help(help)));
+        }
+    }
+    findings
+}

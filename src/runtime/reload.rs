@@ -1,0 +1,138 @@
+//! Settings that are read again while the program runs (SIGHUP).
+//!
+//! ```text
+//!   SIGHUP ─► file, variables, flags ─┬─ refused ──► nothing changes; findings in the log and on the admin port
+//!                                     └─ accepted ─► policy, certificates, log level: here; zones: by the caller;
+//!                                                    fixed settings: "takes effect at the next start", logged once
+//! ```
+//!
+//! It is all or nothing: one error in the file, and none of it is applied.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_config::{Fixed, Settings};
+use mcdns_core::check::{Finding, FindingCode};
+use mcdns_serve::{Condition, Policy, PolicyStore, Server, TransferHistory};
+
+use crate::{error_chain, server::set_taps};
+
+/// The settings in force, with what a reload needs and the findings of the last one.
+#[derive(Debug)]
+pub(crate) struct Reload {
+    /// In force now; fixed settings keep their value from the start.
+    settings: Settings,
+    policy: PolicyStore,
+    set_log_level: fn(&str) -> Result<(), String>,
+    /// Its limits are set here.
+    transfers: Arc<TransferHistory>,
+    condition: Condition,
+    findings: Vec<Finding>,
+    /// Changes that wait for the next start and were reported, by setting.
+    reported: BTreeMap<&'static str, String>,
+}
+
+impl Reload {
+    /// Begins with the settings of the program's start.
+    pub(crate) fn new(
+        settings: &Settings,
+        transfers: &Arc<TransferHistory>,
+        set_log_level: fn(&str) -> Result<(), String>,
+    ) -> Self {
+        Self {
+            set_log_level,
+            transfers: Arc::clone(transfers),
+            policy: PolicyStore::new(settings.policy()),
+            condition: Condition::Ready,
+            findings: settings.warnings.clone(),
+            settings: settings.clone(),
+            reported: BTreeMap::new(),
+        }
+    }
+
+    /// The settings in force.
+    pub(crate) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// The policy in force.
+    pub(crate) fn policy(&self) -> &PolicyStore {
+        &self.policy
+    }
+
+    /// Sets how current the answers are.
+    pub(crate) fn set_condition(&mut self, condition: Condition) {
+        if self.condition != condition {
+            self.condition = condition;
+            self.store_policy(&self.settings);
+        }
+    }
+
+    fn store_policy(&self, settings: &Settings) {
+        self.policy.store(Policy { condition: self.condition, ..settings.policy() });
+    }
+
+    /// Findings about the settings: why the last reload was refused, or warnings about those in force.
+    pub(crate) fn findings(&self) -> &[Finding] {
+        &self.findings
+    }
+
+    /// Reloads the settings, and applies them to policy, certificates and the log. Invalid settings change nothing.
+    pub(crate) fn read(&mut self, server: &Server) {
+        let mut settings = match self.settings.again() {
+            Ok(settings) => settings,
+            Err(refused) => {
+                for finding in &refused.findings {
+                    tracing::error!(
+                        finding = finding.to_string(),
+                        "new settings refused; the current ones remain in effect"
+                    );
+                }
+                self.findings = refused.findings;
+                return;
+            }
+        };
+        let waiting = settings.keep_fixed(&self.settings);
+        let level = &settings.log_level.value;
+        if *level != self.settings.log_level.value
+            && let Err(error) = (self.set_log_level)(level)
+        {
+            tracing::error!(%error, "log level not changed");
+        }
+        self.store_policy(&settings);
+        self.transfers.set_limits(settings.transfer_limits);
+        renew_certificates(server);
+        server.counters().taps().reopen();
+        if let Err(error) = set_taps(server, &settings) {
+            tracing::error!(error = error_chain(&error), "query log and dnstap not changed");
+        }
+        self.findings = settings.warnings.clone();
+        for finding in &self.findings {
+            tracing::warn!(finding = finding.to_string(), "finding");
+        }
+        self.report_waiting(waiting);
+        tracing::info!("settings reloaded");
+        self.settings = settings;
+    }
+
+    /// Logs each waiting change once for as long as the file has it.
+    fn report_waiting(&mut self, waiting: Vec<Fixed>) {
+        let mut reported = BTreeMap::new();
+        for Fixed { path, origin, value } in waiting {
+            let finding = Finding::new(FindingCode::NextStart, "changed; takes effect at the next start");
+            let finding = origin.place(finding.field(path));
+            if self.reported.get(path) != Some(&value) {
+                tracing::warn!(finding = finding.to_string(), "a setting takes effect at the next start");
+            }
+            reported.insert(path, value);
+            self.findings.push(finding);
+        }
+        self.reported = reported;
+    }
+}
+
+/// Reloads the server's certificates; if one cannot be used, the previous one stays.
+fn renew_certificates(server: &Server) {
+    for error in server.reload_certificates() {
+        tracing::error!(error = error_chain(&error), "certificate not reloaded; the previous one stays in use");
+    }
+}

@@ -1,0 +1,119 @@
+//! How data enters the runtime.
+
+use std::{future::pending, sync::Arc, time::Instant};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::{
+    answer::{AuthoritativeZone, OtherZone},
+    check::{Diagnostic, zone::ZoneContents},
+    model::{HostWord, Observation},
+    records::Options,
+};
+use tokio::sync::{mpsc, watch};
+
+use crate::{Note, Published};
+
+/// A system that the runtime reads. If it cannot be read, it reports that in its status and deletes nothing.
+pub trait Source: Send {
+    /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
+
+    /// Called on SIGHUP with the settings now in force.
+    fn reload(&mut self, _settings: &Settings) -> Option<SourceEvent> {
+        None
+    }
+}
+
+/// The unique name of a source, or of another component that reports a status.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SourceId(pub &'static str);
+
+impl SourceId {
+    /// Reports findings about the computed records.
+    pub const ENGINE: Self = Self("engine");
+    /// Reports findings about published zones.
+    pub const PUBLISHERS: Self = Self("publishers");
+    pub(crate) const CATALOG: Self = Self("catalog");
+    pub(crate) const SETTINGS: Self = Self("settings");
+}
+
+/// What a source has read.
+pub struct SourceEvent {
+    /// The sender.
+    pub source: SourceId,
+    /// Applied in order.
+    pub changes: Vec<Change>,
+    /// The new status of the source; `None` keeps the previous one.
+    pub status: Option<SourceStatus>,
+    /// When the oldest change was read, for the latency metric.
+    pub read_at: Option<Instant>,
+    /// Called before subscribers get the commit, with true if the changes are served.
+    pub on_applied: Option<Box<dyn FnOnce(bool) + Send>>,
+}
+
+impl SourceEvent {
+    /// An event without a time or a callback.
+    pub fn new(source: SourceId, changes: Vec<Change>, status: Option<SourceStatus>) -> Self {
+        Self { source, changes, status, read_at: None, on_applied: None }
+    }
+}
+
+/// One change to the runtime's data.
+#[derive(Debug)]
+pub enum Change {
+    /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
+    Objects(Vec<Observation>, Option<HostWord>),
+    /// New options for the engine, which include static records.
+    Options(Box<Options>),
+    /// The generations that Domains are annotated with, by Domain name.
+    Serials(Vec<(String, Option<Published>)>),
+    /// Zones to serve as they are, each with its file and its note for the state directory.
+    Zones(Vec<(Arc<AuthoritativeZone>, Arc<str>, Note)>),
+    /// Static records to copy to the state directory.
+    Backup(Box<ZoneContents>, Note),
+    /// All zones that compute their own answers.
+    ExternalZones(Vec<Arc<dyn OtherZone>>),
+}
+
+/// The health of a source.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SourceStatus {
+    /// `None` if the first event of the source has all its objects.
+    pub sync: Option<InitialSync>,
+    /// True if nothing can be read, so that answers are marked as stale.
+    pub lost: bool,
+    /// One line for each part that is out of date.
+    pub stale: Vec<String>,
+    /// All current findings.
+    pub findings: Vec<Diagnostic>,
+}
+
+impl SourceStatus {
+    /// A readable source with these findings.
+    pub fn with_findings(findings: impl IntoIterator<Item = impl Into<Diagnostic>>) -> Self {
+        Self { findings: findings.into_iter().map(Into::into).collect(), ..Self::default() }
+    }
+}
+
+/// The progress of a source that lists its objects while queries are already answered.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct InitialSync {
+    /// All its zones are known.
+    pub zones: bool,
+    /// All its names are known.
+    pub names: bool,
+}
+
+/// Receives the next value; waits for ever once the channel is closed.
+pub async fn receive<T>(receiver: &mut mpsc::Receiver<T>) -> T {
+    let Some(value) = receiver.recv().await else { return pending().await };
+    value
+}
+
+/// Waits for a change; for ever once the channel is closed.
+pub async fn changed<T>(receiver: &mut watch::Receiver<T>) {
+    if receiver.changed().await.is_err() {
+        pending::<()>().await;
+    }
+}

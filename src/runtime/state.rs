@@ -1,0 +1,412 @@
+//! The state machine: equal inputs at equal times give equal commits.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_catalog::{Catalog, read_note};
+use mcdns_core::{
+    answer::PatchError,
+    check::{Diagnostic, Finding, FindingCode},
+    model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
+    records::{Engine, Options, Update},
+};
+use mcdns_serve::{Condition, SnapshotStore};
+use mcdns_state::{History, HistoryLimits, StateError};
+
+use crate::{
+    Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, Status, error_chain, faults,
+    journal::{CORDONS_NOTE, Journal, MEMORY_NOTE},
+    status::SourceStatuses,
+};
+
+/// Milliseconds from a change to the next review, which visits all records.
+const REVIEW_DELAY: i64 = 2000;
+
+/// Everything that can change the state.
+pub enum Input {
+    /// A source has read something, or a component reports its status.
+    Source(SourceEvent),
+    /// An operator cordons (true) or uncordons a cluster at this replica. An unknown cluster gives no update.
+    Cordon(ClusterName, bool),
+    /// The role of this replica has changed.
+    Role(Role),
+    /// Conditions that the engine does not compute have changed, for these records or for zones.
+    Refresh(BTreeSet<RecordKey>),
+    /// Only time has passed.
+    Tick,
+}
+
+/// What this replica may do for the others.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Role {
+    /// It is the elected leader.
+    pub leads: bool,
+    /// It has read enough to publish whole zones, in which a missing name counts as deleted.
+    pub may_publish: bool,
+}
+
+/// What a [`State`] starts from.
+#[derive(Default)]
+pub struct Setup {
+    /// Options of the engine; `None` if only whole zones are served.
+    pub options: Option<Options>,
+    /// Limits of the history without a state directory.
+    pub history: HistoryLimits,
+    /// The state directory.
+    pub state: Option<OpenState>,
+    /// The first event of each source.
+    pub events: Vec<SourceEvent>,
+    /// Needed if two sources can report the same object.
+    pub overlay: Option<Overlay>,
+    /// Replicas agree on serials through a leader, and an [`Input::Role`] will follow.
+    pub replicated: bool,
+    /// An empty federation is a mistake, and gets a finding.
+    pub expects_objects: bool,
+}
+
+/// The engine, and everything that changes in step with it.
+#[derive(Debug)]
+pub struct State {
+    engine: Engine,
+    pub(crate) catalog: Catalog,
+    journal: Journal,
+    sources: SourceStatuses,
+    overlay: Option<Overlay>,
+    role: Role,
+    /// The real options, until it is known which Domains exist. Meanwhile no zone is served from the settings alone: it
+    /// would deny the names of the federation, and secondaries would transfer it.
+    deferred_options: Option<Options>,
+    /// True until a synced source has led to an address, or none is expected.
+    awaits_addresses: bool,
+    expects_objects: bool,
+    /// A successor has the state directory.
+    paused: bool,
+    review_at: Option<Timestamp>,
+    records: usize,
+}
+
+impl State {
+    /// Recovers the state directory, applies the first events and serves the result from `store`.
+    pub fn start(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
+        let Setup { options, history, state, events, overlay, replicated, expects_objects } = setup;
+        let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
+        let mut recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
+        let defers = syncs && !recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster));
+        let (computes, options) = (options.is_some(), options.unwrap_or_default());
+        let mut this = Self {
+            deferred_options: defers.then(|| options.clone()),
+            engine: Engine::new(withhold_zones(options, defers)),
+            catalog: Catalog::new(store, replicated),
+            journal: Journal::new(history),
+            sources: SourceStatuses::default(),
+            overlay,
+            role: Role { leads: false, may_publish: !replicated },
+            awaits_addresses: syncs,
+            expects_objects,
+            paused: false,
+            review_at: Some(now),
+            records: 0,
+        };
+        let mut commit = Commit { initial: true, ..Commit::default() };
+        if let Some((state, mut recovered)) = state {
+            this.catalog.recover(state.clone(), &mut recovered);
+            if computes {
+                this.recover_engine(&mut recovered, now, &mut commit);
+            }
+            this.journal.attach(state, recovered);
+        }
+        // One batch, so that no name is computed before the addresses that another source has for it.
+        let mut first = Vec::new();
+        for mut event in events {
+            this.merge(&mut event);
+            for change in event.changes.extract_if(.., |change| matches!(change, Change::Objects(..))) {
+                if let Change::Objects(mut observations, _) = change {
+                    first.append(&mut observations);
+                }
+            }
+            this.apply_event(event, now, &mut commit);
+        }
+        if computes {
+            this.compute(now, &mut commit, |engine| engine.observe(&first, Some(now)));
+        }
+        this.advance(now, &mut commit);
+        (this, commit)
+    }
+
+    /// Applies an input and everything that is due at `now`, and serves the result.
+    pub fn step(&mut self, input: Input, now: Timestamp) -> Commit {
+        let mut commit = Commit::default();
+        match input {
+            Input::Source(mut event) => {
+                self.merge(&mut event);
+                self.apply_event(event, now, &mut commit);
+            }
+            Input::Cordon(cluster, cordoned) => {
+                if !self.engine.clusters().any(|(known, _)| *known == cluster) {
+                    return commit;
+                }
+                self.compute(now, &mut commit, |engine| engine.ask_cordon(&cluster, cordoned, Some(now)));
+            }
+            Input::Role(role) => self.role = role,
+            Input::Refresh(records) => {
+                commit.statuses = records;
+                self.schedule_review(now);
+            }
+            Input::Tick => {}
+        }
+        if !self.paused {
+            self.advance(now, &mut commit);
+        }
+        commit
+    }
+
+    /// When an [`Input::Tick`] is needed at the latest.
+    pub fn next_deadline(&self, now: Timestamp) -> Option<Timestamp> {
+        let serials = self.writes_serials().then(|| self.catalog.next_serial_due(now)).flatten();
+        let deadlines =
+            [self.engine_deadline(now), self.review_deadline(now), serials, self.catalog.next_divergence(now)];
+        deadlines.into_iter().flatten().min().filter(|_| !self.paused)
+    }
+
+    /// Readiness and counts.
+    pub fn status(&self, now: Timestamp) -> Status {
+        let knows_zones = self.sources.sync().is_some_and(|sync| sync.zones);
+        let statuses = self.sources.by_id.values();
+        let mut stale = Vec::new();
+        let condition = if !knows_zones && self.catalog.store().load().zones().len() == 0 {
+            Condition::NotReady
+        } else if self.is_incomplete() {
+            stale.push(
+                "initial sync of the host cluster is incomplete; queries for unknown names fail until it completes"
+                    .to_owned(),
+            );
+            Condition::Incomplete
+        } else if statuses.clone().any(|status| status.lost) {
+            Condition::Stale
+        } else {
+            Condition::Ready
+        };
+        stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
+        stale.extend(self.catalog.diverged(now).map(|apex| {
+            format!(
+                "{apex}: secondaries do not get the latest generation here, because this replica never had its \
+                 content; do all replicas use the same settings, hosts file and resolvers?"
+            )
+        }));
+        Status {
+            condition,
+            knows_zones,
+            waits_for_addresses: self.has_no_address(),
+            stale,
+            findings: self.sources.counts.clone(),
+            records: self.records,
+            state: self.journal.state.clone(),
+        }
+    }
+
+    /// All objects, and what follows from them.
+    pub fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// Which names changed, when and why.
+    pub fn history(&self) -> &History {
+        &self.journal.history
+    }
+
+    /// The role of this replica.
+    pub fn role(&self) -> Role {
+        self.role
+    }
+
+    /// True while there may be names that have not been read.
+    pub fn is_incomplete(&self) -> bool {
+        self.catalog.is_incomplete()
+    }
+
+    /// True while a successor is taking over.
+    pub fn is_paused(&self) -> bool {
+        self.paused
+    }
+
+    /// The findings that a source last reported.
+    pub fn findings_of(&self, source: SourceId) -> &[Diagnostic] {
+        self.sources.findings(source)
+    }
+
+    /// The findings of everything except the engine.
+    pub fn source_findings(&self) -> impl Iterator<Item = &Diagnostic> {
+        let others = self.sources.by_id.iter().filter(|(id, _)| **id != SourceId::ENGINE);
+        others.flat_map(|(_, status)| &status.findings)
+    }
+
+    /// All current findings, sorted. This visits all records.
+    pub fn findings(&self) -> Vec<Finding> {
+        let mut all: Vec<_> =
+            self.source_findings().cloned().chain(self.engine_findings()).map(Finding::from).collect();
+        all.sort();
+        all
+    }
+
+    fn engine_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = self.engine.diagnostics();
+        findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
+        findings.extend(self.overlay.iter().flat_map(Overlay::findings).map(Into::into));
+        findings
+    }
+
+    /// Flushes and unlocks the state directory, and stops all timers.
+    pub fn release(&mut self) -> Result<(), StateError> {
+        self.paused = true;
+        self.catalog.detach();
+        self.journal.release()
+    }
+
+    /// Continues after a failed handover, with the state directory if it could be reopened already.
+    pub fn resume(&mut self, reopened: Option<OpenState>) {
+        self.paused = false;
+        if let Some((state, recovered)) = reopened {
+            self.catalog.attach(state.clone(), recovered.serials.clone());
+            self.journal.attach(state, recovered);
+        }
+    }
+
+    fn recover_engine(&mut self, recovered: &mut mcdns_state::Recovered, now: Timestamp, commit: &mut Commit) {
+        if let Some(memory) = read_note(&recovered.notes, MEMORY_NOTE) {
+            self.engine.remember(memory);
+        }
+        let objects: Vec<_> =
+            recovered.objects.drain(..).map(|(key, object)| Observation { key, object: Some(object) }).collect();
+        self.engine.preset_cordons(read_note(&recovered.notes, CORDONS_NOTE).unwrap_or_default());
+        if !objects.is_empty() {
+            // These are no news from the host, which would end the cordons.
+            self.compute(now, commit, |engine| engine.observe_with(&objects, &HostWord::default(), Some(now)));
+        }
+    }
+
+    fn merge(&mut self, event: &mut SourceEvent) {
+        for change in &mut event.changes {
+            if let (Some(overlay), Change::Objects(observations, _)) = (&mut self.overlay, change) {
+                overlay.merge(event.source, observations);
+            }
+        }
+    }
+
+    fn apply_event(&mut self, event: SourceEvent, now: Timestamp, commit: &mut Commit) {
+        for change in event.changes {
+            // The rest of the event arrives only once, so a panic must not lose it.
+            let survived = faults::survive(|| self.apply(change, now, commit));
+            commit.failed |= survived.is_none();
+        }
+        if event.status.is_some_and(|status| self.sources.set(event.source, status, commit)) {
+            self.schedule_review(now);
+        }
+    }
+
+    fn apply(&mut self, change: Change, now: Timestamp, commit: &mut Commit) {
+        match change {
+            Change::Objects(observations, word) => {
+                self.compute(now, commit, |engine| match &word {
+                    Some(word) => engine.observe_with(&observations, word, Some(now)),
+                    None => engine.observe(&observations, Some(now)),
+                });
+                // Held and overridden observations change no name, but cause findings.
+                if !observations.is_empty() || self.overlay.is_some() {
+                    self.schedule_review(now);
+                }
+            }
+            Change::Options(options) => {
+                self.deferred_options = self.deferred_options.is_some().then(|| (*options).clone());
+                let options = withhold_zones(*options, self.deferred_options.is_some());
+                self.compute(now, commit, |engine| engine.set_options(options, Some(now)));
+            }
+            Change::Serials(seen) => report(self.catalog.see_published(&mut self.engine, seen, now), commit),
+            Change::Zones(zones) => {
+                for (zone, file, note) in zones {
+                    self.catalog.insert_zone(zone, &file, note);
+                }
+                self.catalog.serve(&mut self.engine);
+                self.sources.set(
+                    SourceId::CATALOG,
+                    SourceStatus::with_findings(self.catalog.findings().cloned()),
+                    commit,
+                );
+            }
+            Change::Backup(contents, note) => self.catalog.back_up(contents, note),
+            Change::ExternalZones(zones) => self.catalog.set_external_zones(&mut self.engine, zones),
+        }
+    }
+
+    /// Runs the engine, then serves and records the result.
+    fn compute(&mut self, now: Timestamp, commit: &mut Commit, change: impl FnOnce(&mut Engine) -> Update) {
+        let lag = self.catalog.lags(&self.engine);
+        let mut update = change(&mut self.engine);
+        for error in &update.refused {
+            tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
+        }
+        report(self.catalog.commit(&mut self.engine, &mut update, lag, now), commit);
+        self.journal.record(&self.engine, &update, now);
+        if !update.changes.is_empty() || update.all_records {
+            self.schedule_review(now);
+        }
+        commit.updates.push(update);
+    }
+
+    /// Does what time and the progress of the sources have made due.
+    fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
+        let sync = self.sources.sync().unwrap_or_default();
+        if sync.names && self.is_incomplete() {
+            self.catalog.set_complete(&mut self.engine);
+        }
+        if let Some(options) = self.deferred_options.take_if(|_| sync.zones).filter(|options| !options.zones.is_empty())
+        {
+            self.compute(now, commit, |engine| engine.set_options(options, Some(now)));
+        }
+        if self.engine_deadline(now).is_some_and(|at| at <= now) {
+            self.compute(now, commit, |engine| engine.observe(&[], Some(now)));
+        }
+        self.awaits_addresses &= !sync.names || self.has_no_address();
+        if self.review_deadline(now).is_some_and(|at| at <= now) {
+            (self.review_at, commit.review) = (None, true);
+            self.records = self.engine.record_keys().count();
+            self.sources.set(SourceId::ENGINE, SourceStatus::with_findings(self.engine_findings()), commit);
+        }
+        if self.writes_serials() {
+            commit.serials = self.catalog.take_due_serials(&self.engine, now);
+        }
+    }
+
+    fn schedule_review(&mut self, now: Timestamp) {
+        self.review_at.get_or_insert(Timestamp(now.0 + REVIEW_DELAY));
+    }
+
+    /// A clock that was set back does not postpone the review.
+    fn review_deadline(&self, now: Timestamp) -> Option<Timestamp> {
+        self.review_at.map(|at| if at.0 - now.0 > REVIEW_DELAY { now } else { at })
+    }
+
+    fn engine_deadline(&self, now: Timestamp) -> Option<Timestamp> {
+        if self.engine.is_set_back(now) { Some(now) } else { self.engine.next_deadline() }
+    }
+
+    fn writes_serials(&self) -> bool {
+        self.role.leads && self.role.may_publish && !self.has_no_address()
+    }
+
+    /// True if nothing could be answered since the start. Such a replica must not replace one that answers.
+    fn has_no_address(&self) -> bool {
+        self.awaits_addresses && !self.catalog.has_external_zones() && self.engine.waits_for_addresses()
+    }
+}
+
+fn withhold_zones(mut options: Options, withhold: bool) -> Options {
+    options.zones.iter_mut().for_each(|zone| zone.is_lost |= withhold);
+    options
+}
+
+/// Reports an error of the catalog, which can only be a bug.
+fn report(result: Result<(), PatchError>, commit: &mut Commit) {
+    if let Err(error) = result {
+        faults::note(&error_chain(&error));
+        commit.failed = true;
+    }
+}

@@ -1,0 +1,66 @@
+//! The statuses of all sources, and the readiness that follows from them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_core::check::{Diagnostic, Severity};
+use mcdns_serve::Condition;
+use mcdns_state::StateDirectory;
+
+use crate::{Commit, InitialSync, SourceId, SourceStatus};
+
+/// A summary as of the last step, which can be read without waiting for the engine.
+#[derive(Debug, Clone, Default)]
+pub struct Status {
+    /// How current the answers are.
+    pub condition: Condition,
+    /// True if it is known that no other zones exist, so that serving none is correct too.
+    pub knows_zones: bool,
+    /// True while no resolver has answered for any load balancer, and nothing else has addresses.
+    pub waits_for_addresses: bool,
+    /// One line for each thing that is out of date.
+    pub stale: Vec<String>,
+    /// The number of findings. Those of the engine are as of the last review.
+    pub findings: BTreeMap<Severity, usize>,
+    /// The number of records at the last review.
+    pub records: usize,
+    /// The state directory, while this process has one.
+    pub state: Option<Arc<StateDirectory>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct SourceStatuses {
+    pub(crate) by_id: BTreeMap<SourceId, SourceStatus>,
+    pub(crate) counts: BTreeMap<Severity, usize>,
+}
+
+impl SourceStatuses {
+    /// Replaces a status, and adds what changed to `commit`. Returns true if the findings changed.
+    pub(crate) fn set(&mut self, source: SourceId, status: SourceStatus, commit: &mut Commit) -> bool {
+        let slot = self.by_id.entry(source).or_default();
+        let before = std::mem::replace(slot, status).findings;
+        if before == slot.findings {
+            return false;
+        }
+        let (before, after): (BTreeSet<_>, BTreeSet<_>) = (before.iter().collect(), slot.findings.iter().collect());
+        commit.new_findings.extend(after.difference(&before).map(|&finding| (source, finding.clone())));
+        commit.statuses.extend(after.symmetric_difference(&before).filter_map(|finding| finding.refused_record()));
+        self.counts.clear();
+        for finding in self.by_id.values().flat_map(|status| &status.findings) {
+            *self.counts.entry(finding.severity).or_default() += 1;
+        }
+        true
+    }
+
+    /// What all syncing sources know; `None` if no source syncs.
+    pub(crate) fn sync(&self) -> Option<InitialSync> {
+        let all = self.by_id.values().filter_map(|status| status.sync);
+        all.reduce(|one, other| InitialSync { zones: one.zones && other.zones, names: one.names && other.names })
+    }
+
+    pub(crate) fn findings(&self, source: SourceId) -> &[Diagnostic] {
+        self.by_id.get(&source).map_or(&[], |status| &status.findings)
+    }
+}

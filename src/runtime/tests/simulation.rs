@@ -1,0 +1,307 @@
+//! Drives [`State::step`] with random changes, source failures, leader changes, handovers and restarts.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_core::{
+    answer::Snapshot,
+    check::FindingCode,
+    dns::{OwnerName, Serial},
+    model::{HostWord, Kind, ObjectKey, Observation, RecordKey, Timestamp},
+    plan::WantedName,
+    records::{Engine, Options, zone_digest},
+};
+use mcdns_runtime::{
+    Change, Commit, InitialSync, Input, OpenState, Overlay, Published, Role, Setup, SourceEvent, SourceId,
+    SourceStatus, State, Subscriber,
+};
+use mcdns_serve::{Condition, SnapshotStore};
+use mcdns_state::{HistoryLimits, StateDirectory};
+use proptest::prelude::*;
+use support::federation::{APEX, Federation, Shape};
+
+const SOURCE: SourceId = SourceId("simulated");
+const START: Timestamp = Timestamp(1_800_000_000_000);
+const SHAPE: Shape =
+    Shape { clusters: 4, regions: 2, availability_zones: 1, records: 4, clusters_per_record: 2, endpoints: 8 };
+
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    Endpoints {
+        record: u32,
+        cluster: u32,
+        ready: usize,
+    },
+    Record {
+        index: usize,
+        exists: bool,
+    },
+    Cordon(usize, bool),
+    Readable(bool),
+    Leader(bool),
+    /// The watch delivers the serials that the leader wrote.
+    Serials,
+    Wait(i64),
+    FailedHandover,
+    Restart,
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        6 => (0..4u32, 0..2u32, 0..2usize).prop_map(|(record, cluster, ready)| Event::Endpoints { record, cluster, ready }),
+        2 => (1..4usize, any::<bool>()).prop_map(|(index, exists)| Event::Record { index, exists }),
+        1 => (0..4usize, any::<bool>()).prop_map(|(cluster, cordoned)| Event::Cordon(cluster, cordoned)),
+        2 => prop::bool::weighted(0.7).prop_map(Event::Readable),
+        2 => prop::bool::weighted(0.7).prop_map(Event::Leader),
+        3 => Just(Event::Serials),
+        4 => (-1000..6000i64).prop_map(Event::Wait),
+        1 => Just(Event::FailedHandover),
+        2 => Just(Event::Restart),
+    ]
+}
+
+/// Three copies of the zone, each updated only from what one kind of subscriber reads in a commit.
+#[derive(Default)]
+struct Mirrors {
+    patched: Snapshot,
+    published: BTreeMap<OwnerName, WantedName>,
+    written: BTreeMap<RecordKey, Vec<WantedName>>,
+}
+
+impl Subscriber for Mirrors {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        let engine = state.engine();
+        for update in &commit.updates {
+            self.patched = self.patched.apply(&update.patch).unwrap();
+            for changed in engine.changed_names(update).into_values() {
+                if commit.initial || changed.whole_zone {
+                    self.published = wanted(engine);
+                }
+                for owner in changed.names.into_keys().filter(|owner| *owner != apex()) {
+                    self.published.remove(&owner);
+                    self.published.extend(engine.wanted_name(&apex(), &owner).map(|name| (owner, name)));
+                }
+            }
+            for key in update.records.iter().chain(engine.record_keys().filter(|_| update.all_records)) {
+                self.written.insert(key.clone(), names_of(engine, key));
+            }
+        }
+    }
+}
+
+struct Simulation {
+    directory: tempfile::TempDir,
+    replicated: bool,
+    now: Timestamp,
+    state: State,
+    store: Arc<SnapshotStore>,
+    mirrors: Mirrors,
+    /// The objects as they are in the source.
+    truth: BTreeMap<ObjectKey, Observation>,
+    /// Changes that wait while the source is unreadable; `None` while it is readable.
+    backlog: Option<BTreeMap<ObjectKey, Observation>>,
+    annotations: Vec<(String, Option<Published>)>,
+}
+
+impl Simulation {
+    fn new(replicated: bool) -> Self {
+        let truth: BTreeMap<_, _> = federation().observations().map(|one| (one.key.clone(), one)).collect();
+        let mut this = Self {
+            directory: tempfile::tempdir().unwrap(),
+            replicated,
+            now: START,
+            state: State::start(Setup::default(), Arc::default(), START).0,
+            store: Arc::default(),
+            mirrors: Mirrors::default(),
+            backlog: Some(truth.clone()),
+            truth,
+            annotations: Vec::new(),
+        };
+        for event in [Event::Restart, Event::Readable(true), Event::Leader(true), Event::Serials] {
+            this.apply(event);
+        }
+        this
+    }
+
+    fn apply(&mut self, event: Event) {
+        match event {
+            Event::Endpoints { record, cluster, ready } => self.change(federation().slice(record, cluster, ready)),
+            Event::Record { index, exists } => {
+                let record = nth(Kind::ServiceRecord, index);
+                self.change(Observation { object: record.object.filter(|_| exists), ..record });
+            }
+            Event::Cordon(index, cordoned) => self.step(Input::Cordon(nth(Kind::Cluster, index).key.name, cordoned)),
+            Event::Readable(true) => {
+                let backlog = self.backlog.take().unwrap_or_default();
+                self.send(vec![Change::Objects(backlog.into_values().collect(), None)]);
+            }
+            Event::Readable(false) => {
+                self.backlog.get_or_insert_default();
+                self.send(Vec::new());
+            }
+            Event::Leader(leads) => self.step(Input::Role(Role { leads, may_publish: true })),
+            Event::Serials if self.backlog.is_none() => self.send(vec![Change::Serials(self.annotations.clone())]),
+            Event::Serials => {}
+            Event::Wait(milliseconds) => {
+                self.now.0 += milliseconds;
+                self.step(Input::Tick);
+            }
+            Event::FailedHandover => {
+                self.state.release().unwrap();
+                self.state.resume(Some(self.open()));
+            }
+            Event::Restart => {
+                self.state.release().unwrap();
+                let (state, events) = (Some(self.open()), vec![self.event(Vec::new())]);
+                let setup = Setup {
+                    options: Some(Options::default()),
+                    state,
+                    events,
+                    replicated: self.replicated,
+                    ..Setup::default()
+                };
+                (self.store, self.mirrors) = Default::default();
+                let (state, commit) = State::start(setup, self.store.clone(), self.now);
+                self.mirrors.commit(&commit, &state);
+                self.state = state;
+            }
+        }
+    }
+
+    fn open(&self) -> OpenState {
+        let (state, recovered, _) =
+            StateDirectory::open(&self.directory.path().join("state"), HistoryLimits::default()).unwrap();
+        (Arc::new(state), recovered)
+    }
+
+    fn change(&mut self, observation: Observation) {
+        self.truth.insert(observation.key.clone(), observation.clone());
+        match &mut self.backlog {
+            Some(backlog) => drop(backlog.insert(observation.key.clone(), observation)),
+            None => self.send(vec![Change::Objects(vec![observation], None)]),
+        }
+    }
+
+    fn event(&self, changes: Vec<Change>) -> SourceEvent {
+        let lost = self.backlog.is_some();
+        let sync = self.replicated.then_some(InitialSync { zones: !lost, names: !lost });
+        SourceEvent::new(SOURCE, changes, Some(SourceStatus { sync, lost, ..SourceStatus::default() }))
+    }
+
+    fn send(&mut self, changes: Vec<Change>) {
+        self.step(Input::Source(self.event(changes)));
+    }
+
+    fn step(&mut self, input: Input) {
+        let commit = self.state.step(input, self.now);
+        assert!(!commit.failed);
+        assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
+        self.mirrors.commit(&commit, &self.state);
+        for (domain, published) in commit.serials {
+            assert!(self.state.role().leads, "only the leader writes");
+            self.annotations = vec![(domain, Some(published))];
+        }
+    }
+
+    fn served(&self) -> (Serial, u128) {
+        let snapshot = self.store.load();
+        (snapshot.zone(&apex()).unwrap().soa().serial, digest(&snapshot))
+    }
+}
+
+/// Checks the invariants, and returns the serial and the content after each event.
+fn simulate(replicated: bool, events: &[Event]) -> Vec<(Serial, u128)> {
+    let mut simulation = Simulation::new(replicated);
+    let mut trace = Vec::new();
+    for &event in events.iter().chain(&[Event::Readable(true)]) {
+        let before = simulation.served();
+        simulation.apply(event);
+        let (after, lost) = (simulation.served(), simulation.backlog.is_some());
+        assert!(after.0 >= before.0, "the serial went back after {event:?}");
+        assert!(replicated || (after.0 == before.0) == (after.1 == before.1), "the serial must follow the content");
+        if (lost && !matches!(event, Event::Cordon(..))) || matches!(event, Event::Restart | Event::Leader(_)) {
+            assert_eq!(after.1, before.1, "answers changed after {event:?}");
+        }
+        assert_eq!(
+            simulation.state.status(simulation.now).condition,
+            if lost { Condition::Stale } else { Condition::Ready }
+        );
+        trace.push(after);
+    }
+    let mut rebuilt = Engine::new(Options::default());
+    rebuilt.preset_cordons(simulation.state.engine().asked_cordons().clone());
+    rebuilt.observe_with(&simulation.truth.values().cloned().collect::<Vec<_>>(), &HostWord::default(), None);
+    let mirrors = &simulation.mirrors;
+    assert_eq!([simulation.served().1, digest(&mirrors.patched)], [digest(rebuilt.snapshot()); 2]);
+    assert_eq!(mirrors.published, wanted(&rebuilt));
+    for key in rebuilt.record_keys().chain(mirrors.written.keys()) {
+        assert_eq!(mirrors.written[key], names_of(&rebuilt, key));
+    }
+    trace
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default() })]
+
+    #[test]
+    fn invariants_hold_and_runs_repeat(replicated: bool, events in prop::collection::vec(event(), 1..60)) {
+        prop_assert_eq!(simulate(replicated, &events), simulate(replicated, &events));
+    }
+}
+
+#[test]
+fn a_serial_whose_content_this_replica_lacks_survives_a_restart() {
+    let down = |record| Event::Endpoints { record, cluster: 0, ready: 0 };
+    let trace = simulate(true, &[Event::Wait(2000), down(0), down(1), Event::Restart, Event::Serials, Event::Restart]);
+    assert_eq!(trace[5].0, trace[0].0.next(), "{trace:?}");
+}
+
+#[test]
+fn one_source_never_deletes_what_another_still_has() {
+    let upper = SourceId("upper");
+    let event = |source, objects| SourceEvent::new(source, vec![Change::Objects(objects, None)], None);
+    let (overlay, events) =
+        (Some(Overlay::new(upper, &[], &[])), vec![event(SOURCE, federation().observations().collect())]);
+    let setup = Setup { options: Some(Options::default()), overlay, events, ..Setup::default() };
+    let (mut state, _) = State::start(setup, Arc::default(), START);
+    let record = nth(Kind::ServiceRecord, 0);
+    for (source, exists, records, duplicates) in
+        [(upper, true, 4, 1), (upper, false, 4, 0), (upper, true, 4, 1), (SOURCE, false, 4, 0), (upper, false, 3, 0)]
+    {
+        let observation = Observation { key: record.key.clone(), object: record.object.clone().filter(|_| exists) };
+        state.step(Input::Source(event(source, vec![observation])), START);
+        let found = state.findings().iter().filter(|finding| finding.code == FindingCode::DuplicateObject).count();
+        assert_eq!((state.engine().record_keys().count(), found), (records, duplicates));
+    }
+}
+
+fn federation() -> Federation {
+    Federation::new(SHAPE).unwrap()
+}
+
+fn nth(kind: Kind, index: usize) -> Observation {
+    federation().observations().filter(|one| one.key.kind == kind).nth(index).unwrap()
+}
+
+fn apex() -> OwnerName {
+    APEX.parse().unwrap()
+}
+
+fn digest(snapshot: &Snapshot) -> u128 {
+    zone_digest(snapshot.authoritative(&apex()).unwrap())
+}
+
+/// All names except the apex, whose SOA publishers do not write.
+fn wanted(engine: &Engine) -> BTreeMap<OwnerName, WantedName> {
+    engine
+        .wanted_names(&apex())
+        .into_iter()
+        .filter(|name| name.owner != apex())
+        .map(|name| (name.owner.clone(), name))
+        .collect()
+}
+
+fn names_of(engine: &Engine, key: &RecordKey) -> Vec<WantedName> {
+    engine.names_of_record(key).values().flatten().filter_map(|owner| engine.wanted_name(&apex(), owner)).collect()
+}

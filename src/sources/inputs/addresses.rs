@@ -1,0 +1,112 @@
+//! Addresses of load balancer host names, from a hosts file or from the system's resolvers.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::model::Observation;
+use mcdns_runtime::{
+    Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber, error_chain, receive,
+};
+use tokio::sync::{mpsc, watch};
+
+use super::{OpenError, QUEUE, RecoveredObjects, context};
+use crate::{
+    directory::{Batch, Follower},
+    hosts::HostsFile,
+    resolver::{Resolver, Wanted},
+};
+
+/// The hosts file that replaces the resolver: the configured one, or else the file `hosts` in the federation directory.
+pub fn hosts_file(settings: &Settings, directory: Option<&Path>) -> Option<PathBuf> {
+    settings.hosts.value.clone().or_else(|| Some(directory?.join("hosts")).filter(|file| file.is_file()))
+}
+
+/// Follows a hosts file.
+pub struct HostsSource {
+    batches: mpsc::Receiver<Batch>,
+    _follower: Follower,
+}
+
+impl HostsSource {
+    /// Reads the file. It may be unreadable only if there are `recovered` addresses to use instead.
+    pub fn open(file: &Path, recovered: RecoveredObjects) -> Result<(Self, SourceEvent), OpenError> {
+        let has_fallback = !recovered.is_empty();
+        let mut hosts = HostsFile::new(file);
+        hosts.adopt(recovered);
+        let batch = match hosts.scan() {
+            Ok(batch) => batch,
+            Err(error) if has_fallback => {
+                tracing::warn!(file = %file.display(), %error, "{UNREADABLE}");
+                Batch { lost: true, ..Batch::default() }
+            }
+            Err(error) => return Err(context(format!("the hosts file {} cannot be read", file.display()))(error)),
+        };
+        let (sender, batches) = mpsc::channel(QUEUE);
+        let follower = hosts.watch(sender).map_err(context("the hosts file cannot be watched"))?;
+        Ok((Self { batches, _follower: follower }, event(batch)))
+    }
+}
+
+impl Source for HostsSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async { event(receive(&mut self.batches).await) })
+    }
+}
+
+const UNREADABLE: &str = "the hosts file cannot be read; its last good addresses stay in use";
+
+fn event(batch: Batch) -> SourceEvent {
+    let mut status = SourceStatus::with_findings(batch.findings);
+    status.stale.extend(batch.lost.then(|| UNREADABLE.to_owned()));
+    SourceEvent::new(SourceId("hosts file"), vec![Change::Objects(batch.observations, None)], Some(status))
+}
+
+/// Resolves host names for as long as they are in use.
+pub struct ResolverSource(mpsc::Receiver<Vec<Observation>>);
+
+/// Passes the host names that are in use to a [`ResolverSource`].
+pub struct HostNames(watch::Sender<Wanted>);
+
+impl ResolverSource {
+    /// Starts to resolve. If the system has no resolver, host names get no addresses.
+    pub fn start(recovered: RecoveredObjects) -> (Self, HostNames) {
+        // The resolver merges what it learns while a batch waits.
+        let ((sender, batches), (names, wanted)) = (mpsc::channel(1), watch::channel(Wanted::default()));
+        match Resolver::system() {
+            Ok(mut resolver) => {
+                resolver.adopt(recovered);
+                // The task ends with its channels.
+                drop(resolver.spawn(wanted, sender));
+            }
+            Err(error) => tracing::warn!(
+                error = error_chain(&error),
+                "no resolver available; load balancer host names cannot be resolved"
+            ),
+        }
+        (Self(batches), HostNames(names))
+    }
+}
+
+impl Source for ResolverSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            SourceEvent::new(SourceId("resolver"), vec![Change::Objects(receive(&mut self.0).await, None)], None)
+        })
+    }
+}
+
+impl Subscriber for HostNames {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        if commit.initial || commit.updates.iter().any(|update| update.host_names_changed) {
+            let names: BTreeSet<String> = state.engine().host_names().map(ToString::to_string).collect();
+            if **self.0.borrow() != names {
+                self.0.send_replace(Arc::new(names));
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! A federation directory.
+
+use std::{collections::BTreeMap, path::Path};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::check::Diagnostic;
+use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, error_chain, receive};
+use tokio::sync::mpsc;
+
+use super::{OpenError, QUEUE, RecoveredObjects, context};
+use crate::directory::{Batch, Directory, Follower, Options};
+
+/// Follows a federation directory.
+pub struct DirectorySource {
+    /// Objects of unsupported kinds at start-up, counted by `apiVersion/kind`.
+    pub ignored: BTreeMap<String, u64>,
+    batches: mpsc::Receiver<(Batch, Vec<Diagnostic>)>,
+    _follower: Follower,
+}
+
+impl DirectorySource {
+    /// The name of this source.
+    pub const ID: SourceId = SourceId("federation directory");
+
+    /// Reads the directory. It may be unreadable only if there are `recovered` objects to serve instead.
+    pub fn open(
+        path: &Path,
+        settings: &Settings,
+        recovered: RecoveredObjects,
+    ) -> Result<(Self, SourceEvent), OpenError> {
+        let has_fallback = !recovered.is_empty();
+        let mut directory = Directory::new(path, directory_options(settings));
+        directory.adopt(recovered);
+        let (batch, findings) = match directory.scan() {
+            Ok(batch) => (batch, directory.diagnostics()),
+            Err(error) if has_fallback => {
+                tracing::warn!(
+                    error = error_chain(&error),
+                    "the federation directory cannot be read; serving the last known state"
+                );
+                (Batch { lost: true, ..Batch::default() }, Vec::new())
+            }
+            Err(error) => return Err(context("the federation directory cannot be opened")(error)),
+        };
+        let (sender, batches) = mpsc::channel(QUEUE);
+        let follower =
+            directory.watch_with_diagnostics(sender).map_err(context("the federation directory cannot be watched"))?;
+        Ok((Self { ignored: batch.ignored.clone(), batches, _follower: follower }, event((batch, findings))))
+    }
+}
+
+impl Source for DirectorySource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async { event(receive(&mut self.batches).await) })
+    }
+}
+
+fn event((batch, findings): (Batch, Vec<Diagnostic>)) -> SourceEvent {
+    let stale = if batch.lost {
+        "the federation directory cannot be read; serving its last known state"
+    } else {
+        "some files of the federation directory cannot be read; their last good objects, if any, stay in use"
+    };
+    let stale = (batch.lost || !batch.complete).then(|| stale.to_owned()).into_iter().collect();
+    let status = SourceStatus { sync: None, lost: batch.lost, stale, findings };
+    SourceEvent::new(DirectorySource::ID, vec![Change::Objects(batch.observations, None)], Some(status))
+}
+
+/// The options for reading a directory with these settings.
+pub fn directory_options(settings: &Settings) -> Options {
+    Options { selector: settings.member_selector.value.clone(), ..Options::default() }
+}

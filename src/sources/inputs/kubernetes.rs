@@ -1,0 +1,142 @@
+//! A host cluster and its members.
+
+use std::{mem::take, sync::Arc};
+
+use futures::future::BoxFuture;
+use mcdns_api::StandingKind;
+use mcdns_config::Settings;
+use mcdns_core::model::Kind;
+use mcdns_runtime::{Change, InitialSync, Published, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
+use tokio::sync::{mpsc, watch};
+
+use super::{QUEUE, RecoveredObjects};
+use crate::kubernetes::{Batch, Handle, HealthMode, HealthOptions, Kubernetes, Options, Report};
+
+type Listener = dyn Fn(Option<Batch>, &Report) + Send + Sync;
+
+/// Watches the host and all members.
+pub struct KubernetesSource {
+    handle: Arc<Handle>,
+    batches: mpsc::Receiver<Batch>,
+    reports: watch::Receiver<Arc<Report>>,
+    listener: Arc<Listener>,
+    system_namespace: String,
+    has_first_batch: bool,
+    knows_names: bool,
+}
+
+impl KubernetesSource {
+    /// The name of this source.
+    pub const ID: SourceId = SourceId("kubernetes");
+
+    /// Starts the watches. Once an event is served, `listener` gets the rest of its batch, if any, and the report.
+    pub fn open(
+        client: kube::Client,
+        settings: &Settings,
+        recovered: RecoveredObjects,
+        listener: impl Fn(Option<Batch>, &Report) + Send + Sync + 'static,
+    ) -> (Self, SourceEvent) {
+        let kubernetes = &settings.kubernetes;
+        let options = Options {
+            system_namespace: settings.system_namespace.value.clone(),
+            selector: settings.member_selector.value.clone(),
+            health: HealthOptions {
+                mode: match kubernetes.mode.value {
+                    mcdns_config::HealthMode::Auto => HealthMode::Auto,
+                    mcdns_config::HealthMode::Own => HealthMode::Own,
+                    mcdns_config::HealthMode::Observe => HealthMode::Observe,
+                },
+                period: kubernetes.period.value,
+                timeout: kubernetes.timeout.value,
+                failure_threshold: kubernetes.failure_threshold.value,
+                success_threshold: kubernetes.success_threshold.value,
+            },
+            host_only: kubernetes.host_only.value,
+            endpoint_groups: settings.endpoint_groups(),
+        };
+        let system_namespace = options.system_namespace.clone();
+        let mut watches = Kubernetes::new(client, options);
+        watches.adopt(recovered);
+        let (sender, batches) = mpsc::channel(QUEUE);
+        let handle = Arc::new(watches.spawn(sender));
+        let (reports, listener) = (handle.reports(), Arc::new(listener));
+        let source =
+            Self { handle, batches, reports, listener, system_namespace, has_first_batch: false, knows_names: false };
+        let first = SourceEvent::new(Self::ID, Vec::new(), Some(source.status(&source.reports.borrow().clone())));
+        (source, first)
+    }
+
+    /// The running watches.
+    pub fn handle(&self) -> &Arc<Handle> {
+        &self.handle
+    }
+
+    fn event(&mut self, mut batch: Option<Batch>) -> SourceEvent {
+        let mut event = SourceEvent::new(Self::ID, Vec::new(), None);
+        let before = (self.has_first_batch, self.knows_names);
+        if let Some(batch) = &mut batch {
+            self.has_first_batch |= batch.first;
+            self.knows_names |= batch.progress.names;
+            event.read_at = batch.since;
+            event.changes.push(Change::Objects(take(&mut batch.observations), Some(take(&mut batch.word))));
+            event.changes.extend(Some(self.serials(batch)).filter(|serials| !serials.is_empty()).map(Change::Serials));
+        }
+        let (report, listener) = (self.reports.borrow().clone(), self.listener.clone());
+        // The cost of a status grows with the number of members, so an ordinary batch has none.
+        if batch.is_none() || before != (self.has_first_batch, self.knows_names) {
+            event.status = Some(self.status(&report));
+        }
+        SourceEvent { on_applied: Some(Box::new(move |_| listener(batch, &report))), ..event }
+    }
+
+    /// The changed generation annotations, by Domain name.
+    fn serials(&self, batch: &Batch) -> Vec<(String, Option<Published>)> {
+        let changes = batch.standings.iter();
+        changes
+            .filter(|change| {
+                change.key.kind == StandingKind::DomainAnnotations && change.key.namespace == self.system_namespace
+            })
+            .map(|change| {
+                let text = change.standing.as_ref().and_then(|standing| standing.kept.published.as_deref());
+                (change.key.name.clone(), text.and_then(|text| read_published(&change.key.name, text)))
+            })
+            .collect()
+    }
+
+    fn status(&self, report: &Report) -> SourceStatus {
+        let mut stale = Vec::new();
+        let members = report.members.iter().map(|(name, cluster)| (format!("member {name}"), cluster));
+        for (name, cluster) in std::iter::once(("the host cluster".to_owned(), &report.host)).chain(members) {
+            stale.extend(cluster.trouble().map(|trouble| format!("{name}: {trouble}; using its last known state")));
+        }
+        let missing: Vec<&str> = report.host.missing().collect();
+        if !missing.is_empty() {
+            stale.push(format!("the host cluster has no {}; install the CRDs that are missing", missing.join(", ")));
+        }
+        let domains = report.host.kinds.iter().find(|kind| kind.name == Kind::Domain.as_str());
+        let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
+        let sync = Some(InitialSync { zones, names: self.knows_names });
+        SourceStatus { sync, lost: report.host.is_lost(), stale, findings: self.handle.diagnostics() }
+    }
+}
+
+impl Source for KubernetesSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            let batch = tokio::select! {
+                batch = receive(&mut self.batches) => Some(batch),
+                () = changed(&mut self.reports) => None,
+            };
+            self.event(batch)
+        })
+    }
+}
+
+/// Serial and digest from the annotation of a Domain.
+fn read_published(domain: &str, text: &str) -> Option<Published> {
+    serde_json::from_str(text)
+        .inspect_err(|error| {
+            tracing::warn!(domain, %error, "the published serial of a Domain cannot be parsed and is replaced");
+        })
+        .ok()
+}

@@ -1,0 +1,39 @@
+//! Implementations of [`mcdns_runtime::Source`]. Each `open` returns the source with its first event.
+
+mod addresses;
+mod directory;
+mod kubernetes;
+mod skydns;
+mod static_records;
+mod webhook;
+mod zones;
+
+use std::{error::Error, sync::Arc};
+
+use mcdns_core::model::{Object, ObjectKey};
+
+pub use addresses::{HostNames, HostsSource, ResolverSource, hosts_file};
+pub use directory::{DirectorySource, directory_options};
+pub use kubernetes::KubernetesSource;
+pub use skydns::SkyDnsSource;
+pub use static_records::StaticRecords;
+pub use webhook::{EndpointStore, WebhookSource, WebhookStorage};
+pub use zones::ZoneSource;
+
+/// How many batches of one source may wait for the runtime.
+const QUEUE: usize = 64;
+
+/// Objects from the state directory. A source keeps them until it has read that they are gone.
+pub type RecoveredObjects = Vec<(ObjectKey, Arc<Object>)>;
+
+/// Why a source cannot be opened.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct OpenError {
+    message: String,
+    source: Box<dyn Error + Send + Sync>,
+}
+
+fn context<E: Error + Send + Sync + 'static>(message: impl Into<String>) -> impl FnOnce(E) -> OpenError {
+    |error| OpenError { message: message.into(), source: Box::new(error) }
+}

@@ -1,0 +1,223 @@
+//! The engine's options, with the master files that `serve.zones` adds to computed zones.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures::future::BoxFuture;
+use mcdns_config::{Settings, ZoneSettings};
+use mcdns_core::{
+    check::{Finding, zone},
+    dns::OwnerName,
+    records::{Options, StaticZone, ZoneOptions},
+};
+use mcdns_runtime::{Change, OpenState, Source, SourceEvent, SourceId, SourceStatus};
+
+use super::hosts_file;
+use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, Versions, read, warn_of_refusal};
+
+/// Follows the master files of the settings.
+pub struct StaticRecords {
+    settings: Settings,
+    files: ZoneFiles,
+    watch: FileWatch,
+}
+
+impl StaticRecords {
+    /// Reads all files. One that has a new error is replaced by its copy in the state directory.
+    pub fn open(settings: &Settings, state: Option<&OpenState>) -> (Self, SourceEvent) {
+        let files = ZoneFiles { last_good: LastGood::new(state), zones: BTreeMap::new() };
+        let mut source = Self { settings: settings.clone(), files, watch: FileWatch::new([]) };
+        let first = source.read(None);
+        (source, first)
+    }
+
+    /// Findings about the files as they are now.
+    pub fn findings(&self) -> Vec<Finding> {
+        self.files.findings().cloned().collect()
+    }
+
+    /// The settings and files as options of the engine.
+    pub fn options(&self) -> Options {
+        let Self { settings, files, .. } = self;
+        let zone_of_file = |zone: &ZoneSettings| zone.file.as_ref().and(files.zone(&zone.apex));
+        let options_of = |zone: &ZoneSettings| ZoneOptions {
+            apex: zone.apex.clone(),
+            name_servers: zone.name_servers.clone(),
+            soa: zone.soa.clone(),
+            static_zone: zone_of_file(zone).cloned(),
+            is_lost: zone.file.is_some() && zone_of_file(zone).is_none(),
+        };
+        let mut zones: Vec<_> = settings.zones.iter().map(options_of).collect();
+        // A zone that external-dns writes into exists even if nothing else mentions it.
+        for apex in &settings.webhook.zones.value {
+            match zones.iter_mut().find(|zone| zone.apex == *apex) {
+                Some(zone) => zone.is_lost = false,
+                None => zones.push(ZoneOptions::new(apex.clone())),
+            }
+        }
+        let hosts = hosts_file(settings, settings.directory.value.as_deref());
+        Options {
+            system_namespace: settings.system_namespace.value.as_str().into(),
+            grace_seconds: i64::try_from(settings.grace.value.as_secs()).unwrap_or(i64::MAX),
+            empty_levels: settings.empty_levels.value,
+            status_entries: settings.status_entries.value,
+            advertise: settings.advertised(),
+            host_names_are_final: hosts.is_some(),
+            zones,
+        }
+    }
+
+    /// Reads the `changed` files, or all.
+    fn read(&mut self, changed: Option<&[PathBuf]>) -> SourceEvent {
+        if changed.is_none() {
+            self.watch = FileWatch::new(self.settings.zone_files().map(|(_, file)| file.to_owned()));
+        }
+        let backups = self.files.read(self.settings.zone_files(), changed);
+        self.files.zones.values().for_each(|file| self.watch.note(&file.path, &file.versions));
+        SourceEvent::new(SourceId("static records"), backups, Some(SourceStatus::with_findings(self.findings())))
+    }
+
+    fn reread(&mut self, changed: Option<&[PathBuf]>) -> SourceEvent {
+        let mut event = self.read(changed);
+        event.changes.push(Change::Options(Box::new(self.options())));
+        let findings = self.files.findings().count();
+        SourceEvent { on_applied: Some(Box::new(move |_| tracing::info!(findings, "master files reloaded"))), ..event }
+    }
+}
+
+impl Source for StaticRecords {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            let changed = self.watch.next().await;
+            self.reread(Some(&changed))
+        })
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
+        self.settings = settings.clone();
+        Some(self.reread(None))
+    }
+}
+
+/// Master files of the zones of settings, each as it was last read without a new error.
+#[derive(Debug, Default)]
+struct ZoneFiles {
+    zones: BTreeMap<OwnerName, ZoneFile>,
+    last_good: LastGood,
+}
+
+#[derive(Debug, Default)]
+struct ZoneFile {
+    path: PathBuf,
+    zone: Option<Arc<StaticZone>>,
+    /// Of the zone.
+    errors: Errors,
+    /// Of the file as it is now.
+    findings: Vec<Finding>,
+    versions: Versions,
+}
+
+impl ZoneFiles {
+    /// Reads these files and forgets all others; with `changed`, only those and new ones. Returns the backups to make.
+    fn read<'s>(
+        &mut self,
+        files: impl IntoIterator<Item = (&'s OwnerName, &'s Path)>,
+        changed: Option<&[PathBuf]>,
+    ) -> Vec<Change> {
+        let mut backups = Vec::new();
+        let mut before = std::mem::take(&mut self.zones);
+        for (apex, path) in files {
+            let mut file = before.remove(apex).unwrap_or_default();
+            let is_due = changed.is_none_or(|changed| changed.iter().any(|one| one == path));
+            if is_due || file.path != path || file.zone.is_none() {
+                path.clone_into(&mut file.path);
+                backups.extend(file.renew(apex, &mut self.last_good));
+            }
+            self.zones.insert(apex.clone(), file);
+        }
+        backups
+    }
+
+    /// The zone in its master file.
+    fn zone(&self, apex: &OwnerName) -> Option<&Arc<StaticZone>> {
+        self.zones.get(apex)?.zone.as_ref()
+    }
+
+    /// Findings about the current files.
+    fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.zones.values().flat_map(|file| &file.findings)
+    }
+}
+
+impl ZoneFile {
+    fn renew(&mut self, apex: &OwnerName, last_good: &mut LastGood) -> Option<Change> {
+        let Reading { zone, findings, versions } = read(&self.path, Some(apex));
+        let (errors, key) = (Errors::of(&findings), format!("master-zone {apex}"));
+        (self.findings, self.versions) = (findings, versions);
+        if self.zone.is_none()
+            && let Some(before) = last_good.served(&key)
+            && (zone.is_none() || !errors.are_among(&before.errors))
+            && let Some(copy) = last_good.copy(apex)
+        {
+            let names = copy.entries().map(|(owner, entry)| (owner, entry.rrsets)).collect();
+            self.zone = Some(Arc::new(StaticZone { names, soa: copy.soa().clone() }));
+            self.errors = before.errors;
+        }
+        let Some(contents) = zone.filter(|_| self.zone.is_none() || errors.are_among(&self.errors)) else {
+            if self.zone.is_some() {
+                warn_of_refusal(&self.path, apex);
+            }
+            return None;
+        };
+        (self.zone, self.errors) = (Some(Arc::new(static_zone(&contents))), errors.clone());
+        let note = last_good.note(key, &Served { apex: apex.clone(), errors });
+        last_good.state.is_some().then(|| Change::Backup(Box::new(contents), note))
+    }
+}
+
+/// The contents as the static part of a zone.
+fn static_zone(contents: &zone::ZoneContents) -> StaticZone {
+    let names = contents.names().map(|(owner, entry)| (owner, entry.rrsets));
+    StaticZone { names: names.collect(), soa: contents.soa.clone() }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn an_error_in_a_file_leaves_its_zone_as_it_was_and_others_go_on() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let zones = ["a.example", "b.example"].map(|apex| OwnerName::parse(apex).expect("a name"));
+        let files = ["a", "b"].map(|name| folder.path().join(name));
+        let soa = "@ 60 SOA ns host 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n";
+        let write = |file: usize, more: &str| fs::write(&files[file], format!("{soa}{more}")).expect("written");
+        let both = || zones.iter().zip(files.iter().map(PathBuf::as_path));
+        write(0, "www 60 A 192.0.2.2\n");
+        write(1, "");
+        let mut known = ZoneFiles::default();
+        known.read(both(), None);
+        let names = |known: &ZoneFiles, zone: usize| known.zone(&zones[zone]).expect("a zone").names.len();
+        assert_eq!((names(&known, 0), names(&known, 1), known.findings().count()), (3, 2, 0));
+        write(0, "www 60 A 192.0.2.\n");
+        write(1, "new 60 A 192.0.2.3\n");
+        known.read(both(), Some(&files[..1]));
+        assert_eq!((names(&known, 0), names(&known, 1)), (3, 2), "the second was not asked for");
+        assert!(known.findings().count() > 0);
+        known.read(both(), None);
+        assert_eq!((names(&known, 0), names(&known, 1)), (3, 3));
+        fs::remove_file(&files[0]).expect("removed");
+        known.read(both(), None);
+        assert_eq!(names(&known, 0), 3);
+        write(0, "");
+        known.read(both(), Some(&files[..1]));
+        assert_eq!((names(&known, 0), known.findings().count()), (2, 0));
+        known.read(both().skip(1), None);
+        assert!(known.zone(&zones[0]).is_none(), "no setting names it any more");
+    }
+}

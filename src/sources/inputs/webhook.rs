@@ -1,0 +1,242 @@
+//! Records that external-dns publishes to mcdns.
+//!
+//! With Kubernetes they are stored as DNSEndpoints and also come back through the watch. Without it, the state directory
+//! holds them like any other observation.
+
+use std::{
+    io::ErrorKind,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use futures::future::BoxFuture;
+use mcdns_api::EndpointItem;
+use mcdns_config::Settings;
+use mcdns_core::{
+    check::Finding,
+    dns::OwnerName,
+    model::{Fact, ForeignRrset, Kind, Object, ObjectKey, Observation},
+};
+use mcdns_runtime::{Change, RuntimeHandle, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
+use tokio::{
+    net::TcpListener,
+    sync::{mpsc, oneshot, watch},
+    task::JoinSet,
+};
+
+use super::{OpenError, QUEUE, context};
+use crate::webhook::{self, FAMILY, KeepError, Keeper, Names, Options, Report, name_of, object_name};
+
+const ID: SourceId = SourceId("webhook");
+
+/// How long to wait until the main loop serves what was stored. The loop pauses while a successor has the state
+/// directory.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Pause between attempts to bind an address that a predecessor still uses.
+const TAKE_OVER: Duration = Duration::from_millis(100);
+
+/// Pause between log lines while the address stays in use.
+const REMINDER: Duration = Duration::from_secs(30);
+
+/// Stores records as DNSEndpoints.
+pub trait EndpointStore: Send + Sync {
+    /// Why this replica cannot write now.
+    fn unavailable(&self) -> Option<String>;
+
+    /// Writes objects by name, and deletes empty ones. Returns the names that succeeded, and the first error.
+    fn write(&self, objects: Vec<(String, Vec<EndpointItem>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)>;
+}
+
+/// Where the records are stored.
+pub enum WebhookStorage {
+    /// In the state directory, if there is one.
+    Local,
+    /// In the host cluster.
+    Host(Box<dyn EndpointStore>),
+    /// In the host cluster, but never by this replica.
+    ReadOnly,
+}
+
+/// The webhook server.
+pub struct WebhookSource {
+    /// Its counters and findings.
+    pub report: Report,
+    findings: watch::Receiver<Vec<Finding>>,
+    events: mpsc::Receiver<SourceEvent>,
+    /// The server, until the runtime runs and can answer its views.
+    unstarted: Option<BoxFuture<'static, ()>>,
+    task: JoinSet<()>,
+}
+
+struct Records {
+    runtime: RuntimeHandle,
+    storage: WebhookStorage,
+    zones: Vec<OwnerName>,
+    system_namespace: String,
+    events: mpsc::Sender<SourceEvent>,
+}
+
+impl WebhookSource {
+    /// True for the objects of [`WebhookStorage::Local`].
+    pub fn owns(key: &ObjectKey) -> bool {
+        key.kind == Kind::ForeignRrsets && matches!(key.plain_name(), (_, Some(FAMILY)))
+    }
+
+    /// Binds `webhook.listen`.
+    pub async fn bind(settings: &Settings, runtime: RuntimeHandle, storage: WebhookStorage) -> Result<Self, OpenError> {
+        let (address, zones) = (settings.webhook.listen.value, settings.webhook.zones.value.clone());
+        let listener = match TcpListener::bind(address).await {
+            Ok(listener) => Some(listener),
+            // The predecessor uses the address until it ends.
+            Err(error) if settings.server.handover.value.is_some() && error.kind() == ErrorKind::AddrInUse => None,
+            Err(error) => {
+                let help = "set another webhook.listen";
+                return Err(context(format!(
+                    "the webhook for external-dns cannot listen on {address}\n  help: {help}"
+                ))(error));
+            }
+        };
+        if matches!(storage, WebhookStorage::Local) && settings.state_dir.value.is_none() {
+            tracing::warn!("records from external-dns are lost at a restart; set stateDir to keep them");
+        }
+        let (sender, events) = mpsc::channel(QUEUE);
+        let options = Options { zones: zones.clone(), may_empty: settings.webhook.may_empty.value };
+        let records = Records {
+            runtime,
+            storage,
+            zones,
+            system_namespace: settings.system_namespace.value.clone(),
+            events: sender,
+        };
+        let report = Report::default();
+        let reporter = report.clone();
+        let server = Box::pin(async move {
+            let listener = match listener {
+                Some(listener) => listener,
+                None => bound(address).await,
+            };
+            let place = listener.local_addr().map_or_else(|_| address.to_string(), |address| address.to_string());
+            tracing::info!(address = place, "listening for external-dns (webhook provider)");
+            webhook::serve(listener, options, Arc::new(records), reporter).await;
+        });
+        Ok(Self { findings: report.findings(), report, events, unstarted: Some(server), task: JoinSet::new() })
+    }
+}
+
+impl Source for WebhookSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        self.task.extend(self.unstarted.take());
+        Box::pin(async {
+            tokio::select! {
+                event = receive(&mut self.events) => event,
+                () = changed(&mut self.findings) => {
+                    SourceEvent::new(ID, Vec::new(), Some(SourceStatus::with_findings(self.findings.borrow().clone())))
+                }
+            }
+        })
+    }
+}
+
+/// Binds the address once it is free. A predecessor frees it soon; another program may never do so, which is logged.
+async fn bound(address: SocketAddr) -> TcpListener {
+    let mut last_logged = Instant::now();
+    loop {
+        match TcpListener::bind(address).await {
+            Ok(listener) => return listener,
+            Err(error) if last_logged.elapsed() >= REMINDER => {
+                let error = error.to_string();
+                tracing::warn!(%address, error, "the webhook for external-dns still cannot listen");
+                last_logged = Instant::now();
+            }
+            Err(_) => {}
+        }
+        tokio::time::sleep(TAKE_OVER).await;
+    }
+}
+
+impl Keeper for Records {
+    fn names(&self) -> Result<Names, KeepError> {
+        let (zones, system_namespace) = (self.zones.clone(), self.system_namespace.clone());
+        let names = self.runtime.blocking_view(move |state| {
+            if state.is_incomplete() {
+                // What looks missing would be created again, over the records of other owners.
+                return Err(KeepError::NotHere("initial sync of the host cluster is incomplete".to_owned()));
+            }
+            let objects = state.engine().foreign_objects();
+            let named = objects.filter_map(|(key, rrsets)| {
+                let owner = name_of(key, rrsets, &system_namespace)?;
+                // Outside these zones, only ownership records are stored.
+                let is_mark = rrsets.iter().all(|rrset| rrset.record_type == "TXT");
+                let is_here = is_mark || zones.iter().any(|apex| owner.is_at_or_below(apex));
+                is_here.then(|| (owner, rrsets.to_vec()))
+            });
+            Ok(named.collect())
+        });
+        names.ok_or_else(stopping)?
+    }
+
+    fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>> {
+        Box::pin(async move {
+            let objects = match &self.storage {
+                WebhookStorage::Local => return self.observe(changed).await,
+                WebhookStorage::ReadOnly => {
+                    return Err(KeepError::NotHere("this replica never writes (hostOnly)".to_owned()));
+                }
+                WebhookStorage::Host(objects) => objects,
+            };
+            if let Some(why) = objects.unavailable() {
+                return Err(KeepError::NotHere(why));
+            }
+            let named: Vec<(String, Vec<EndpointItem>)> =
+                changed.iter().map(|(owner, rrsets)| (object_name(owner), rrsets.iter().map(item).collect())).collect();
+            let (done, error) = objects.write(named).await;
+            let stored = changed.into_iter().filter(|(owner, _)| done.contains(&object_name(owner))).collect();
+            let observed = self.observe(stored).await;
+            error.map_or(observed, |why| Err(KeepError::Failed(why)))
+        })
+    }
+}
+
+impl Records {
+    /// Waits until the stored names are served.
+    async fn observe(&self, changed: Names) -> Result<(), KeepError> {
+        let mut observations: Vec<Observation> =
+            changed.into_iter().map(|(owner, rrsets)| self.observation(&owner, rrsets)).collect();
+        // Emptying the zones was already allowed; split in two, it passes the engine's guard as well.
+        let last = observations.pop();
+        let (done, served) = oneshot::channel();
+        let parts = [observations, last.into_iter().collect()];
+        let changes = parts.into_iter().filter(|part| !part.is_empty()).map(|part| Change::Objects(part, None));
+        let mut event = SourceEvent::new(ID, changes.collect(), None);
+        event.on_applied = Some(Box::new(|served| _ = done.send(served)));
+        let served = async { self.events.send(event).await.is_ok() && served.await == Ok(true) };
+        if tokio::time::timeout(TIMEOUT, served).await == Ok(true) { Ok(()) } else { Err(stopping()) }
+    }
+
+    fn observation(&self, owner: &OwnerName, rrsets: Vec<ForeignRrset>) -> Observation {
+        let key = match self.storage {
+            WebhookStorage::Host(_) => {
+                ObjectKey::host(Kind::ForeignRrsets, &self.system_namespace, &object_name(owner))
+            }
+            _ => ObjectKey::foreign("", &owner.to_string(), FAMILY),
+        };
+        let object = (!rrsets.is_empty()).then(|| Arc::new(Object::new(Fact::ForeignRrsets(rrsets))));
+        Observation { key, object }
+    }
+}
+
+fn item(rrset: &ForeignRrset) -> EndpointItem {
+    EndpointItem {
+        dns_name: rrset.owner.clone(),
+        record_ttl: rrset.ttl,
+        record_type: rrset.record_type.clone(),
+        targets: rrset.targets.clone(),
+        ..EndpointItem::default()
+    }
+}
+
+fn stopping() -> KeepError {
+    KeepError::NotHere("another process is taking over, or this one is stopping".to_owned())
+}

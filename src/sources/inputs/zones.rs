@@ -1,0 +1,141 @@
+//! Master files that are served as they are, one zone each.
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::{
+    answer::{AuthoritativeZone, PatchError},
+    check::{Finding, FindingCode},
+    dns::OwnerName,
+};
+use mcdns_runtime::{Change, Note, OpenState, Source, SourceEvent, SourceId, SourceStatus, error_chain, faults};
+
+use super::{OpenError, context};
+use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, read, warn_of_refusal};
+
+/// Follows the files of `mcdns serve`.
+pub struct ZoneSource {
+    watch: FileWatch,
+    last_good: LastGood,
+    served: BTreeMap<PathBuf, Served>,
+    by_apex: BTreeMap<OwnerName, PathBuf>,
+    findings: BTreeMap<PathBuf, Vec<Finding>>,
+}
+
+impl ZoneSource {
+    /// Reads all files. One may be missing only if it was served before the restart.
+    pub fn open(paths: &[PathBuf], state: Option<&OpenState>) -> Result<(Self, SourceEvent), OpenError> {
+        let (watch, last_good) = (FileWatch::new(paths.iter().cloned()), LastGood::new(state));
+        for path in paths.iter().filter(|path| last_good.served(&note_key(path)).is_none()) {
+            File::open(path).map_err(context(format!("{} cannot be opened", path.display())))?;
+        }
+        let mut source =
+            Self { watch, last_good, served: BTreeMap::new(), by_apex: BTreeMap::new(), findings: BTreeMap::new() };
+        let first = SourceEvent { on_applied: None, ..source.read(paths) };
+        Ok((source, first))
+    }
+
+    /// The zones that are served.
+    pub fn apexes(&self) -> impl Iterator<Item = &OwnerName> {
+        self.by_apex.keys()
+    }
+
+    /// Findings about the files as they are now.
+    pub fn findings(&self) -> Vec<Finding> {
+        self.findings.values().flatten().cloned().collect()
+    }
+
+    fn read(&mut self, paths: &[PathBuf]) -> SourceEvent {
+        let mut zones = Vec::new();
+        for path in paths {
+            match self.load(path) {
+                Ok(loaded) => zones.extend(loaded.map(|(zone, note)| (zone, Arc::from(path.to_string_lossy()), note))),
+                Err(error) => faults::note(&format!("{}: {}", path.display(), error_chain(&error))),
+            }
+        }
+        let files: Vec<Arc<str>> = zones.iter().map(|(_, file, _)| Arc::clone(file)).collect();
+        let log = move |_| files.iter().for_each(|file| tracing::info!(%file, "master file reloaded"));
+        let status = Some(SourceStatus::with_findings(self.findings()));
+        SourceEvent {
+            on_applied: Some(Box::new(log)),
+            ..SourceEvent::new(SourceId("master files"), vec![Change::Zones(zones)], status)
+        }
+    }
+
+    /// Returns the new zone of a file. If the file has no zone or a new error, the previous zone stays; after a restart
+    /// that comes from the state directory.
+    fn load(&mut self, path: &Path) -> Result<Option<(Arc<AuthoritativeZone>, Note)>, PatchError> {
+        let Reading { zone: contents, findings, versions } = read(path, None);
+        self.watch.note(path, &versions);
+        let errors = Errors::of(&findings);
+        let findings = self.findings.entry(path.to_owned()).insert_entry(findings).into_mut();
+        if let (Some(before), Some(contents)) = (self.served.get(path), &contents)
+            && before.apex != contents.apex
+        {
+            // Probably a mistake in `$ORIGIN`, which would remove every name.
+            let message = format!("the file now has the zone {}; {} stays as it was", contents.apex, before.apex);
+            let finding = Finding::new(FindingCode::ZoneSoa, message).at(&path.display().to_string().into(), 0, 0);
+            findings.push(finding.help("restart to serve the other zone instead"));
+            return Ok(None);
+        }
+        let before = self.served.get(path).cloned().or_else(|| self.last_good.served(&note_key(path)));
+        let is_worse = |before: &Served| match &contents {
+            Some(contents) => contents.apex == before.apex && !errors.are_among(&before.errors),
+            None => true,
+        };
+        let last_good = match before.filter(is_worse) {
+            None => None,
+            Some(before) if self.served.contains_key(path) => {
+                warn_of_refusal(path, &before.apex);
+                return Ok(None);
+            }
+            Some(before) => self.last_good.copy(&before.apex).map(|copy| (copy, before)),
+        };
+        let (zone, served) = match (last_good, contents) {
+            (Some((copy, before)), _) => {
+                warn_of_refusal(path, &before.apex);
+                (copy, before)
+            }
+            (None, Some(contents)) => {
+                let served = Served { apex: contents.apex.clone(), errors };
+                (Arc::new(AuthoritativeZone::load(&contents)?), served)
+            }
+            (None, None) => return Ok(None),
+        };
+        if let Some(other) = self.by_apex.get(&served.apex).filter(|other| *other != path) {
+            let message =
+                format!("the zone {} is already defined in {}; this file is ignored", served.apex, other.display());
+            let finding = Finding::new(FindingCode::ZoneDuplicate, message);
+            findings.push(finding.at(&path.display().to_string().into(), 0, 0));
+            return Ok(None);
+        }
+        let note = self.last_good.note(note_key(path), &served);
+        self.by_apex.insert(served.apex.clone(), path.to_owned());
+        self.served.insert(path.to_owned(), served);
+        Ok(Some((zone, note)))
+    }
+}
+
+impl Source for ZoneSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            let changed = self.watch.next().await;
+            self.read(&changed)
+        })
+    }
+
+    fn reload(&mut self, _: &Settings) -> Option<SourceEvent> {
+        let all = self.watch.changed(true);
+        Some(self.read(&all))
+    }
+}
+
+fn note_key(path: &Path) -> String {
+    format!("master-file {}", path.display())
+}

@@ -1,0 +1,321 @@
+//! Master files: read from disk, with what they include.
+//!
+//! If a reloaded file has a new error, its zone stays as it was: the complete old zone is better than a new one with
+//! records missing. Errors that this zone had from the start may remain, so that other edits take effect.
+
+use std::{
+    borrow::Cow,
+    collections::BTreeMap,
+    fmt::Write as _,
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, Instant, SystemTime},
+};
+
+use mcdns_core::{
+    answer::AuthoritativeZone,
+    check::{Finding, FindingCode, Severity, zone},
+    dns::{OwnerName, master},
+};
+use mcdns_runtime::{Note, OpenState, sleep_until};
+use mcdns_state::StateDirectory;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Time between checks of master files for changes; SIGHUP reloads all of them at once.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+
+/// The contents of a master file.
+#[derive(Debug)]
+pub struct Reading {
+    /// `None`, with findings, if there is nothing to serve.
+    pub zone: Option<zone::ZoneContents>,
+    /// What is wrong with the file.
+    pub findings: Vec<Finding>,
+    pub(crate) versions: Versions,
+}
+
+/// The errors of a zone, without their positions, which move when other lines are edited.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Errors(Vec<String>);
+
+impl Errors {
+    /// Those among the findings.
+    pub(crate) fn of(findings: &[Finding]) -> Self {
+        let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
+        let mut errors: Vec<String> =
+            errors.map(|error| format!("{}: {}", error.code.as_str(), error.message)).collect();
+        errors.sort_unstable();
+        Self(errors)
+    }
+
+    /// True if each of them is among the others as well.
+    pub(crate) fn are_among(&self, others: &Self) -> bool {
+        let mut others = others.0.iter();
+        self.0.iter().all(|error| others.any(|other| other == error))
+    }
+}
+
+/// What is served from a master file. It is stored as a note in the state directory, beside a copy of the zone.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Served {
+    pub(crate) apex: OwnerName,
+    /// The errors in spite of which it is served.
+    pub(crate) errors: Errors,
+}
+
+/// What was served before the restart.
+#[derive(Debug, Default)]
+pub(crate) struct LastGood {
+    notes: BTreeMap<String, Value>,
+    pub(crate) state: Option<Arc<StateDirectory>>,
+}
+
+impl LastGood {
+    pub(crate) fn new(state: Option<&OpenState>) -> Self {
+        state.map_or_else(Self::default, |(state, recovered)| Self {
+            notes: recovered.notes.clone(),
+            state: Some(state.clone()),
+        })
+    }
+
+    pub(crate) fn served(&self, key: &str) -> Option<Served> {
+        mcdns_catalog::read_note(&self.notes, key)
+    }
+
+    pub(crate) fn copy(&self, apex: &OwnerName) -> Option<Arc<AuthoritativeZone>> {
+        Some(mcdns_catalog::read_copy(self.state.as_ref()?, apex)?.0)
+    }
+
+    /// Replaces a note, and returns it for the state directory.
+    pub(crate) fn note(&mut self, key: String, served: &Served) -> Note {
+        let value = serde_json::json!(served);
+        self.notes.insert(key.clone(), value.clone());
+        (key, value)
+    }
+}
+
+/// Logs that the current version of a file is not served.
+pub(crate) fn warn_of_refusal(path: &Path, apex: &OwnerName) {
+    tracing::warn!(file = %path.display(), zone = %apex, "the master file has a new error; its zone stays as it was");
+}
+
+/// Identifies a version of a file: inode, length, time of its last change.
+type Stamp = (u64, u64, Option<SystemTime>);
+
+/// A master file and the files it includes, as they were when they were read; without a stamp if missing.
+pub(crate) type Versions = Vec<(PathBuf, Option<Stamp>)>;
+
+/// Master files that are checked for changes, and the files they include.
+///
+/// A changed file is read once it is the same in two checks in a row, as it may still be being written: a truncated
+/// zone can look complete.
+#[derive(Debug)]
+pub(crate) struct FileWatch {
+    files: BTreeMap<PathBuf, WatchedFile>,
+    /// A point in time and not a pause, so that other work does not delay the check.
+    next_check: Instant,
+}
+
+#[derive(Debug)]
+struct WatchedFile {
+    read: Versions,
+    /// The stamps at the last look.
+    seen: Vec<Option<Stamp>>,
+}
+
+impl FileWatch {
+    /// Watches these from now on.
+    pub(crate) fn new(paths: impl IntoIterator<Item = PathBuf>) -> Self {
+        let files = paths.into_iter().map(|path| {
+            let read = vec![(path.clone(), stamp(&path))];
+            (path, WatchedFile { read, seen: Vec::new() })
+        });
+        Self { files: files.collect(), next_check: Instant::now() + CHECK_PERIOD }
+    }
+
+    /// A file was read, and these versions with it.
+    pub(crate) fn note(&mut self, path: &Path, versions: &Versions) {
+        if let Some(file) = self.files.get_mut(path) {
+            file.read.clone_from(versions);
+        }
+    }
+
+    /// Waits until files have changed.
+    pub(crate) async fn next(&mut self) -> Vec<PathBuf> {
+        loop {
+            sleep_until((!self.files.is_empty()).then_some(self.next_check)).await;
+            let changed = self.changed(false);
+            if !changed.is_empty() {
+                return changed;
+            }
+        }
+    }
+
+    /// The files that have changed and are no longer being written, or all. A deleted file has changed once: its zone
+    /// stays, but with a finding.
+    pub(crate) fn changed(&mut self, all: bool) -> Vec<PathBuf> {
+        self.next_check = Instant::now() + CHECK_PERIOD;
+        let mut changed = Vec::new();
+        for (path, file) in &mut self.files {
+            let now: Vec<Option<Stamp>> = file.read.iter().map(|(path, _)| stamp(path)).collect();
+            let is_new = file.read.iter().zip(&now).any(|((_, read), now)| read != now);
+            if all || is_new && now == file.seen {
+                file.read.iter_mut().zip(&now).for_each(|((_, read), now)| *read = *now);
+                changed.push(path.clone());
+            }
+            file.seen = now;
+        }
+        changed
+    }
+}
+
+fn stamp(path: &Path) -> Option<Stamp> {
+    let metadata = fs::metadata(path).ok()?;
+    Some((metadata.ino(), metadata.len(), metadata.modified().ok()))
+}
+
+/// Reads the zone in a master file. Without `apex` it is the owner of the SOA.
+pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
+    let file: Arc<str> = path.display().to_string().into();
+    let mut versions = vec![(path.to_owned(), stamp(path))];
+    let octets = match fs::read(path) {
+        Ok(octets) => octets,
+        Err(error) => {
+            let finding = Finding::new(FindingCode::Unreadable, format!("the master file cannot be read: {error}"));
+            return Reading { zone: None, findings: vec![finding.at(&file, 0, 0)], versions };
+        }
+    };
+    let text = text(&octets);
+    let mut read_below = |origin: &OwnerName| {
+        master::read(&text, &file, origin, &mut |name: &str, from: &Arc<str>| include(name, from, &mut versions))
+    };
+    let origin = apex.cloned().or_else(|| master::origin_of_file(&file));
+    let (records, mut findings) = read_below(origin.as_ref().unwrap_or(&OwnerName::root()));
+    let found = apex.cloned().or_else(|| zone::apex_of(&records));
+    // `.` is the root below any origin, `@` is not.
+    let is_unnamed = origin.is_none()
+        && found.as_ref().is_some_and(OwnerName::is_root)
+        && OwnerName::parse("elsewhere").is_ok_and(|elsewhere| zone::apex_of(&read_below(&elsewhere).0) != found);
+    // The text is as large as the parsed records, and no longer needed.
+    drop(text);
+    drop(octets);
+    let missing = match found {
+        Some(apex) if !is_unnamed => {
+            let (zone, more) = zone::assemble(&apex, records);
+            findings.extend(more);
+            findings.sort();
+            return Reading { zone, findings, versions };
+        }
+        Some(_) => Finding::new(FindingCode::ZoneSoa, "neither `$ORIGIN` nor the file name says which zone this is")
+            .help("begin with `$ORIGIN example.com.`, with the name of the zone"),
+        None => Finding::new(FindingCode::ZoneSoa, "there is no SOA record, so this is not a zone")
+            .help("begin with an SOA record at the apex of the zone"),
+    };
+    findings.push(missing.at(&file, 0, 0));
+    Reading { zone: None, findings, versions }
+}
+
+/// Reads an included file; its path is relative to the folder of the including file. It is added to `versions` even if it
+/// is missing.
+fn include(name: &str, from: &Arc<str>, versions: &mut Versions) -> Result<master::Included, String> {
+    let path = Path::new(name);
+    let beside = Path::new(&**from).parent().map_or_else(|| PathBuf::from(name), |folder| folder.join(path));
+    let path = if path.is_absolute() { path.to_owned() } else { beside };
+    versions.push((path.clone(), stamp(&path)));
+    let octets = fs::read(&path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
+    Ok(master::Included { file: path.display().to_string().into(), text: text(&octets).into_owned() })
+}
+
+/// The text of a master file. Octets that are not UTF-8 are written as `\DDD` (RFC 1035 section 5.1), which stands for
+/// the octet itself.
+fn text(octets: &[u8]) -> Cow<'_, str> {
+    if let Ok(text) = std::str::from_utf8(octets) {
+        return Cow::Borrowed(text);
+    }
+    let mut text = String::with_capacity(octets.len() + octets.len() / 8);
+    for chunk in octets.utf8_chunks() {
+        text.push_str(chunk.valid());
+        for octet in chunk.invalid() {
+            // A backslash before the octet already escapes it, and must not escape ours.
+            let backslashes = text.bytes().rev().take_while(|&before| before == b'\\').count();
+            if backslashes % 2 == 1 {
+                text.pop();
+            }
+            let _ = write!(text, "\\{octet:03}");
+        }
+    }
+    Cow::Owned(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn octets_that_are_no_utf_8_stand_for_themselves() {
+        assert_eq!(text("caf\u{e9} \\".as_bytes()), "caf\u{e9} \\");
+        assert_eq!(text(b"caf\xe9 \xff\xfe"), r"caf\233 \255\254");
+        assert_eq!(text(br"a\\").to_string() + &text(b"\xe9"), r"a\\\233");
+        assert_eq!(text(b"\\\xe9 \\\\\xe9"), r"\233 \\\233", "an escaped octet, and one behind a backslash");
+    }
+
+    #[test]
+    fn errors_of_the_beginning_may_stay_and_move_and_no_other_may_come() {
+        let errors = |text: &str| {
+            let folder = tempfile::tempdir().expect("a folder");
+            let file = folder.path().join("example.com.zone");
+            fs::write(&file, format!("@ 60 SOA ns host 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n{text}"))
+                .expect("written");
+            Errors::of(&read(&file, None).findings)
+        };
+        let begun = errors("a 60 A 1.2\nb 60 A 1.2.3\n");
+        for text in ["", "new 60 A 192.0.2.2\nb 60 A 1.2.3\n", "b 60 A 1.2.3\na 60 A 1.2\n"] {
+            assert!(errors(text).are_among(&begun), "{text}");
+        }
+        for text in ["c 60 A 1\n", "a 60 A 1.2\nb 60 A 1.2\n", "b 60 A 1.2.3\na 60 MX 1.2\n"] {
+            assert!(!errors(text).are_among(&begun), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_zone_that_nothing_names_is_refused_and_not_the_root() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let apex = |name: &str, text: &str| {
+            let file = folder.path().join(name);
+            fs::write(&file, format!("{text} 60 IN SOA ns host 1 2 3 4 5\n")).expect("written");
+            let Reading { zone, findings, .. } = read(&file, None);
+            assert_eq!(zone.is_none(), findings.iter().any(|finding| finding.message.starts_with("neither `$ORIGIN`")));
+            zone.map(|zone| zone.apex.fqdn())
+        };
+        assert_eq!(apex("db.example.com", "@").as_deref(), Some("example.com."));
+        assert_eq!(apex("db.192.168.1", "@"), None);
+        assert_eq!(apex("internal", "@"), None);
+        assert_eq!(apex("internal", "$ORIGIN internal.\n@").as_deref(), Some("internal."));
+        assert_eq!(apex("root", "$ORIGIN .\n@").as_deref(), Some("."));
+        assert_eq!(apex("root", ".").as_deref(), Some("."));
+    }
+
+    #[test]
+    fn a_changed_file_is_read_once_it_has_stood_still_for_one_look() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("zone");
+        fs::write(&file, "one").expect("written");
+        let mut watched = FileWatch::new([file.clone()]);
+        assert!(watched.changed(false).is_empty());
+        fs::write(&file, "one and a part").expect("written");
+        assert!(watched.changed(false).is_empty(), "it may still be written");
+        fs::write(&file, "one and a part of two").expect("written");
+        assert!(watched.changed(false).is_empty());
+        assert_eq!(watched.changed(false), std::slice::from_ref(&file));
+        assert!(watched.changed(false).is_empty());
+        fs::remove_file(&file).expect("removed");
+        assert!(watched.changed(false).is_empty(), "it may be replaced");
+        assert_eq!(watched.changed(false), std::slice::from_ref(&file));
+        assert!(watched.changed(false).is_empty(), "it is missed once");
+        fs::write(&file, "three").expect("written");
+        assert_eq!(watched.changed(true), [file]);
+    }
+}
