@@ -13,6 +13,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use etcd_client::{ResponseHeader, WatchOptions, WatchResponse};
 use futures::{StreamExt as _, stream::BoxStream};
+use mcdns_backoff::Backoff;
 use mcdns_core::dns::OwnerName;
 use mcdns_publish::{Drift, PublishError};
 use mcdns_skydns::is_target_label;
@@ -38,9 +39,8 @@ const WHOLE: Duration = Duration::from_secs(30);
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Time between progress requests, which reveal a watch that has died silently.
 const PULSE: Duration = Duration::from_secs(30);
-/// Pauses between attempts: doubled from the first to the last.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LAST_PAUSE: Duration = Duration::from_secs(10);
+/// Delays between attempts to reopen the watch.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
 
 type Told = Result<Drift, PublishError>;
 
@@ -85,7 +85,7 @@ impl Watcher {
             let Ok(position) = self.read.wait_for(Option::is_some).await.map(|position| *position) else { return };
             let Some(mut position) = position else { return };
             self.read.mark_unchanged();
-            let mut pause = FIRST_PAUSE;
+            let mut pause = BACKOFF.first;
             loop {
                 let began = Instant::now();
                 match self.follow(&mut position).await {
@@ -96,7 +96,7 @@ impl Watcher {
                         tracing::debug!(zone = %self.apex, words, "changes of keys cannot be watched; trying again");
                     }
                 }
-                pause = if began.elapsed() > LAST_PAUSE { FIRST_PAUSE } else { (pause * 2).min(LAST_PAUSE) };
+                pause = if began.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
                 tokio::select! {
                     () = tokio::time::sleep(pause) => {}
                     () = self.tell.closed() => return,

@@ -27,6 +27,7 @@ use aws_sdk_route53::{
     },
 };
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
+use mcdns_backoff::Backoff;
 use mcdns_core::dns::OwnerName;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
@@ -44,8 +45,8 @@ use crate::{
 const ATTEMPTS: u32 = 6;
 /// Number of attempts for a reading that gets no answer.
 const READ_ATTEMPTS: u32 = 3;
-/// First wait between two attempts; each further one is twice as long.
-const FIRST_WAIT: Duration = Duration::from_millis(400);
+/// Delays between attempts, before jitter. Only [`ATTEMPTS`] limits them.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(400), max: Duration::MAX };
 /// Hosted zones on a page (API reference, `ListHostedZones`, "`MaxItems`").
 const ZONES_ON_A_PAGE: i32 = 100;
 /// Record sets on a page (API reference, `ListResourceRecordSets`, "`MaxItems`").
@@ -345,7 +346,7 @@ impl Account {
             if attempt >= most {
                 return Err(trouble);
             }
-            let wait = jittered(FIRST_WAIT * 2u32.pow(attempt - 1));
+            let wait = jittered(BACKOFF.delay(attempt - 1));
             debug!(attempt, ?wait, ?trouble, "retrying a call");
             if matches!(trouble, Trouble::Throttled(_)) {
                 // The limit applies to the whole account, not only to this call.

@@ -5,6 +5,7 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
+use mcdns_backoff::Backoff;
 use mcdns_core::dns::OwnerName;
 use mcdns_publish::PublishError;
 use tokio::time::sleep;
@@ -12,10 +13,8 @@ use tracing::{debug, warn};
 
 use crate::{Route53, trouble::Trouble};
 
-/// First wait for a change to be in force, then twice as long each time.
-const FIRST_POLL: Duration = Duration::from_secs(1);
-/// Longest wait between two checks of a change.
-const LAST_POLL: Duration = Duration::from_secs(10);
+/// Delays between checks of a pending change.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(10) };
 /// How long a change may take. According to AWS, it usually takes 60 seconds.
 const MAX_PENDING: Duration = Duration::from_mins(5);
 /// The permission needed to check changes.
@@ -28,7 +27,7 @@ impl Route53 {
     ///
     /// It is not in force in time, or Route 53 does not know it. Being unable to check is not an error.
     pub(crate) async fn wait_in_sync(&self, apex: &OwnerName, change: &str) -> Result<(), PublishError> {
-        let (mut waited, mut wait) = (Duration::ZERO, FIRST_POLL);
+        let (mut waited, mut wait) = (Duration::ZERO, BACKOFF.first);
         let publisher = &self.name;
         loop {
             let pending = match self.account.in_sync(change).await {
@@ -68,7 +67,7 @@ impl Route53 {
             }
             sleep(wait).await;
             waited += wait;
-            wait = (wait * 2).min(LAST_POLL);
+            wait = BACKOFF.after(wait);
         }
     }
 }

@@ -28,6 +28,7 @@ use std::{
 use futures::{StreamExt, stream};
 use kube::Client;
 use mcdns_api::MemberToken;
+use mcdns_backoff::Backoff;
 use mcdns_core::{
     check::causes,
     model::{ClusterName, Timestamp},
@@ -46,10 +47,8 @@ use crate::{
 const ROUND: Duration = Duration::from_mins(3);
 /// Time between searches for Secrets that are due for a check.
 const TICK: Duration = Duration::from_secs(15);
-/// Pause after a failure, doubled up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_mins(1);
-/// Longest of these pauses.
-const LONGEST_PAUSE: Duration = Duration::from_mins(30);
+/// Delays after failed renewals, before jitter.
+const BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_mins(30) };
 /// Longest time between checks by a replica that does not hold the lease.
 const SELDOM: Duration = Duration::from_hours(1);
 /// Members that are handled concurrently.
@@ -196,8 +195,8 @@ pub async fn keep_renewed(
             let (pause, failures) = match &outcome {
                 Ok(Renewal::NotDue(due)) => (until(*due).clamp(TICK, longest), 0),
                 Ok(Renewal::NotOurs | Renewal::Renewed(_)) => (longest, 0),
-                Err(error) if error.is_passing() => (FIRST_PAUSE, failures),
-                Err(_) => (FIRST_PAUSE.saturating_mul(1 << failures.min(10)).min(LONGEST_PAUSE), failures + 1),
+                Err(error) if error.is_passing() => (BACKOFF.first, failures),
+                Err(_) => (BACKOFF.delay(failures), failures + 1),
             };
             let share = spread.hash_one((&cluster, failures)) % 100;
             let pause = pause.mul_f64(1.0 + f64::from(u32::try_from(share).unwrap_or(0)) / 1000.0);

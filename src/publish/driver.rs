@@ -20,6 +20,7 @@ use std::{
 };
 
 use futures::{StreamExt, future::BoxFuture};
+use mcdns_backoff::Backoff;
 use mcdns_core::{
     dns::OwnerName,
     model::Timestamp,
@@ -377,7 +378,7 @@ impl Driver {
                 if step.again.is_empty() {
                     (self.unsure, self.not_before) = (0, None);
                 } else {
-                    self.wait(doubled(self.timing.first_wait, self.unsure).min(self.timing.last_wait));
+                    self.wait(self.backoff().delay(self.unsure));
                     self.unsure = self.unsure.saturating_add(1);
                 }
                 self.told.send_modify(|report| (report.last_error, report.last_error_kind) = (None, None));
@@ -407,15 +408,20 @@ impl Driver {
         });
     }
 
+    /// Returns the retry schedule for transient errors.
+    fn backoff(&self) -> Backoff {
+        Backoff { first: self.timing.first_wait, max: self.timing.last_wait }
+    }
+
     /// Waits as the error says.
     fn failed(&mut self, error: &PublishError) {
         /// Number of conflicts in a row that are retried at once.
         const AT_ONCE: u32 = 3;
         let wait = match error.retry() {
             Retry::Now if self.failures < AT_ONCE => Duration::ZERO,
-            Retry::Now | Retry::Differently => doubled(self.timing.first_wait, self.failures),
-            Retry::After(least) => doubled(self.timing.first_wait, self.failures).min(self.timing.last_wait).max(least),
-            Retry::Slowly => doubled(self.timing.slow_wait, self.failures),
+            Retry::Now | Retry::Differently => self.backoff().delay(self.failures),
+            Retry::After(least) => self.backoff().delay(self.failures).max(least),
+            Retry::Slowly => Backoff { first: self.timing.slow_wait, ..self.backoff() }.delay(self.failures),
             Retry::WhenLeading => Duration::ZERO,
         };
         // If the system asks for more than our longest wait, respect that.
@@ -485,11 +491,6 @@ async fn follow(
             inbox.fill(|pending| pending.zone = true);
         }
     }
-}
-
-/// The first wait, doubled this many times.
-fn doubled(first: Duration, times: u32) -> Duration {
-    first.saturating_mul(1 << times.min(16))
 }
 
 async fn done(mut task: Ends<Result<CurrentZone, PublishError>>) -> Result<CurrentZone, PublishError> {

@@ -21,6 +21,7 @@ use std::{
     time::Duration,
 };
 
+use mcdns_backoff::Backoff;
 use mcdns_core::{
     dns::OwnerName,
     model::Timestamp,
@@ -36,10 +37,8 @@ use crate::{Applied, Leadership, PublishError, Publisher, apply_changes};
 pub use self::wishes::WantedSource;
 use self::wishes::Wishes;
 
-/// First wait after a name is refused.
-const FIRST_RETRY: Duration = Duration::from_mins(1);
-/// Longest wait after a name is refused.
-const LAST_RETRY: Duration = Duration::from_hours(1);
+/// Delays between retries of a quarantined name.
+const BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
 /// Number of times a change may fail without an error before it counts as refused: by then, concurrent writes of others
 /// are over.
 const MOST_TRIES: u32 = 5;
@@ -429,7 +428,7 @@ impl PublishedZone {
             let Some(change) = changes.get(owner) else { continue };
             let before = self.quarantine.get(owner).filter(|one| is_same(&one.change, change));
             let attempts = before.map_or(0, |one| one.attempts) + 1;
-            let wait = FIRST_RETRY.saturating_mul(1 << (attempts - 1).min(16)).min(LAST_RETRY);
+            let wait = BACKOFF.delay(attempts - 1);
             let until = now.plus_seconds(i64::try_from(wait.as_secs()).unwrap_or(i64::MAX));
             let one = Quarantined { words: words.clone(), attempts, until, change: change.clone() };
             self.quarantine.insert(owner.clone(), one);

@@ -28,6 +28,7 @@ use std::{
     time::Duration,
 };
 
+use mcdns_backoff::Backoff;
 use mcdns_core::model::HostAddressesFact;
 
 /// Number of consecutive answers without an address before it is removed.
@@ -179,8 +180,7 @@ impl Host {
     fn wait(&self, ttl: Option<u32>, chance: f64) -> Duration {
         let chance = chance.clamp(0.0, 1.0);
         if self.addresses.is_empty() {
-            let doublings = self.attempts.saturating_sub(1).min(10);
-            let back_off = FIRST_BACK_OFF.saturating_mul(1 << doublings).min(MAX_BACK_OFF);
+            let back_off = Backoff { first: FIRST_BACK_OFF, max: MAX_BACK_OFF }.delay(self.attempts.saturating_sub(1));
             return back_off.mul_f64(1.0 + chance / 10.0);
         }
         // Between 80 % and 90 % of the TTL, so that the new answer arrives before the old one expires.

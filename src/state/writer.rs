@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use mcdns_backoff::Backoff;
 use mcdns_core::model::{Object, ObjectKey, Observation};
 
 use crate::{
@@ -37,8 +38,8 @@ const MAX_WAITING_CHANGES: usize = 50_000;
 const MAX_WAITING_DIFFERENCES: usize = 1000;
 /// Octets that are handed to the disk at once.
 const CHUNK: usize = 256 << 10;
-const FIRST_RETRY: Duration = Duration::from_secs(1);
-const LAST_RETRY: Duration = Duration::from_mins(1);
+/// Delays after failed writes and checkpoints.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_mins(1) };
 
 /// What waits to be written.
 #[derive(Debug)]
@@ -266,7 +267,7 @@ impl Writer {
     /// Writes until the queue stops.
     pub(crate) fn run(mut self) {
         let mut retry = None;
-        let mut delay = FIRST_RETRY;
+        let mut delay = BACKOFF.first;
         // An empty write shows at once whether the disk is writable.
         let mut task = Task::Write(self.queue.lock().take());
         loop {
@@ -275,10 +276,10 @@ impl Writer {
                 Task::Checkpoint(result) => self.finish_checkpoint(result),
                 Task::Write(batch) | Task::Stop(batch) => {
                     if self.write(batch) {
-                        (retry, delay) = (None, FIRST_RETRY);
+                        (retry, delay) = (None, BACKOFF.first);
                     } else {
                         retry = Some(Instant::now() + delay);
-                        delay = (delay * 2).min(LAST_RETRY);
+                        delay = BACKOFF.after(delay);
                     }
                 }
             }
@@ -398,7 +399,7 @@ impl Writer {
     }
 
     fn checkpoint_failed(&mut self, error: &io::Error) {
-        let delay = self.checkpoint_retry.map_or(FIRST_RETRY, |(_, delay)| (delay * 2).min(LAST_RETRY));
+        let delay = self.checkpoint_retry.map_or(BACKOFF.first, |(_, delay)| BACKOFF.after(delay));
         self.checkpoint_retry = Some((Instant::now() + delay, delay));
         self.report(Area::Checkpoint, CHECKPOINT, Some(error));
     }

@@ -18,6 +18,7 @@ use std::{
 };
 
 use kube::Client;
+use mcdns_backoff::Backoff;
 use mcdns_core::check::causes;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
@@ -38,8 +39,8 @@ const WINDOW: Duration = Duration::from_mins(10);
 const INTERVAL: Duration = Duration::from_millis(200);
 /// Time limit of one request.
 const LIMIT: Duration = Duration::from_secs(5);
-/// First wait while the API server is in trouble; it doubles.
-const FIRST_WAIT: Duration = Duration::from_secs(1);
+/// Delays between attempts to write an Event. Retries end when the delay exceeds [`LAST_WAIT`].
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::MAX };
 /// Longest wait: an Event is dropped after waits of 1, 2, 4, 8 and 16 s.
 const LAST_WAIT: Duration = Duration::from_secs(16);
 /// Longest `note` that Kubernetes accepts, in bytes.
@@ -197,7 +198,7 @@ impl EventWriter {
     /// Retries failures of the server, and waits while the holder of the lease is unknown: no other replica will report
     /// our own writes. Returns the name of the Event; none if another replica writes.
     async fn write_patiently(&self, order: &Order) -> Option<Result<String, ApiError>> {
-        let mut wait = FIRST_WAIT;
+        let mut wait = BACKOFF.first;
         loop {
             let (left, is_follower) = {
                 let leadership = self.leadership.borrow();
@@ -212,7 +213,7 @@ impl EventWriter {
                 None => {}
             }
             tokio::time::sleep(wait).await;
-            wait *= 2;
+            wait = BACKOFF.after(wait);
         }
     }
 

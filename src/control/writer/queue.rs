@@ -22,14 +22,13 @@ use std::{
     time::Duration,
 };
 
+use mcdns_backoff::Backoff;
 use tokio::time::Instant;
 
-/// First pause after a failure; it doubles from then on.
-const FIRST_PAUSE: Duration = Duration::from_millis(200);
+/// Delays between retries of one key, before jitter.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
 /// Shortest time between two looks at a key that is not possible now.
 const REST: Duration = Duration::from_millis(100);
-/// Longest pause after failures.
-const LONGEST_PAUSE: Duration = Duration::from_mins(1);
 
 /// The urgency of a key, highest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -207,7 +206,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     pub(super) fn retry(&mut self, key: &K, at_least: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
         self.retries -= usize::from(item.failures > 0);
-        let doubled = FIRST_PAUSE.saturating_mul(1 << item.failures.min(20)).min(LONGEST_PAUSE);
+        let doubled = BACKOFF.delay(item.failures);
         // Between half of the pause and all of it, so that keys that failed together are not retried together.
         let share = self.jitter.hash_one((key, item.failures)) % 512;
         let pause = doubled.mul_f64(0.5 + f64::from(u32::try_from(share).unwrap_or(0)) / 1024.0);
@@ -382,10 +381,10 @@ mod tests {
             pauses.push(due - now);
             now = due;
         }
-        assert!(pauses[0] >= FIRST_PAUSE / 2 && pauses[0] <= FIRST_PAUSE);
+        assert!(pauses[0] >= BACKOFF.first / 2 && pauses[0] <= BACKOFF.first);
         assert!(pauses.windows(2).take(7).all(|pair| pair[1] > pair[0] * 9 / 10));
-        assert!(pauses.iter().all(|pause| *pause <= LONGEST_PAUSE));
-        assert!(pauses[14] >= LONGEST_PAUSE / 2);
+        assert!(pauses.iter().all(|pause| *pause <= BACKOFF.max));
+        assert!(pauses[14] >= BACKOFF.max / 2);
     }
 
     #[test]

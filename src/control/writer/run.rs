@@ -10,6 +10,7 @@ use futures::{
 };
 use kube::Client;
 use mcdns_api::{StandingChange, StandingKind};
+use mcdns_backoff::Backoff;
 use mcdns_core::model::{ClusterName, NamespacedName, RecordKey};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;
@@ -29,10 +30,8 @@ use crate::{
 
 /// Shortest time between two reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// First pause when the API server as a whole does not answer; it doubles up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_millis(200);
-/// Longest of these pauses: after an outage, nothing waits longer than this.
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// Delays while the API server is unavailable. The limit bounds the recovery time after an outage.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_secs(5) };
 /// An object that the server does not accept is tried again after this time: its CRD or a quota may have changed.
 const REFUSED_PAUSE: Duration = Duration::from_mins(1);
 /// And after this time if something about it changes before.
@@ -365,7 +364,7 @@ impl Run {
                 let is_first = matches!(error, ApiError::TimedOut { .. })
                     && self.timed_out.replace(task.clone()).is_none_or(|before| before == *task);
                 if error.is_of_the_server() && !is_first {
-                    let longer = self.outage.map_or(FIRST_PAUSE, |(_, pause)| (pause * 2).min(LONGEST_PAUSE));
+                    let longer = self.outage.map_or(BACKOFF.first, |(_, pause)| BACKOFF.after(pause));
                     let pause = longer.max(error.after().unwrap_or_default());
                     self.outage = Some((now + pause, longer));
                 }

@@ -26,6 +26,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use mcdns_backoff::Backoff;
 use mcdns_core::check::causes;
 use prost::Message as _;
 
@@ -40,10 +41,8 @@ use wire::{Envelope, EnvelopeKind, Exchanged, Kind, SocketProtocol};
 
 /// Time for a receiver to accept what is written, and to answer in a handshake.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Pause before the second attempt to connect; each further pause is twice as long.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-/// Longest pause between attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// Delays between connection attempts.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(10) };
 /// File mode: which names clients ask for is private.
 const MODE: u32 = 0o640;
 /// Approximate size of a copy without its messages, in octets.
@@ -142,13 +141,13 @@ pub(crate) fn start(dnstap: &Dnstap, counts: &Arc<FeedCounts>) -> Result<Feed<Ex
 
 fn write_to_socket(outlet: &Outlet<Exchange>, path: &Path, encoder: &Encoder) {
     let mut pour = Pour::new(outlet);
-    let mut pause = FIRST_PAUSE;
+    let mut pause = BACKOFF.first;
     let mut is_said = false;
     loop {
         match connect(path) {
             Ok(mut receiver) => {
                 tracing::info!(socket = %path.display(), "dnstap is connected");
-                (pause, is_said) = (FIRST_PAUSE, false);
+                (pause, is_said) = (BACKOFF.first, false);
                 outlet.set_ready(true);
                 let ended = pour.run(&mut receiver, |exchange, frames| encoder.append(exchange, frames));
                 outlet.set_ready(false);
@@ -174,7 +173,7 @@ fn write_to_socket(outlet: &Outlet<Exchange>, path: &Path, encoder: &Encoder) {
         if !throw_away(outlet, pause) {
             return;
         }
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        pause = BACKOFF.after(pause);
     }
 }
 

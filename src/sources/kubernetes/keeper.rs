@@ -18,6 +18,7 @@ use std::{
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
 use mcdns_api::{MemberToken, token::IssuedToken};
+use mcdns_backoff::Backoff;
 use mcdns_core::model::ClusterName;
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
@@ -41,8 +42,8 @@ const MAX_SECRET: u64 = 4 << 20;
 const SECRET_PERIOD: Duration = Duration::from_mins(10);
 /// How often a Secret is reread if it cannot be watched.
 const SECRET_POLL: Duration = Duration::from_secs(30);
-/// Pause after a Secret could not be read or used, doubled up to [`SECRET_POLL`] while that lasts.
-const SECRET_PAUSE: Duration = Duration::from_secs(5);
+/// Delays while a Secret is unreadable or invalid, before jitter.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(5), max: SECRET_POLL };
 /// Time limit for requesting a token.
 const TOKEN_TIME: Duration = Duration::from_secs(5);
 /// Largest answer with a token, in octets.
@@ -95,7 +96,7 @@ impl Keeper {
 
     /// Runs until the member is dropped.
     pub(super) async fn run(mut self, mut reaches: watch::Receiver<Reach>, secret_changed: Arc<Notify>) {
-        let mut after_failure = SECRET_PAUSE;
+        let mut after_failure = BACKOFF.first;
         loop {
             let reach = reaches.borrow_and_update().clone();
             let found = self.look(&reach).await;
@@ -104,7 +105,7 @@ impl Keeper {
                 Ok(()) => SECRET_POLL,
                 Err(_) => after_failure,
             };
-            after_failure = if found.is_ok() { SECRET_PAUSE } else { (after_failure * 2).min(SECRET_POLL) };
+            after_failure = if found.is_ok() { BACKOFF.first } else { BACKOFF.after(after_failure) };
             let pause = pause.min(self.until_overdue());
             let misconfigured = match found {
                 Ok(()) => Some(None),
@@ -231,7 +232,7 @@ impl Keeper {
 
     /// How long until a token of its own may be needed.
     fn until_overdue(&self) -> Duration {
-        let pause = self.request_at.saturating_duration_since(Instant::now()).max(SECRET_PAUSE);
+        let pause = self.request_at.saturating_duration_since(Instant::now()).max(BACKOFF.first);
         self.overdue.map_or(Duration::MAX, until).max(pause)
     }
 }

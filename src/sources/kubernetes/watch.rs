@@ -47,7 +47,7 @@ use super::{
     resource::{Resource, escape},
     wire::{self, Event},
 };
-use position::{FAULTS_UNTIL_LIST, Next, PAUSES, Position};
+use position::{BACKOFF, FAULTS_UNTIL_LIST, Next, Position};
 
 /// Objects per page, as in `client-go`.
 const PAGE: u32 = 500;
@@ -176,7 +176,7 @@ impl<S: Sink> Watch<S> {
                     meter.resumed();
                     place.look_for_better();
                     // A server that ends every watch at once is not asked again without a pause.
-                    if after < SHORT { PAUSES.0 } else { Duration::ZERO }
+                    if after < SHORT { BACKOFF.first } else { Duration::ZERO }
                 }
                 Err(fault) => {
                     // Having to try an older version is not a failure.

@@ -8,6 +8,7 @@ use std::{
 
 use etcd_client::{Client, EventType, GetOptions, KeyValue, WatchOptions, WatchResponse, WatchStream};
 use futures::FutureExt as _;
+use mcdns_backoff::Backoff;
 use mcdns_core::check::causes;
 use mcdns_skydns::{Lease, Revision};
 use tokio::{
@@ -31,9 +32,8 @@ const MESSAGE: usize = usize::MAX;
 const AT_ONCE: usize = 4_096;
 /// How often etcd is asked for a sign of life, to detect a watch that has died silently.
 const PULSE: Duration = Duration::from_secs(30);
-/// Pause between attempts: doubled from the first to the last.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LAST_PAUSE: Duration = Duration::from_secs(10);
+/// Delays between connection attempts.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
 /// Most lease updates that may wait.
 const WAITING: usize = 16;
 
@@ -69,7 +69,7 @@ pub(super) async fn follow(
     states: watch::Sender<State>,
     mut wishes: mpsc::Receiver<Wish>,
 ) {
-    let mut pause = FIRST_PAUSE;
+    let mut pause = BACKOFF.first;
     let mut lost_since = None;
     let mut cluster = 0;
     loop {
@@ -100,7 +100,7 @@ pub(super) async fn follow(
         };
         states.send_replace(mirror.state(standing));
         // After a while without problems, the pause starts from its minimum again.
-        pause = if started.elapsed() > LAST_PAUSE { FIRST_PAUSE } else { (pause * 2).min(LAST_PAUSE) };
+        pause = if started.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
         let end = Instant::now() + pause;
         if meanwhile(sleep_until(end), &mut mirror, &states, &mut wishes).await.is_none() {
             return;

@@ -2,14 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use mcdns_backoff::Backoff;
+
 use super::PAGE;
 use crate::kubernetes::fault::Fault;
 
 /// If a watch expires this soon after the last one did, the list in between was of no use.
 const EXPIRED_AGAIN: Duration = Duration::from_mins(2);
 
-/// First and longest pause after a fault, before a random part is subtracted.
-pub(super) const PAUSES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(30));
+/// Delays after failed lists and watches, before jitter.
+pub(super) const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(30) };
 /// How often the watch checks for a newer version than the one in use.
 pub(super) const BETTER_VERSION: Duration = Duration::from_mins(10);
 /// Consecutive faults after which everything is listed again, if the server does answer: its storage may have been
@@ -88,7 +90,7 @@ impl Position {
                 self.version = None;
             }
             // Twice the time, since up to half of it is left out; earlier, the server would only say the same again.
-            Fault::Busy(Some(wait)) => return Next::Retry((*wait).min(PAUSES.1) * 2),
+            Fault::Busy(Some(wait)) => return Next::Retry((*wait).min(BACKOFF.max) * 2),
             _ => {}
         }
         Next::Retry(pause(self.faults))
@@ -152,5 +154,5 @@ impl Position {
 
 /// The pause after so many faults in a row: it doubles up to the longest.
 fn pause(faults: u32) -> Duration {
-    PAUSES.0.saturating_mul(1 << faults.min(8).saturating_sub(1)).min(PAUSES.1)
+    BACKOFF.delay(faults.saturating_sub(1))
 }
