@@ -2,6 +2,7 @@
 
 mod against_nsd;
 mod answers;
+mod compatibility;
 mod conformance;
 mod delegation;
 mod demo;

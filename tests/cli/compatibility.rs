@@ -1,0 +1,195 @@
+//! Checks that the state directories, flags, settings, admin routes and metrics of release 976648e still work.
+
+use std::{
+    fs,
+    io::{Read as _, Write as _},
+    net::{SocketAddr, TcpStream},
+    path::PathBuf,
+};
+
+use serde_json::Value;
+
+use crate::program::{PATIENCE, Program, Scratch, eventually, mcdns, repository, run, until_equal};
+
+const FIXTURES: &str = "tests/compatibility/976648e";
+const CHECKOUT: &str = "checkout.shop.galactic.svc.example.com";
+const WEB: &str = "web.shop.galactic.svc.example.com";
+
+#[test]
+fn run_restores_answers_serials_and_ixfr() {
+    Fixture::new("run").assert_answers();
+}
+
+#[test]
+fn serve_restores_answers_serials_and_ixfr() {
+    Fixture::new("serve").assert_answers();
+}
+
+#[test]
+fn run_restores_a_checkpoint_without_a_journal() {
+    let fixture = Fixture::new("run");
+    fs::remove_file(fixture.directory.join("state/observations.journal")).expect("a journal");
+    assert_eq!(fixture.start().data(CHECKOUT), ["192.0.2.41"]);
+}
+
+#[test]
+fn run_restores_history() {
+    let fixture = Fixture::new("run");
+    let parse = |json: &str| serde_json::from_str::<Vec<Value>>(json).expect("a JSON array");
+    let actual = parse(&fixture.start().page(&format!("/history?name={CHECKOUT}")).1);
+    let expected = parse(&read("run/history.json"));
+    assert_eq!(actual.len(), expected.len(), "{actual:?}");
+    for (actual, expected) in actual.iter().zip(&expected) {
+        // Later releases may add fields.
+        for (field, value) in expected.as_object().expect("an object") {
+            assert_eq!(&actual[field], value, "{field}");
+        }
+    }
+}
+
+#[test]
+fn a_restored_cordon_can_be_removed() {
+    let fixture = Fixture::new("run");
+    let program = fixture.start_with(&["--state-dir", "state-cordoned"]);
+    let serial = program.serial("example.com");
+    assert_eq!(program.data(WEB), ["192.0.2.11", "192.0.2.12", "198.51.100.31"]);
+    run(&["uncordon", "ohio-2", "--admin", &program.admin.to_string()]).expect_code(0);
+    program.until_data(WEB, &["192.0.2.11", "192.0.2.12", "192.0.2.21", "198.51.100.31"]);
+    assert!(program.serial("example.com") > serial);
+}
+
+#[test]
+fn flags_parse() {
+    // Arguments before `--help` are parsed, but the command does not run.
+    let parses = |command, flag| mcdns(&[command, flag, "--help"]).output().expect("mcdns starts").status.success();
+    let lines = read("flags.txt");
+    assert!(!parses("run", "--unknown") && !parses("run", "--color=unknown"));
+    for line in lines.lines() {
+        let (command, flags) = line.split_once(' ').expect("a command and flags");
+        for flag in flags.split(' ') {
+            assert!(parses(command, flag), "mcdns {command} {flag}");
+        }
+    }
+}
+
+#[test]
+fn settings_are_accepted() {
+    run(&["settings", "--settings", &format!("{FIXTURES}/settings-example.yaml")]).expect_code(0);
+    let printed = run(&["settings"]).expect_code(0).stdout;
+    for key in read("settings-keys.txt").lines() {
+        assert!(printed.lines().any(|line| line.split_whitespace().next() == Some(key)), "{key} is missing");
+    }
+}
+
+#[test]
+fn admin_routes_answer() {
+    let fixture = Fixture::new("run");
+    let program = fixture.start();
+    for line in read("routes.txt").lines() {
+        let fields: Vec<_> = line.splitn(4, ' ').collect();
+        let [method, path, status, part] = fields.try_into().expect("four fields");
+        eventually(line, || {
+            let response = request(program.admin, method, path);
+            let (head, body) = response.split_once("\r\n\r\n").expect("an HTTP response");
+            if head.split(' ').nth(1) == Some(status) && body.contains(part) { Ok(()) } else { Err(response) }
+        });
+    }
+}
+
+#[test]
+fn run_exposes_its_metrics() {
+    let fixture = Fixture::new("run");
+    let program = fixture.start();
+    let webhook = eventually("the log names the webhook address", || {
+        let log = program.log();
+        let mut lines = log.lines().filter(|line| line.contains("webhook"));
+        lines.find_map(|line| line.split('"').find_map(|part| part.parse().ok())).ok_or_else(|| log.clone())
+    });
+    request(webhook, "GET", "/records");
+    fixture.assert_metrics(&program);
+}
+
+#[test]
+fn serve_exposes_its_metrics() {
+    let fixture = Fixture::new("serve");
+    fixture.assert_metrics(&fixture.start());
+}
+
+/// The `manual` tests compare the documented metrics with the code.
+#[test]
+fn kubernetes_metrics_are_documented() {
+    let manual = fs::read_to_string(repository().join("docs/commands.md")).expect("the manual");
+    for name in read("metrics-kubernetes.txt").lines() {
+        assert!(manual.contains(&format!("\n| `{name}` |")), "{name} is missing");
+    }
+}
+
+/// A temporary copy of one command's settings and state directory, without its sources.
+struct Fixture {
+    command: &'static str,
+    directory: PathBuf,
+    _scratch: Scratch,
+}
+
+impl Fixture {
+    fn new(command: &'static str) -> Self {
+        let scratch = Scratch::new();
+        Self { command, directory: scratch.copy_of(&format!("{FIXTURES}/{command}")), _scratch: scratch }
+    }
+
+    fn start(&self) -> Program {
+        self.start_with(if self.command == "serve" { &["example.org.zone"] } else { &[] })
+    }
+
+    fn start_with(&self, arguments: &[&str]) -> Program {
+        Program::spawn(
+            mcdns(&[self.command, "--settings", "settings.yaml"]).args(arguments).current_dir(&self.directory),
+        )
+    }
+
+    /// Checks the recorded answers after the upgrade, and again after a restart.
+    fn assert_answers(&self) {
+        for _ in 0..2 {
+            let program = self.start();
+            for block in read(&format!("{}/answers.txt", self.command)).split("\n\n") {
+                let (query, expected) = block.split_once('\n').expect("a query and its answer");
+                let actual = program.dig(&format!("{query} +noall +answer")).text;
+                assert_eq!(records(&actual), records(expected), "{query}\n{}", program.log());
+            }
+            program.stop().expect_code(0);
+        }
+    }
+
+    fn assert_metrics(&self, program: &Program) {
+        // Some metrics appear only after the first query.
+        program.dig("example.org SOA");
+        let expected = read(&format!("{}/metrics.txt", self.command));
+        until_equal("no metric is missing", &Vec::new(), || {
+            let (_, page) = program.page("/metrics");
+            expected.lines().filter(|metric| !page.contains(&format!("# TYPE {metric}\n"))).collect()
+        });
+    }
+}
+
+fn read(name: &str) -> String {
+    fs::read_to_string(repository().join(FIXTURES).join(name)).expect(name)
+}
+
+/// Normalizes `dig` output. SOA records keep their positions, because they separate IXFR deletions from additions.
+fn records(output: &str) -> Vec<String> {
+    let mut records: Vec<_> =
+        output.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    records.split_mut(|record| record.contains(" IN SOA ")).for_each(<[String]>::sort);
+    records
+}
+
+/// Sends an HTTP request without a body and returns the whole response.
+fn request(address: SocketAddr, method: &str, path: &str) -> String {
+    let mut stream = TcpStream::connect(address).expect("a connection");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    let request = format!("{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).expect("the request is sent");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    response
+}
