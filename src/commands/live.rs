@@ -43,19 +43,6 @@ use crate::{
 
 /// Objects per page.
 const PAGE: usize = 500;
-/// A kind to read: API version, plural, kind, and whether only the system namespace is read.
-type ListedKind = (&'static str, &'static str, &'static str, bool);
-const DOMAINS: ListedKind = ("multiclusterdns.kubefed.io/v1alpha1", "domains", "Domain", true);
-/// All kinds that matter in a host.
-const KINDS: &[ListedKind] = &[
-    ("core.kubefed.io/v1beta1", "kubefedclusters", "KubeFedCluster", true),
-    DOMAINS,
-    ("multiclusterdns.kubefed.io/v1alpha1", "servicednsrecords", "ServiceDNSRecord", false),
-    ("multiclusterdns.kubefed.io/v1alpha1", "ingressdnsrecords", "IngressDNSRecord", false),
-    ("multiclusterdns.kubefed.io/v1alpha1", "dnsendpoints", "DNSEndpoint", false),
-    ("types.kubefed.io/v1beta1", "federatedservices", "FederatedService", false),
-    ("types.kubefed.io/v1beta1", "federatedingresses", "FederatedIngress", false),
-];
 
 /// True if the arguments ask for a live host, where they could mean something else.
 pub(super) fn is_meant(host: &Host) -> bool {
@@ -82,7 +69,7 @@ pub(super) fn explain(
     settings: &Settings,
     output: Output,
 ) -> Result<(Loaded, Explanation)> {
-    let mut read = read(host, settings, KINDS, output)?;
+    let mut read = read(host, settings, None, output)?;
     let mut conditions = std::mem::take(&mut read.conditions);
     let loaded = compute(read, host, settings)?;
     let mut explanation = loaded.engine.explain(name);
@@ -106,7 +93,7 @@ pub(super) fn explain(
 
 /// Reads a host and computes what follows.
 pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<Loaded> {
-    compute(read(host, settings, KINDS, output)?, host, settings)
+    compute(read(host, settings, None, output)?, host, settings)
 }
 
 fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
@@ -128,7 +115,7 @@ pub(super) fn clusters(
     settings: &Settings,
     output: Output,
 ) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
-    let Read { observations, diagnostics, clusters, .. } = read(host, settings, KINDS, output)?;
+    let Read { observations, diagnostics, clusters, .. } = read(host, settings, None, output)?;
     let (options, _) = options(host, settings);
     let mut engine = Engine::new(options);
     engine.observe(&observations, Some(now()));
@@ -144,7 +131,7 @@ pub(super) fn name_servers(
     settings: &Settings,
     output: Output,
 ) -> Result<Vec<SocketAddr>> {
-    let observations = read(host, settings, &[DOMAINS], output)?.observations;
+    let observations = read(host, settings, Some(Kind::Domain), output)?.observations;
     let Some(server) = name_server(&observations, name) else { return Ok(Vec::new()) };
     let found = (server.trim_end_matches('.'), 53).to_socket_addrs();
     Ok(found.with_context(|| format!("the name server {server} of the Domain has no address"))?.collect())
@@ -168,24 +155,27 @@ fn options(host: &Host, settings: &Settings) -> (Options, Vec<Finding>) {
     (Options { system_namespace: namespace.as_str().into(), ..options }, findings)
 }
 
-fn read(host: &Host, settings: &Settings, kinds: &[ListedKind], output: Output) -> Result<Read> {
+fn read(host: &Host, settings: &Settings, only: Option<Kind>, output: Output) -> Result<Read> {
     let progress = output.progress("reading the host cluster");
-    let objects = list_all(host, settings, kinds);
+    let objects = list_all(host, settings, only);
     progress.finish_and_clear();
     read_objects(&objects?)
 }
 
-/// All objects of these kinds.
-fn list_all(host: &Host, settings: &Settings, kinds: &[ListedKind]) -> Result<Vec<Value>> {
+/// Lists the host objects of all kinds, or of `only` one.
+fn list_all(host: &Host, settings: &Settings, only: Option<Kind>) -> Result<Vec<Value>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+    let mut resources: Vec<_> =
+        objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.kind == kind)).collect();
+    // Clusters come first, so that an access error names them.
+    resources.sort_by_key(|row| row.kind != Kind::Cluster);
     small_runtime()?.block_on(async {
         let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
         let mut objects = Vec::new();
         let mut known = 0;
-        for &(api_version, plural, kind, system) in kinds {
-            let place = if system { format!("namespaces/{namespace}/") } else { String::new() };
-            let path = format!("/apis/{api_version}/{place}{plural}");
-            let found = list(&client, &path, api_version, kind).await?;
+        for resource in resources {
+            let Some(path) = resource.listing_path(&namespace) else { continue };
+            let found = list(&client, &path, resource.api_versions[0], resource.kind.as_str()).await?;
             known += usize::from(found.is_some());
             objects.extend(found.into_iter().flatten());
         }

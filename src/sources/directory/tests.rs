@@ -327,3 +327,20 @@ fn kinds_that_nobody_reads_are_counted_over_all_files() {
     fs::remove_file(tree.path("members/c1/a.yaml")).expect("a file");
     assert_eq!(counts(&directory.scan().expect("a scan")), ["1 v1/Secret"]);
 }
+
+#[test]
+fn diagnostics_identify_invalid_objects() {
+    let root = tempfile::tempdir().expect("a directory");
+    let object = |kind| {
+        format!(
+            "---\napiVersion: multiclusterdns.kubefed.io/v1alpha1\nkind: {kind}\nmetadata: {{name: a, namespace: b}}\n"
+        )
+    };
+    fs::create_dir(root.path().join("host")).expect("a folder");
+    fs::write(root.path().join("host/a.yaml"), ["Domain", "Domian"].map(object).concat()).expect("a file");
+    let (directory, batch) = Directory::open(root.path(), Options::default()).expect("a federation");
+    let diagnostics = directory.diagnostics();
+    assert!(diagnostics.iter().map(|diagnostic| &diagnostic.finding).eq(&batch.findings));
+    assert_eq!(diagnostics[0].refused_domain().expect("a Domain").to_string(), "b/a");
+    assert_eq!(diagnostics[1].subject.as_ref().expect("a subject").name(), Some(("b", "a")));
+}

@@ -25,15 +25,12 @@ use super::{
     fault::Fault,
     host_status, member_spec,
     report::Meter,
-    resource::{Choice, EXTERNAL_DNS},
     standing,
 };
-use crate::objects::{Namespaces, One, read_one};
+use crate::objects::{Namespaces, One, ResourceType, read_one};
 
 /// Receives what a watch reads.
 pub(super) trait Sink: Send {
-    /// The following objects are from `choice`, a version that the server has.
-    fn choose(&mut self, choice: &Choice);
     /// A list begins.
     fn begin(&mut self);
     /// An object in its current state; returns its version.
@@ -130,31 +127,27 @@ pub(super) struct ObjectSink {
     /// If true, statuses of records are read as facts.
     pub(super) host_only: bool,
     namespaces: Namespaces,
-    kind: Kind,
-    standing: Option<StandingKind>,
+    resource: &'static ResourceType,
     news: News,
 }
 
 impl ObjectSink {
-    pub(super) fn new(scope: Scope, known: SharedKnown, meter: Arc<Meter>, sender: Sender, host_only: bool) -> Self {
-        Self {
-            scope,
-            known,
-            meter,
-            sender,
-            host_only,
-            namespaces: Namespaces::new(),
-            kind: Kind::Member,
-            standing: None,
-            news: News::default(),
-        }
+    pub(super) fn new(
+        resource: &'static ResourceType,
+        scope: Scope,
+        known: SharedKnown,
+        meter: Arc<Meter>,
+        sender: Sender,
+        host_only: bool,
+    ) -> Self {
+        Self { scope, known, meter, sender, host_only, namespaces: Namespaces::new(), resource, news: News::default() }
     }
 
     fn read(&mut self, text: &str) -> Result<One, Fault> {
-        let mut one = read_one(text, self.kind, &self.scope, &mut self.namespaces).map_err(Fault::Garbage)?;
-        if self.standing == Some(StandingKind::ExternalDnsEndpoint) {
+        let mut one = read_one(text, self.resource, &self.scope, &mut self.namespaces).map_err(Fault::Garbage)?;
+        if let Some(family) = self.resource.family {
             // The other group has objects with the same names.
-            one.key = ObjectKey::foreign(&one.key.namespace, &one.key.name, EXTERNAL_DNS);
+            one.key = ObjectKey::foreign(&one.key.namespace, &one.key.name, family);
         }
         Ok(one)
     }
@@ -185,12 +178,14 @@ impl ObjectSink {
         let mut known = lock(&self.known);
         known.findings.remove(&key);
         let Some(slot) = known.slots.remove(&key) else { return };
-        self.news.gone(key, &slot, self.standing);
+        self.news.gone(key, &slot, self.resource.written);
     }
 
     /// Reports the object to the writer; true for a DNSEndpoint that was made for a record.
     fn stand(&mut self, key: &ObjectKey, version: &str, text: &str) -> bool {
-        let Some(kind) = self.standing.filter(|kind| !standing::is_foreign(*kind, &key.name)) else { return false };
+        let Some(kind) = self.resource.written.filter(|kind| !standing::is_foreign(*kind, &key.name)) else {
+            return false;
+        };
         let Some((standing, made)) = standing::read(text, kind) else { return false };
         let mut known = lock(&self.known);
         let round = known.round;
@@ -215,10 +210,6 @@ impl ObjectSink {
 }
 
 impl Sink for ObjectSink {
-    fn choose(&mut self, choice: &Choice) {
-        (self.kind, self.standing) = (choice.kind, choice.standing);
-    }
-
     fn begin(&mut self) {
         let mut known = lock(&self.known);
         known.round = known.round.wrapping_add(1);
@@ -226,7 +217,7 @@ impl Sink for ObjectSink {
 
     fn apply(&mut self, text: &str) -> Result<String, Fault> {
         let One { key, mut object, resource_version, wrong, findings } = self.read(text)?;
-        if self.stand(&key, &resource_version, text) && matches!(self.kind, Kind::ForeignRrsets) {
+        if self.stand(&key, &resource_version, text) && matches!(self.resource.kind, Kind::ForeignRrsets) {
             object = None;
         }
         lock(&self.known).note(&key, findings);
@@ -234,7 +225,7 @@ impl Sink for ObjectSink {
         if wrong && self.keep(&key) {
             return Ok(resource_version);
         }
-        if self.kind == Kind::Cluster {
+        if self.resource.kind == Kind::Cluster {
             let member = object.is_some().then(|| member_spec::read(text)).flatten();
             self.news.clusters.push((key.name.clone(), member));
         }
@@ -263,7 +254,7 @@ impl Sink for ObjectSink {
         let mut known = lock(&self.known);
         known.listed = true;
         let round = known.round;
-        let (kind, standing) = (self.kind, self.standing);
+        let (kind, standing) = (self.resource.kind, self.resource.written);
         let gone: Vec<ObjectKey> = known
             .slots
             .iter()
@@ -355,8 +346,6 @@ impl SecretSink {
 }
 
 impl Sink for SecretSink {
-    fn choose(&mut self, _: &Choice) {}
-
     fn begin(&mut self) {
         self.listed = Some(Vec::new());
     }
@@ -427,8 +416,9 @@ mod tests {
         let (inbox, mut messages) = mpsc::channel(1);
         let us = Scope::Member(ClusterName::from("us"));
         let sender = Sender::new(From::default(), inbox.clone());
-        let mut sink = ObjectSink::new(us, SharedKnown::default(), Arc::new(Meter::new("Service")), sender, false);
-        sink.choose(&resource::of_member(&crate::objects::managed_selector())[0].choices[0]);
+        let services = resource::of_member(&crate::objects::managed_selector())[0].0;
+        let mut sink =
+            ObjectSink::new(services, us, SharedKnown::default(), Arc::new(Meter::new("Service")), sender, false);
         sink.apply(SERVICE).expect("a Service");
         inbox.try_send(Message::Secrets(Vec::new())).expect("room");
         cut_off(&mut sink).await;

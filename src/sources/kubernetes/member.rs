@@ -26,9 +26,10 @@ use super::{
     member_spec::{MemberSpec, Reach},
     now,
     report::Meter,
-    resource::{self, Choice, Resource},
+    resource::Subscription,
     watch::{Link, Streaming, Watch, jittered},
 };
+use crate::objects::Role;
 
 /// The watches of one cluster.
 #[derive(Default)]
@@ -40,6 +41,7 @@ pub(super) struct Cluster {
 /// A watch and its state.
 pub(super) struct Watched {
     pub(super) kind: Kind,
+    role: Role,
     /// The part of its objects that mcdns writes.
     pub(super) standing: Option<StandingKind>,
     /// What to do if the server does not have this kind.
@@ -90,19 +92,17 @@ impl Watched {
     /// True for a kind without which there are no names or no targets. A server that seems to lack it is not ready yet, or
     /// is not the right one.
     fn is_required(&self) -> bool {
-        let of_host = matches!(self.kind, Kind::Domain | Kind::Cluster | Kind::ServiceRecord);
-        of_host || matches!(self.kind, Kind::Service | Kind::EndpointSlice)
+        matches!(self.role, Role::RequiredNames | Role::RequiredTargets)
     }
 
     /// True if its objects have names, or decide about the levels of names.
     pub(super) fn gives_names(&self) -> bool {
-        let records = matches!(self.kind, Kind::ServiceRecord | Kind::IngressRecord | Kind::ForeignRrsets);
-        records || matches!(self.kind, Kind::Domain | Kind::Cluster)
+        matches!(self.role, Role::RequiredNames | Role::OptionalNames)
     }
 
     /// True if all records depend on it.
     pub(super) fn is_behind_records(&self) -> bool {
-        !matches!(self.kind, Kind::IngressRecord | Kind::ForeignRrsets)
+        self.role != Role::OptionalNames
     }
 }
 
@@ -119,7 +119,7 @@ impl Cluster {
     /// Starts a watch for each resource. `adopted` is what was already known of the cluster.
     pub(super) fn spawn(
         &mut self,
-        resources: Vec<Resource>,
+        resources: Vec<Subscription>,
         mut adopted: BTreeMap<ObjectKey, Arc<Object>>,
         start: &Start<'_>,
         tasks: &mut JoinSet<()>,
@@ -129,16 +129,14 @@ impl Cluster {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
         };
-        let names: BTreeSet<String> = resources.iter().map(|resource| resource.name.clone()).collect();
-        for (index, resource) in resources.into_iter().enumerate() {
-            let Choice { kind, standing, .. } = resource.choices[0];
+        let families: BTreeSet<_> = resources.iter().map(|(row, _)| (row.kind, row.family)).collect();
+        for (index, (row, resource)) in resources.into_iter().enumerate() {
+            let kind = row.kind;
             let covers = |key: &ObjectKey| {
                 // DNSEndpoints of several groups have one kind, and no list of one group answers for another.
-                let of_another = key.kind == Kind::ForeignRrsets && {
-                    let name = resource::endpoint_name(key.plain_name().1);
-                    name != resource.name && names.contains(&name)
-                };
-                !of_another && resource.choices.iter().any(|choice| choice.kind == key.kind)
+                let family = key.plain_name().1;
+                let of_another = family != row.family && families.contains(&(key.kind, family));
+                !of_another && kind == key.kind
                     || (host_only
                         && super::host_status::key_of(&ObjectKey { kind, ..key.clone() })
                             .is_some_and(|status| status == *key))
@@ -150,8 +148,9 @@ impl Cluster {
             let (turn, has_slices) = oneshot::channel();
             self.watches.push(Watched {
                 kind,
-                standing,
-                wanted: resource.wanted,
+                role: row.role,
+                standing: row.written,
+                wanted: row.install_help,
                 known: Arc::clone(&known),
                 meter: Arc::clone(&meter),
                 settled: false,
@@ -159,7 +158,7 @@ impl Cluster {
                 missing: Missing::No,
                 turn: (kind == Kind::Endpoints).then_some(turn),
             });
-            let sink = ObjectSink::new(scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
+            let sink = ObjectSink::new(row, scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
             let mut watch = Watch {
                 cluster: Arc::clone(&cluster),
                 resource,
@@ -268,7 +267,7 @@ pub(super) struct Common {
     pub(super) clients: Clients,
     /// Shows whether changes of Secrets are being watched.
     pub(super) secrets: Arc<Meter>,
-    pub(super) resources: Vec<Resource>,
+    pub(super) resources: Vec<Subscription>,
 }
 
 impl Member {

@@ -222,7 +222,6 @@ struct Reader<'a, S> {
 impl<S: Sink> Reader<'_, S> {
     /// Lists if necessary, then watches until that ends.
     async fn read(&mut self, client: &Client, place: &mut Position) -> Result<Ended, Fault> {
-        self.sink.choose(&self.resource.choices[place.choice]);
         if let Some(version) = &place.version
             && !self.has_reached(client, place, version).await?
         {
@@ -251,7 +250,7 @@ impl<S: Sink> Reader<'_, S> {
     /// Whether the server has reached this version. Versions that are not numbers cannot be compared and count as reached.
     async fn has_reached(&self, client: &Client, place: &Position, version: &str) -> Result<bool, Fault> {
         // Without selectors: the server might have to scan all objects to find one that matches.
-        let path = format!("{}?limit=1", self.resource.choices[place.choice].path);
+        let path = format!("{}?limit=1", self.resource.choices[place.choice]);
         let text = ask::whole(client, &path, Form::ListMetadata, START_TIME, MAX_PAGE).await?;
         let now = wire::page(&text)?.version;
         Ok(!matches!((now.parse::<u64>(), version.parse::<u64>()), (Ok(now), Ok(version)) if now < version))
@@ -260,7 +259,7 @@ impl<S: Sink> Reader<'_, S> {
     /// Lists everything, page by page.
     async fn list(&mut self, client: &Client, place: &mut Position) -> Result<(), Fault> {
         let form = if self.resource.metadata_only { Form::ListMetadata } else { Form::Objects };
-        let path = &self.resource.choices[place.choice].path;
+        let path = &self.resource.choices[place.choice];
         let mut limit = if place.unpaged { 0 } else { PAGE };
         let mut next: Option<String> = None;
         self.sink.begin();
@@ -303,7 +302,7 @@ impl<S: Sink> Reader<'_, S> {
     /// Follows events, from the beginning or from the last position.
     async fn watch(&mut self, client: &Client, place: &mut Position, initial: bool) -> Result<Ended, Fault> {
         let form = if self.resource.metadata_only { Form::EventMetadata } else { Form::Objects };
-        let path = self.resource.choices[place.choice].path.clone();
+        let path = self.resource.choices[place.choice].clone();
         let seconds = WATCH_SECONDS + random() % WATCH_SPREAD;
         let mut query = self.selection();
         query.push(format!("watch=true&allowWatchBookmarks=true&timeoutSeconds={seconds}"));
@@ -425,7 +424,7 @@ impl<S: Sink> Reader<'_, S> {
     async fn listed(&mut self, place: &mut Position, version: String) {
         self.sink.flush().await;
         (place.version, place.proven, place.unpaged) = (Some(version), true, false);
-        self.meter.synced(&self.resource.choices[place.choice].path, now());
+        self.meter.synced(&self.resource.choices[place.choice], now());
         place.succeeded(self.cluster, &self.resource.name);
         // Even if the desk no longer waits, because a kind that could not be read was reported in the same way.
         place.tell_settled = true;

@@ -1,119 +1,317 @@
-//! The kinds that are read, their groups and versions, and the clusters where they belong.
+//! The resource table: every Kubernetes kind that is read by watches, from directories or by one-off commands.
+//!
+//! To read another kind, write a parser in an adapter module such as `kubefed.rs` and add a row to [`RESOURCES`].
 
+use mcdns_api::StandingKind;
 use mcdns_core::{check::suggestion, model::Kind};
 
-/// A Kubernetes kind and its counterpart in the model.
+use super::{
+    builtin,
+    facts::{Input, Parsed},
+    field::{FieldError, Node},
+    kubefed,
+    unknown::{self, Fields},
+    wire,
+};
+
+const DNS: &str = "multiclusterdns.kubefed.io";
+const DNS_VERSIONS: &[&str] = &["multiclusterdns.kubefed.io/v1alpha1"];
+const CORE_VERSIONS: &[&str] = &["core.kubefed.io/v1beta1", "core.kubefed.io/v1alpha1"];
+const TYPES_VERSIONS: &[&str] = &["types.kubefed.io/v1beta1", "types.kubefed.io/v1alpha1"];
+const SLICE_VERSIONS: &[&str] = &["discovery.k8s.io/v1", "discovery.k8s.io/v1beta1"];
+const INGRESS_VERSIONS: &[&str] = &["networking.k8s.io/v1", "networking.k8s.io/v1beta1", "extensions/v1beta1"];
+const INSTALL: Option<&str> = Some("install the CRDs of mcdns, for example with its Helm chart");
+
+/// All supported resources, in the order in which their watches are reported.
+pub static RESOURCES: &[ResourceType] = &[
+    ResourceType {
+        role: Role::RequiredNames,
+        listing: Listing::SystemNamespace,
+        written: Some(StandingKind::DomainAnnotations),
+        install_help: INSTALL,
+        fields: Fields::TopLevel(unknown::DOMAIN),
+        ..row(Kind::Domain, "domains", DNS_VERSIONS, kubefed::domain)
+    },
+    ResourceType {
+        location: Location::SystemNamespace,
+        role: Role::RequiredNames,
+        listing: Listing::SystemNamespace,
+        written: Some(StandingKind::ClusterStatus),
+        install_help: INSTALL,
+        ..row(Kind::Cluster, "kubefedclusters", CORE_VERSIONS, kubefed::cluster)
+    },
+    ResourceType {
+        role: Role::RequiredNames,
+        written: Some(StandingKind::ServiceRecordStatus),
+        install_help: INSTALL,
+        fields: Fields::Spec(unknown::SERVICE_RECORD),
+        ..row(Kind::ServiceRecord, "servicednsrecords", DNS_VERSIONS, kubefed::service_record)
+    },
+    ResourceType {
+        role: Role::OptionalNames,
+        written: Some(StandingKind::IngressRecordStatus),
+        install_help: INSTALL,
+        fields: Fields::Spec(unknown::INGRESS_RECORD),
+        ..row(Kind::IngressRecord, "ingressdnsrecords", DNS_VERSIONS, kubefed::ingress_record)
+    },
+    ResourceType {
+        role: Role::OptionalNames,
+        watch: Watch::IfEndpointGroup,
+        written: Some(StandingKind::Endpoint),
+        install_help: INSTALL,
+        ..row(Kind::ForeignRrsets, "dnsendpoints", DNS_VERSIONS, kubefed::dns_endpoint)
+    },
+    ResourceType {
+        family: Some("externaldns.k8s.io"),
+        role: Role::OptionalNames,
+        watch: Watch::IfEndpointGroup,
+        listing: Listing::Never,
+        written: Some(StandingKind::ExternalDnsEndpoint),
+        install_help: Some("install the CRD of external-dns, or leave the group out"),
+        ..row(Kind::ForeignRrsets, "dnsendpoints", &["externaldns.k8s.io/v1alpha1"], kubefed::dns_endpoint)
+    },
+    // Without its placement, a workload would count as placed everywhere.
+    ResourceType {
+        read_while_terminating: true,
+        ..row(Kind::ServicePlacement, "federatedservices", TYPES_VERSIONS, kubefed::placement)
+    },
+    ResourceType {
+        read_while_terminating: true,
+        ..row(Kind::IngressPlacement, "federatedingresses", TYPES_VERSIONS, kubefed::placement)
+    },
+    // Readers of the host alone use the record's own status instead.
+    ResourceType {
+        watch: Watch::UnlessHostOnly,
+        listing: Listing::Never,
+        ..row(Kind::ServiceStatus, "federatedservicestatuses", CORE_VERSIONS, kubefed::service_status)
+    },
+    ResourceType {
+        location: Location::Member,
+        role: Role::RequiredTargets,
+        ..row(Kind::Service, "services", &["v1"], builtin::load_balanced)
+    },
+    ResourceType {
+        location: Location::Member,
+        role: Role::RequiredTargets,
+        ..row(Kind::EndpointSlice, "endpointslices", SLICE_VERSIONS, builtin::endpoint_slice)
+    },
+    ResourceType { location: Location::Member, ..row(Kind::Endpoints, "endpoints", &["v1"], builtin::endpoints) },
+    ResourceType {
+        location: Location::Member,
+        ..row(Kind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced)
+    },
+    ResourceType { location: Location::MemberClusterScoped, ..row(Kind::Node, "nodes", &["v1"], builtin::node) },
+];
+
+/// A row of [`RESOURCES`]: how to find and read the objects of one Kubernetes kind.
 #[derive(Debug)]
-pub(super) struct Known {
-    group: &'static str,
-    name: &'static str,
-    /// Versions of the group that are read, newest first.
-    versions: &'static [&'static str],
-    /// Its counterpart in the model.
-    pub(super) kind: Kind,
+pub struct ResourceType {
+    /// The kind in the model; [`Kind::as_str`] is its Kubernetes name.
+    pub kind: Kind,
+    /// Supported values of `apiVersion`, preferred one first. Never empty.
+    pub api_versions: &'static [&'static str],
+    plural: &'static str,
+    parser: fn(&mut Input<'_>) -> Parsed,
+    /// Keeps its keys apart from those of another row with the same kind.
+    pub(crate) family: Option<&'static str>,
+    pub(crate) location: Location,
+    pub(crate) role: Role,
+    watch: Watch,
+    listing: Listing,
+    /// The part of its objects that mcdns writes.
+    pub(crate) written: Option<StandingKind>,
+    /// Advice for when the API server lacks the resource; `None` if that needs no finding.
+    pub(crate) install_help: Option<&'static str>,
+    pub(super) fields: Fields,
+    /// Whether an object with a `deletionTimestamp` stays in effect.
+    pub(super) read_while_terminating: bool,
 }
 
-impl Known {
-    /// Distinguishes its objects from others of the same model kind and name; `None` for most.
-    pub(super) fn family(&self) -> Option<&'static str> {
-        (self.group == EXTERNAL_DNS).then_some(self.group)
+/// Where a resource is watched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Location {
+    /// In all namespaces of the host.
+    Host,
+    /// In the system namespace of the host.
+    SystemNamespace,
+    /// In all namespaces of each member, filtered by the member selector.
+    Member,
+    /// In each member, without namespaces and unfiltered.
+    MemberClusterScoped,
+}
+
+/// What a resource contributes, which determines what waits for its first list. An API server that lacks a required
+/// resource is treated as not ready rather than as empty.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    RequiredNames,
+    OptionalNames,
+    RequiredTargets,
+    OptionalTargets,
+}
+
+/// When a host resource is watched.
+#[derive(Debug)]
+enum Watch {
+    Always,
+    IfEndpointGroup,
+    UnlessHostOnly,
+}
+
+/// Where one-off commands list a host resource.
+#[derive(Debug)]
+enum Listing {
+    AllNamespaces,
+    SystemNamespace,
+    Never,
+}
+
+/// Returns the row of an optional, read-only host resource.
+const fn row(
+    kind: Kind,
+    plural: &'static str,
+    api_versions: &'static [&'static str],
+    parser: fn(&mut Input<'_>) -> Parsed,
+) -> ResourceType {
+    ResourceType {
+        kind,
+        api_versions,
+        plural,
+        parser,
+        family: None,
+        location: Location::Host,
+        role: Role::OptionalTargets,
+        watch: Watch::Always,
+        listing: Listing::AllNamespaces,
+        written: None,
+        install_help: None,
+        fields: Fields::Unchecked,
+        read_while_terminating: false,
     }
+}
+
+impl ResourceType {
+    /// Returns the path at which one-off commands list the preferred version in the host; `None` if they do not.
+    pub fn listing_path(&self, system_namespace: &str) -> Option<String> {
+        let namespace = match self.listing {
+            Listing::AllNamespaces => None,
+            Listing::SystemNamespace => Some(system_namespace),
+            Listing::Never => return None,
+        };
+        self.paths(namespace).next().filter(|_| self.is_in_host())
+    }
+
+    /// Returns the collection's path in each API version.
+    pub(crate) fn paths(&self, namespace: Option<&str>) -> impl Iterator<Item = String> {
+        let namespace = namespace.map_or_else(String::new, |namespace| format!("namespaces/{namespace}/"));
+        self.api_versions.iter().map(move |version| {
+            let root = if group_of(version).is_empty() { "api" } else { "apis" };
+            format!("/{root}/{version}/{namespace}{}", self.plural)
+        })
+    }
+
+    pub(crate) fn is_in_host(&self) -> bool {
+        matches!(self.location, Location::Host | Location::SystemNamespace)
+    }
+
+    /// Whether these settings enable the watch.
+    pub(crate) fn is_watched(&self, endpoint_groups: &[String], host_only: bool) -> bool {
+        match self.watch {
+            Watch::Always => true,
+            Watch::IfEndpointGroup => endpoint_groups.iter().any(|group| self.is_in_group(group)),
+            Watch::UnlessHostOnly => !host_only,
+        }
+    }
+
+    /// Runs the parser. Invalid fields that can be ignored are added to `warnings`.
+    pub(super) fn parse(
+        &self,
+        name: &str,
+        meta: &wire::Meta<'_>,
+        body: Node<'_>,
+        warnings: &mut Vec<FieldError>,
+    ) -> Parsed {
+        (self.parser)(&mut Input { name, meta, body, warnings })
+    }
+
+    fn is_in_group(&self, group: &str) -> bool {
+        self.api_versions.iter().any(|version| group_of(version) == group)
+    }
+
+    #[cfg(test)]
+    pub(super) fn of(kind: Kind) -> &'static Self {
+        RESOURCES.iter().find(|row| row.kind == kind).expect("a row")
+    }
+}
+
+fn group_of(api_version: &str) -> &str {
+    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 /// The meaning of an `apiVersion` and a `kind`.
 pub(super) enum Recognised {
     /// A supported kind.
-    Known(&'static Known),
+    Known(&'static ResourceType),
     /// A supported kind in an unsupported version; the text lists the supported ones.
-    OtherVersion(&'static Known, String),
+    OtherVersion(&'static ResourceType, String),
     /// No kind of a group that is ours; the text says what was probably meant.
     Misspelt(String),
     /// An unsupported kind.
     Unknown,
 }
 
-const DNS: &str = "multiclusterdns.kubefed.io";
-const EXTERNAL_DNS: &str = "externaldns.k8s.io";
-const CORE: &str = "core.kubefed.io";
-const TYPES: &str = "types.kubefed.io";
-
 /// Kinds that no other group has.
 const OURS_ALONE: [&str; 3] = ["ServiceDNSRecord", "IngressDNSRecord", "KubeFedCluster"];
 
-static KINDS: &[Known] = &[
-    Known { group: DNS, name: "Domain", versions: &["v1alpha1"], kind: Kind::Domain },
-    Known { group: DNS, name: "ServiceDNSRecord", versions: &["v1alpha1"], kind: Kind::ServiceRecord },
-    Known { group: DNS, name: "IngressDNSRecord", versions: &["v1alpha1"], kind: Kind::IngressRecord },
-    Known { group: DNS, name: "DNSEndpoint", versions: &["v1alpha1"], kind: Kind::ForeignRrsets },
-    Known { group: EXTERNAL_DNS, name: "DNSEndpoint", versions: &["v1alpha1"], kind: Kind::ForeignRrsets },
-    Known { group: CORE, name: "KubeFedCluster", versions: &["v1beta1", "v1alpha1"], kind: Kind::Cluster },
-    Known {
-        group: CORE,
-        name: "FederatedServiceStatus",
-        versions: &["v1beta1", "v1alpha1"],
-        kind: Kind::ServiceStatus,
-    },
-    Known { group: TYPES, name: "FederatedService", versions: &["v1beta1", "v1alpha1"], kind: Kind::ServicePlacement },
-    Known { group: TYPES, name: "FederatedIngress", versions: &["v1beta1", "v1alpha1"], kind: Kind::IngressPlacement },
-    Known { group: "", name: "Service", versions: &["v1"], kind: Kind::Service },
-    Known { group: "", name: "Endpoints", versions: &["v1"], kind: Kind::Endpoints },
-    Known { group: "", name: "Node", versions: &["v1"], kind: Kind::Node },
-    Known { group: "discovery.k8s.io", name: "EndpointSlice", versions: &["v1", "v1beta1"], kind: Kind::EndpointSlice },
-    Known { group: "networking.k8s.io", name: "Ingress", versions: &["v1", "v1beta1"], kind: Kind::Ingress },
-    Known { group: "extensions", name: "Ingress", versions: &["v1beta1"], kind: Kind::Ingress },
-];
-
-/// Looks `api_version` and `kind` up.
+/// Finds the row for an object by group and kind.
 pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let of_group = |known: &&Known| known.name == kind && known.group == group;
-    // Nobody else has these kinds, so the group is misspelt.
-    let of_ours = |known: &&Known| known.name == kind && OURS_ALONE.contains(&kind);
-    let Some(known) = KINDS.iter().find(of_group).or_else(|| KINDS.iter().find(of_ours)) else {
-        if group != DNS {
-            return Recognised::Unknown;
-        }
-        let kinds = KINDS.iter().filter(|known| known.group == DNS).map(|known| known.name);
-        return Recognised::Misspelt(suggestion(kind, kinds, "kinds"));
-    };
-    if known.group == group && known.versions.contains(&version) {
-        return Recognised::Known(known);
+    // Kubernetes accepts `/v1` for the core group.
+    let api_version = if api_version == "/v1" { "v1" } else { api_version };
+    let group = group_of(api_version);
+    let rows = || RESOURCES.iter().filter(|row| row.kind.as_str() == kind);
+    if let Some(row) = rows().find(|row| row.api_versions.contains(&api_version)) {
+        return Recognised::Known(row);
     }
-    let of_kind = KINDS.iter().filter(|other| other.name == kind);
-    let readable: Vec<String> = of_kind
-        .flat_map(|known| {
-            let slash = if known.group.is_empty() { "" } else { "/" };
-            known.versions.iter().map(move |version| format!("{}{slash}{version}", known.group))
-        })
-        .collect();
-    Recognised::OtherVersion(known, readable.join(", "))
-}
-
-/// True for kinds that belong in the host cluster, false for those that belong in members.
-pub(super) fn is_host_kind(kind: Kind) -> bool {
-    match kind {
-        Kind::Domain
-        | Kind::Cluster
-        | Kind::ServiceRecord
-        | Kind::IngressRecord
-        | Kind::ServicePlacement
-        | Kind::IngressPlacement
-        | Kind::ServiceStatus
-        | Kind::ForeignRrsets
-        | Kind::IngressStatus => true,
-        Kind::Member
-        | Kind::Service
-        | Kind::EndpointSlice
-        | Kind::Endpoints
-        | Kind::Ingress
-        | Kind::Node
-        | Kind::HostAddresses => false,
+    if let Some(row) = rows().find(|row| row.is_in_group(group) || OURS_ALONE.contains(&kind)) {
+        let supported: Vec<&str> = rows().flat_map(|row| row.api_versions).copied().collect();
+        return Recognised::OtherVersion(row, supported.join(", "));
     }
+    if group != DNS {
+        return Recognised::Unknown;
+    }
+    let kinds = RESOURCES.iter().filter(|row| row.is_in_group(DNS)).map(|row| row.kind.as_str());
+    Recognised::Misspelt(suggestion(kind, kinds, "kinds"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_watched_version_is_recognised_in_files() {
+        for row in RESOURCES {
+            assert!(!row.api_versions.is_empty());
+            for version in row.api_versions {
+                let found = recognise(version, row.kind.as_str());
+                assert!(matches!(found, Recognised::Known(found) if std::ptr::eq(found, row)), "{row:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn commands_list_only_host_resources() {
+        let paths: Vec<String> = RESOURCES.iter().filter_map(|row| row.listing_path("fed")).collect();
+        let expected = [
+            "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/fed/domains",
+            "/apis/core.kubefed.io/v1beta1/namespaces/fed/kubefedclusters",
+            "/apis/multiclusterdns.kubefed.io/v1alpha1/servicednsrecords",
+            "/apis/multiclusterdns.kubefed.io/v1alpha1/ingressdnsrecords",
+            "/apis/multiclusterdns.kubefed.io/v1alpha1/dnsendpoints",
+            "/apis/types.kubefed.io/v1beta1/federatedservices",
+            "/apis/types.kubefed.io/v1beta1/federatedingresses",
+        ];
+        assert_eq!(paths, expected);
+    }
 
     #[test]
     fn misspelt_kinds_and_groups_are_told_from_those_of_others() {

@@ -11,10 +11,12 @@
 //! object, field and what would be right; its key is reported, so that a caller can keep the last good state. Fields that
 //! are not used are not checked.
 
+mod builtin;
 mod facts;
 mod field;
 mod json;
 mod kinds;
+mod kubefed;
 mod one;
 mod unknown;
 mod wire;
@@ -23,6 +25,8 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use kinds::{Location, Role};
+pub use kinds::{RESOURCES, ResourceType};
 pub(crate) use one::{Namespaces, One, read_one};
 
 use std::{
@@ -33,7 +37,7 @@ use std::{
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode, Severity, shorten},
     model::{
-        ClusterName, Fact, Kind, LabelOperator, LabelRequirement, LabelSelector, NamespacedName, Object, ObjectKey,
+        ClusterName, Fact, LabelOperator, LabelRequirement, LabelSelector, NamespacedName, Object, ObjectKey,
         ObjectRef, Origin, Scope,
     },
 };
@@ -42,7 +46,7 @@ use thiserror::Error;
 
 use self::{
     field::{FieldError, Node},
-    kinds::{Known, Recognised, is_host_kind, recognise},
+    kinds::{Recognised, recognise},
     unknown::unknown_fields,
 };
 
@@ -153,10 +157,9 @@ fn selects<'a>(selector: &LabelSelector, label: impl Fn(&str) -> Option<&'a str>
     })
 }
 
-/// True for an object that is ignored because it is being deleted. A placement counts until it is really gone: without it,
-/// the service would be placed everywhere.
-fn is_leaving(kind: Kind, meta: &wire::Meta<'_>) -> bool {
-    meta.deletion_timestamp.is_some() && !matches!(kind, Kind::ServicePlacement | Kind::IngressPlacement)
+/// True for an object that is ignored because it is being deleted.
+fn is_leaving(resource: &ResourceType, meta: &wire::Meta<'_>) -> bool {
+    meta.deletion_timestamp.is_some() && !resource.read_while_terminating
 }
 
 /// Counts newlines.
@@ -354,17 +357,17 @@ impl Reader<'_> {
         }
         let mut minor = Vec::new();
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-        match facts::fact(known.kind, &key.name, &meta, body, &mut minor) {
+        match known.parse(&key.name, &meta, body, &mut minor) {
             Err(error) => {
                 let finding = self.finding(line, error).with_subject(&key);
                 self.diagnostics.push(finding);
                 // What is missing may be there under a misspelt name.
-                self.warn(&key, line, unknown_fields(known.kind, body));
+                self.warn(&key, line, unknown_fields(known.fields, body));
                 self.content.wrong.insert(key);
             }
             Ok(None) => {}
             Ok(Some(fact)) => {
-                minor.extend(unknown_fields(known.kind, body));
+                minor.extend(unknown_fields(known.fields, body));
                 self.warn(&key, line, minor);
                 self.insert(key, fact, created, &meta, line);
             }
@@ -415,19 +418,19 @@ impl Reader<'_> {
     }
 
     /// True for an object that takes effect: not being deleted, and selected if its kind requires that.
-    fn counts(&self, known: &Known, meta: &wire::Meta<'_>) -> bool {
+    fn counts(&self, known: &ResourceType, meta: &wire::Meta<'_>) -> bool {
         let label = |key: &str| meta.labels.as_ref()?.value(key);
-        let needs_label = !is_host_kind(known.kind) && known.kind != Kind::Node;
-        !is_leaving(known.kind, meta) && (!needs_label || selects(self.context.selector, label))
+        let needs_label = known.location == Location::Member;
+        !is_leaving(known, meta) && (!needs_label || selects(self.context.selector, label))
     }
 
-    fn belongs(&self, known: &Known) -> bool {
-        is_host_kind(known.kind) == matches!(self.context.scope, Scope::Host)
+    fn belongs(&self, known: &ResourceType) -> bool {
+        known.is_in_host() == matches!(self.context.scope, Scope::Host)
     }
 
-    fn misplaced(&mut self, known: &Known, meta: &wire::Meta<'_>, line: u32) {
+    fn misplaced(&mut self, known: &ResourceType, meta: &wire::Meta<'_>, line: u32) {
         let key = self.key(known, meta);
-        let (message, help) = if is_host_kind(known.kind) {
+        let (message, help) = if known.is_in_host() {
             ("is an object of the host cluster, not of a member", "move it to a file under host/")
         } else {
             ("is an object of a member, not of the host cluster", "move it to a file under members/<cluster>/")
@@ -437,19 +440,19 @@ impl Reader<'_> {
         self.diagnostics.push(finding);
     }
 
-    fn key(&mut self, known: &Known, meta: &wire::Meta<'_>) -> ObjectKey {
+    fn key(&mut self, known: &ResourceType, meta: &wire::Meta<'_>) -> ObjectKey {
         let kind = known.kind;
         let name = meta.name.as_ref().map_or("", wire::Text::as_str);
         let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);
-        let namespace = match (kind, namespace) {
-            (Kind::Node, _) => "",
+        let namespace = match (known.location, namespace) {
+            (Location::MemberClusterScoped, _) => "",
             (_, "") => "default",
             (_, namespace) => namespace,
         };
         let shared = self.namespaces.get(namespace).cloned().unwrap_or_else(|| Arc::from(namespace));
         self.namespaces.insert(shared.clone());
         let namespace = shared;
-        if let Some(family) = known.family().filter(|_| !name.is_empty()) {
+        if let Some(family) = known.family.filter(|_| !name.is_empty()) {
             return ObjectKey { scope: self.context.scope.clone(), ..ObjectKey::foreign(&namespace, name, family) };
         }
         ObjectKey { scope: self.context.scope.clone(), kind, namespace, name: name.into() }

@@ -6,13 +6,13 @@ use std::{collections::HashSet, sync::Arc};
 
 use mcdns_core::{
     check::{Finding, FindingCode, Severity},
-    model::{Kind, Object, ObjectKey, Scope},
+    model::{Object, ObjectKey, Scope},
 };
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{
-    facts,
+    ResourceType, facts,
     field::{FieldError, Node},
     is_leaving, part, wire,
 };
@@ -42,9 +42,14 @@ struct Parts<'a> {
     metadata: Option<&'a RawValue>,
 }
 
-/// Reads one object of `kind` from JSON. An error means that it is not an object at all, so that not even its name is
+/// Reads one object of `resource` from JSON. An error means that it is not an object at all, so that not even its name is
 /// known.
-pub(crate) fn read_one(text: &str, kind: Kind, scope: &Scope, namespaces: &mut Namespaces) -> Result<One, String> {
+pub(crate) fn read_one(
+    text: &str,
+    resource: &ResourceType,
+    scope: &Scope,
+    namespaces: &mut Namespaces,
+) -> Result<One, String> {
     let parts: Parts<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let metadata = part(parts.metadata).ok_or("an object without metadata")?;
     let meta: wire::Meta<'_> =
@@ -57,13 +62,13 @@ pub(crate) fn read_one(text: &str, kind: Kind, scope: &Scope, namespaces: &mut N
         namespaces.insert(Arc::clone(&shared));
         shared
     });
-    let key = ObjectKey { scope: scope.clone(), kind, namespace, name: name.into() };
+    let key = ObjectKey { scope: scope.clone(), kind: resource.kind, namespace, name: name.into() };
     let (mut findings, mut minor, mut wrong) = (Vec::new(), Vec::new(), false);
-    let object = if is_leaving(kind, &meta) {
+    let object = if is_leaving(resource, &meta) {
         None
     } else {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-        let fact = facts::fact(kind, &key.name, &meta, Node::Json(text), &mut minor).unwrap_or_else(|error| {
+        let fact = resource.parse(&key.name, &meta, Node::Json(text), &mut minor).unwrap_or_else(|error| {
             findings.push(finding(&key, error));
             wrong = true;
             None
@@ -87,12 +92,12 @@ fn finding(key: &ObjectKey, error: FieldError) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::model::{Fact, LoadBalancerItem};
+    use mcdns_core::model::{Fact, Kind, LoadBalancerItem};
 
     use super::*;
 
     fn read(text: &str, kind: Kind) -> Result<One, String> {
-        read_one(text, kind, &Scope::Member("us".into()), &mut Namespaces::new())
+        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), &mut Namespaces::new())
     }
 
     #[test]
@@ -119,7 +124,9 @@ mod tests {
     #[test]
     fn a_placement_counts_until_it_is_really_gone() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"},"spec":{"placement":{}}}"#;
-        let read = |kind| read_one(text, kind, &Scope::Host, &mut Namespaces::new()).expect("an object").object;
+        let read = |kind| {
+            read_one(text, ResourceType::of(kind), &Scope::Host, &mut Namespaces::new()).expect("an object").object
+        };
         assert!(read(Kind::ServicePlacement).is_some() && read(Kind::IngressPlacement).is_some());
         assert!(read(Kind::ServiceRecord).is_none());
     }

@@ -3,10 +3,7 @@
 
 use std::fmt;
 
-use mcdns_core::{
-    check::{shorten, suggestion},
-    model::Kind,
-};
+use mcdns_core::check::{shorten, suggestion};
 use serde::{
     Deserialize, Deserializer,
     de::{IgnoredAny, MapAccess, Visitor},
@@ -18,14 +15,22 @@ use super::{
 };
 
 /// Fields of a Domain, which has no spec.
-const DOMAIN: &[&str] = &["domain", "nameServer", "allowedNamespaces"];
+pub(super) const DOMAIN: &[&str] = &["domain", "nameServer", "allowedNamespaces"];
 /// Fields in the spec of a ServiceDNSRecord.
-const SERVICE_RECORD: &[&str] =
+pub(super) const SERVICE_RECORD: &[&str] =
     &["domainRef", "recordTTL", "dnsPrefix", "externalName", "allowServiceWithoutEndpoints"];
 /// Fields in the spec of an IngressDNSRecord.
-const INGRESS_RECORD: &[&str] = &["hosts", "recordTTL"];
+pub(super) const INGRESS_RECORD: &[&str] = &["hosts", "recordTTL"];
 /// Fields that every object may have.
 const OF_ALL: &[&str] = &["apiVersion", "kind", "metadata", "status"];
+
+/// The valid fields of a kind, against which objects in files are checked.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Fields {
+    Unchecked,
+    TopLevel(&'static [&'static str]),
+    Spec(&'static [&'static str]),
+}
 
 /// The keys of a map.
 struct Keys(Vec<String>);
@@ -36,12 +41,11 @@ struct WithSpec {
 }
 
 /// A warning for each field that an object of this kind does not have; none for kinds of others.
-pub(super) fn unknown_fields(kind: Kind, body: Node<'_>) -> Vec<FieldError> {
-    let (known, path, keys) = match kind {
-        Kind::Domain => (DOMAIN, "", body.read::<Keys>("").ok()),
-        Kind::ServiceRecord => (SERVICE_RECORD, "spec.", body.read::<WithSpec>("").ok().and_then(|object| object.spec)),
-        Kind::IngressRecord => (INGRESS_RECORD, "spec.", body.read::<WithSpec>("").ok().and_then(|object| object.spec)),
-        _ => return Vec::new(),
+pub(super) fn unknown_fields(fields: Fields, body: Node<'_>) -> Vec<FieldError> {
+    let (known, path, keys) = match fields {
+        Fields::TopLevel(known) => (known, "", body.read::<Keys>("").ok()),
+        Fields::Spec(known) => (known, "spec.", body.read::<WithSpec>("").ok().and_then(|object| object.spec)),
+        Fields::Unchecked => return Vec::new(),
     };
     let is_known = |key: &str| known.contains(&key) || path.is_empty() && OF_ALL.contains(&key);
     let unknown = keys.into_iter().flat_map(|keys| keys.0).filter(|key| !is_known(key));
@@ -80,10 +84,14 @@ impl<'de> Deserialize<'de> for Keys {
 mod tests {
     use std::collections::BTreeSet;
 
+    use mcdns_core::model::Kind;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::objects::tests::{DNS, META, complaints, host};
+    use crate::objects::{
+        ResourceType,
+        tests::{DNS, META, complaints, host},
+    };
 
     #[test]
     fn the_fields_are_those_of_the_definitions() {
@@ -140,7 +148,7 @@ mod tests {
         ] {
             let text = all.to_string();
             for body in [Node::Yaml(&all), Node::Json(&text)] {
-                let told = unknown_fields(kind, body).into_iter();
+                let told = unknown_fields(ResourceType::of(kind).fields, body).into_iter();
                 let told: Vec<String> =
                     told.map(|error| format!("{} {}", error.field, error.help.unwrap_or_default())).collect();
                 assert_eq!(told.len(), expected.len(), "{told:#?}");

@@ -1,0 +1,78 @@
+//! Parsers for the built-in Kubernetes kinds.
+
+use std::net::IpAddr;
+
+use mcdns_core::model::{Endpoint, EndpointsFact, Fact};
+
+use super::{
+    facts::{Input, Parsed, load_balancer},
+    field::FieldError,
+    wire,
+};
+use crate::topology;
+
+/// Label of an EndpointSlice that names its Service.
+const SERVICE_NAME: &str = "kubernetes.io/service-name";
+
+/// Parses the load balancer of a Service or an Ingress.
+pub(super) fn load_balanced(input: &mut Input<'_>) -> Parsed {
+    let object: wire::Balanced<'_> = input.body.read("")?;
+    Ok(Some(Fact::LoadBalancer(load_balancer(object.status))))
+}
+
+/// Parses the topology labels of a Node.
+#[expect(clippy::unnecessary_wraps, reason = "all parsers share one signature")]
+pub(super) fn node(input: &mut Input<'_>) -> Parsed {
+    Ok(Some(Fact::Node(topology::node_fact(|key| input.label(key)))))
+}
+
+/// Parses an Endpoints object.
+pub(super) fn endpoints(input: &mut Input<'_>) -> Parsed {
+    let object: wire::Endpoints = input.body.read("")?;
+    let mut endpoints = Vec::new();
+    for (index, subset) in object.subsets.unwrap_or_default().into_iter().enumerate() {
+        let both = [("addresses", subset.addresses, true), ("notReadyAddresses", subset.not_ready_addresses, false)];
+        for (list, addresses, ready) in both {
+            for (position, address) in addresses.unwrap_or_default().into_iter().enumerate() {
+                let field = || format!("subsets[{index}].{list}[{position}].ip");
+                endpoints.push(Endpoint { address: address_of(address.ip, field, input.warnings), ready });
+            }
+        }
+    }
+    Ok(Some(Fact::Endpoints(EndpointsFact { service: input.name.into(), endpoints: endpoints.into_boxed_slice() })))
+}
+
+/// Parses an EndpointSlice; one that belongs to no Service is ignored.
+pub(super) fn endpoint_slice(input: &mut Input<'_>) -> Parsed {
+    let Some(service) = input.label(SERVICE_NAME) else { return Ok(None) };
+    let object: wire::Slice<'_> = input.body.read("")?;
+    // Slices of type FQDN have host names instead of addresses; only their readiness is used.
+    let names = object.address_type.as_ref().is_some_and(|kind| kind.as_str() == "FQDN");
+    let items = object.endpoints.unwrap_or_default();
+    let mut endpoints = Vec::with_capacity(items.len());
+    for (index, item) in items.into_iter().enumerate() {
+        let ready = item.conditions.unwrap_or_default().ready.unwrap_or(true);
+        for (position, address) in item.addresses.unwrap_or_default().into_iter().enumerate() {
+            let field = || format!("endpoints[{index}].addresses[{position}]");
+            let address = if names { None } else { address_of(address, field, input.warnings) };
+            endpoints.push(Endpoint { address, ready });
+        }
+    }
+    Ok(Some(Fact::Endpoints(EndpointsFact { service: service.into(), endpoints: endpoints.into_boxed_slice() })))
+}
+
+/// The address of an endpoint. Whether it is ready can be known without it.
+fn address_of(
+    address: wire::EndpointAddress,
+    field: impl FnOnce() -> String,
+    warnings: &mut Vec<FieldError>,
+) -> Option<IpAddr> {
+    match address {
+        wire::EndpointAddress::Ip(address) => Some(address),
+        wire::EndpointAddress::Other => {
+            let error = FieldError::about(field(), "is not an IP address; the endpoint counts all the same");
+            warnings.push(error.help("write an IP address, or a slice with `addressType: FQDN` for host names"));
+            None
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Parsers for the KubeFed kinds, and for DNSEndpoint, which external-dns shares.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_core::{
+    check::shorten,
+    model::{
+        ClusterFact, Condition, ConditionStatus, DomainFact, Fact, ForeignRrset, IngressRecordFact, LabelOperator,
+        LabelRequirement, LabelSelector, PlacementFact, ServiceRecordFact, Unreadable,
+    },
+};
+
+use super::{
+    facts::{Input, Parsed, load_balancer, shared, time},
+    field::FieldError,
+    wire,
+};
+
+/// Parses a Domain.
+pub(super) fn domain(input: &mut Input<'_>) -> Parsed {
+    let domain: wire::Domain = input.body.read("")?;
+    Ok(Some(Fact::Domain(DomainFact {
+        domain: domain.domain.ok_or_else(|| {
+            FieldError::missing("domain")
+                .help("add the zone's name, for example `domain: example.com` (there is no spec)")
+        })?,
+        refused: None,
+        name_server: domain.name_server.filter(|name| !name.is_empty()),
+        allowed_namespaces: domain
+            .allowed_namespaces
+            .map(|namespaces| namespaces.into_iter().map(Into::into).collect()),
+        release: release(input.meta),
+    })))
+}
+
+/// Parses a KubeFedCluster.
+pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
+    let cluster: wire::Cluster<'_> = input.body.read("")?;
+    let status = cluster.status.unwrap_or_default();
+    let conditions = status.conditions.unwrap_or_default();
+    let mut condition = |kind: &str| {
+        let (index, found) = conditions.iter().enumerate().find(|(_, condition)| condition.kind.as_str() == kind)?;
+        let since = found.last_transition_time.as_ref();
+        Some(Condition {
+            status: match found.status.as_ref().map(wire::Text::as_str) {
+                Some("True") => ConditionStatus::True,
+                Some("False") => ConditionStatus::False,
+                _ => ConditionStatus::Unknown,
+            },
+            since: time(since, &format!("status.conditions[{index}].lastTransitionTime"), input.warnings),
+            reason: found.reason.as_ref().and_then(shared),
+        })
+    };
+    let unreadable = Unreadable::CONDITIONS.iter().filter_map(|&(kind, condition)| {
+        let told = |one: &&wire::Condition<'_>| {
+            one.kind.as_str() == condition && one.status.as_ref().is_some_and(|status| status.as_str() == "True")
+        };
+        let text = |text: &Option<wire::Text<'_>>| text.as_ref().and_then(shared).unwrap_or_default();
+        let found = conditions.iter().find(told)?;
+        Some((kind, Unreadable { reason: text(&found.reason), message: text(&found.message) }))
+    });
+    let unreadable = unreadable.collect();
+    // Any reason that a person writes there, except for the word that means the opposite.
+    let cordon = input.meta.annotations.as_ref().and_then(|annotations| annotations.cordon.as_deref());
+    Ok(Some(Fact::Cluster(ClusterFact {
+        cordoned: cordon.is_some_and(|value| value != "false"),
+        ready: condition("Ready"),
+        offline: condition("Offline"),
+        region: status.region.as_ref().and_then(shared),
+        availability_zones: status.zones.unwrap_or_default().iter().map(|zone| zone.as_str().into()).collect(),
+        labels: input.meta.labels.as_ref().map(to_map).unwrap_or_default(),
+        release: release(input.meta),
+        unreadable,
+    })))
+}
+
+/// Parses a ServiceDNSRecord.
+pub(super) fn service_record(input: &mut Input<'_>) -> Parsed {
+    let record: wire::WithSpec<wire::ServiceRecordSpec<'_>> = input.body.read("")?;
+    // The schema requires `domainRef` inside `spec`, and no `spec`: a record without one refers to no Domain.
+    let Some(spec) = record.spec else {
+        return Ok(Some(Fact::ServiceRecord(ServiceRecordFact::default())));
+    };
+    let domain_ref = spec.domain_ref.ok_or_else(|| {
+        FieldError::missing("spec.domainRef").help("add the name of a Domain, for example `domainRef: galactic`")
+    })?;
+    Ok(Some(Fact::ServiceRecord(ServiceRecordFact {
+        domain_ref: domain_ref.as_str().into(),
+        ttl: spec.record_ttl.unwrap_or(0),
+        dns_prefix: spec.dns_prefix.unwrap_or_default(),
+        external_name: spec.external_name.unwrap_or_default(),
+        allow_without_endpoints: spec.allow_service_without_endpoints.unwrap_or(false),
+    })))
+}
+
+/// Parses an IngressDNSRecord.
+pub(super) fn ingress_record(input: &mut Input<'_>) -> Parsed {
+    let record: wire::WithSpec<wire::IngressRecordSpec> = input.body.read("")?;
+    let spec = record.spec.unwrap_or_default();
+    Ok(Some(Fact::IngressRecord(IngressRecordFact {
+        hosts: spec.hosts.unwrap_or_default(),
+        ttl: spec.record_ttl.unwrap_or(0),
+    })))
+}
+
+/// Parses the placement of a federated object.
+pub(super) fn placement(input: &mut Input<'_>) -> Parsed {
+    let object: wire::WithSpec<wire::FederatedSpec<'_>> = input.body.read("")?;
+    let placement = object.spec.unwrap_or_default().placement.unwrap_or_default();
+    let named = |names: Vec<wire::ClusterReference<'_>>| names.iter().map(|item| item.name.as_str().into()).collect();
+    let listed = |names: Vec<wire::Text<'_>>| names.iter().map(|name| name.as_str().into()).collect();
+    let clusters: Option<Vec<Arc<str>>> = placement.clusters.map(named).or_else(|| placement.cluster_names.map(listed));
+    let selector = placement.cluster_selector.map(selector).transpose()?;
+    Ok(Some(Fact::Placement(PlacementFact { clusters, selector })))
+}
+
+/// Parses a FederatedServiceStatus.
+pub(super) fn service_status(input: &mut Input<'_>) -> Parsed {
+    let object: wire::ServiceStatuses<'_> = input.body.read("")?;
+    let clusters = object.cluster_status.unwrap_or_default();
+    Ok(Some(Fact::ServiceStatus(
+        clusters.into_iter().map(|entry| (entry.cluster_name.as_str().into(), load_balancer(entry.status))).collect(),
+    )))
+}
+
+/// Parses a DNSEndpoint.
+pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
+    let object: wire::WithSpec<wire::EndpointSpec> = input.body.read("")?;
+    let endpoints = object.spec.unwrap_or_default().endpoints.unwrap_or_default();
+    let rrset = |item: wire::EndpointItem| ForeignRrset {
+        owner: item.dns_name.unwrap_or_default(),
+        record_type: item.record_type.unwrap_or_default(),
+        targets: item.targets.unwrap_or_default(),
+        ttl: item.record_ttl.unwrap_or(0),
+    };
+    Ok(Some(Fact::ForeignRrsets(endpoints.into_iter().flatten().map(rrset).collect())))
+}
+
+fn selector(selector: wire::Selector<'_>) -> Result<LabelSelector, FieldError> {
+    let mut requirements: Vec<LabelRequirement> = to_map(&selector.match_labels.unwrap_or_default())
+        .into_iter()
+        .map(|(key, value)| LabelRequirement { key, operator: LabelOperator::In, values: vec![value] })
+        .collect();
+    for (index, requirement) in selector.match_expressions.unwrap_or_default().into_iter().enumerate() {
+        let field = |name: &str| format!("spec.placement.clusterSelector.matchExpressions[{index}].{name}");
+        let operator = match requirement.operator.as_str() {
+            "In" => LabelOperator::In,
+            "NotIn" => LabelOperator::NotIn,
+            "Exists" => LabelOperator::Exists,
+            "DoesNotExist" => LabelOperator::DoesNotExist,
+            other => {
+                let message = format!("\"{}\" is not a valid operator", shorten(other));
+                return Err(
+                    FieldError::about(field("operator"), message).help("write In, NotIn, Exists or DoesNotExist")
+                );
+            }
+        };
+        let values = requirement.values.unwrap_or_default();
+        let wants_values = matches!(operator, LabelOperator::In | LabelOperator::NotIn);
+        if wants_values && values.is_empty() {
+            let message = format!("{} needs at least one value", requirement.operator.as_str());
+            return Err(FieldError::about(field("values"), message).help("add the values, or use Exists"));
+        }
+        if !wants_values && !values.is_empty() {
+            let message = format!("{} takes no values", requirement.operator.as_str());
+            return Err(FieldError::about(field("values"), message).help("leave `values` out, or use In or NotIn"));
+        }
+        requirements.push(LabelRequirement { key: requirement.key, operator, values });
+    }
+    Ok(LabelSelector { requirements })
+}
+
+fn to_map(labels: &wire::Labels<'_>) -> BTreeMap<String, String> {
+    labels.0.iter().map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect()
+}
+
+fn release(meta: &wire::Meta<'_>) -> Option<String> {
+    meta.annotations.as_ref()?.release.clone()
+}
