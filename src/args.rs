@@ -314,6 +314,9 @@ pub struct Explain {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SETTINGS_EXAMPLES)]
 pub struct Settings {
+    /// Print the JSON Schema of the settings file, for editors
+    #[arg(long)]
+    pub schema: bool,
     /// Flags of a server.
     #[command(flatten)]
     pub server: Server,

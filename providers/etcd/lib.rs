@@ -25,7 +25,7 @@ mod state;
 mod watch;
 mod wire;
 
-pub use settings::overlap;
+pub use settings::{HELP as SETTINGS_HELP, overlap};
 
 use std::sync::Arc;
 

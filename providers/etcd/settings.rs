@@ -23,7 +23,7 @@ const SHORTEST_LEASE: Duration = Duration::from_mins(1);
 const LONGEST_LEASE: Duration = Duration::from_hours(24 * 7);
 
 /// Help texts by key: what to write.
-const HELP: [(&str, &str); 15] = [
+pub const HELP: [(&str, &str); 15] = [
     ("endpoints", "a list of endpoints, such as [http://127.0.0.1:2379]"),
     ("prefix", "a path, such as /skydns"),
     ("username", "a name"),

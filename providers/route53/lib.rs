@@ -38,7 +38,7 @@ mod verify;
 mod wire;
 mod zones;
 
-pub use settings::overlap;
+pub use settings::{HELP as SETTINGS_HELP, overlap};
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

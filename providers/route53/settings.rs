@@ -97,7 +97,7 @@ pub(crate) enum ZoneType {
 }
 
 /// Help texts by key: what to write.
-const HELP: [(&str, &str); 19] = [
+pub const HELP: [(&str, &str); 19] = [
     ("endpoint", "a URL, such as http://127.0.0.1:4566"),
     ("stsEndpoint", "a URL, such as https://sts.eu-central-1.amazonaws.com"),
     ("region", "a region, such as us-east-1 or cn-northwest-1"),

@@ -27,7 +27,7 @@ mod filter;
 mod settings;
 mod wire;
 
-pub use settings::overlap;
+pub use settings::{HELP as SETTINGS_HELP, overlap};
 
 use std::{
     collections::BTreeMap,

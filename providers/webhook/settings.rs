@@ -25,7 +25,7 @@ const LONGEST: u64 = 3600;
 const MAX_BODY: usize = 33_554_432;
 
 /// Help texts by key: what to write.
-const HELP: [(&str, &str); 5] = [
+pub const HELP: [(&str, &str); 5] = [
     ("url", "where the provider listens, such as http://127.0.0.1:8888"),
     ("timeout", "a number of seconds, or a duration such as 1m"),
     ("maxBody", "a number of octets, or a size such as 32MiB"),

@@ -68,6 +68,14 @@ pub fn execute(arguments: &Arguments) -> ExitCode {
             let written = output.print(&String::from_utf8_lossy(&script));
             written.map(|()| Outcome::Fine).map_err(Into::into)
         }
+        Command::Settings(command) if command.schema => {
+            let schema = mcdns_config::schema_with(&[
+                ("etcd", &mcdns_etcd::SETTINGS_HELP),
+                ("route53", &mcdns_route53::SETTINGS_HELP),
+                ("webhook", &mcdns_webhook::SETTINGS_HELP),
+            ]);
+            output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)
+        }
         _ => match resolve_settings(arguments, output) {
             Ok(settings) => {
                 if settings.log_format.value == LineFormat::Json {

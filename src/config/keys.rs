@@ -14,10 +14,10 @@ use mcdns_core::{
 use mcdns_serve::{Algorithm, Key};
 
 use super::{
+    field::Field,
     layers::Layers,
     parse::{self, Misfit},
-    section::{Section, present},
-    tree::{Content, Node},
+    schema,
 };
 
 /// Names of algorithms (RFC 8945 section 6), and the octets of their hashes before truncation.
@@ -61,151 +61,92 @@ struct Statement {
 }
 
 /// Reads all keys.
-pub(super) fn read(layers: &mut Layers<'_>) -> Keys {
+pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::TsigKey>]) -> Keys {
     let mut found = Keys::default();
-    let Some((file, root)) = layers.file.clone() else { return found };
-    let items = root.at("serve.keys").map(Node::items).unwrap_or_default();
-    for (index, node) in items.iter().enumerate() {
-        // The schema has refused anything but a mapping.
-        if !matches!(node.content, Content::Map(_)) {
-            continue;
+    for entry in entries {
+        if layers.is_mapping(entry)
+            && let Some(key) = read_key(layers, entry, &mut found)
+        {
+            found.whole.push(key);
         }
-        let mut section = Section { layers, file: &file, path: format!("serve.keys[{index}]") };
-        read_key(&mut section, node, &mut found);
     }
     found
 }
 
-fn read_key(section: &mut Section<'_, '_>, node: &Node, found: &mut Keys) {
-    let name = section.child(node, "name", key_name);
-    let algorithm = section.child(node, "algorithm", algorithm);
-    let statement = read_secret(section, node, name.as_ref().map(|(name, _)| name));
-    let from_file = statement.as_ref().and_then(|(statement, _)| statement.name.as_deref());
-    let name = match (&name, from_file) {
-        (Some((name, line)), _) => {
-            section.row("name", name.to_string(), *line);
-            Some(name.clone())
+fn read_key(layers: &mut Layers<'_>, entry: &schema::TsigKey, found: &mut Keys) -> Option<Key> {
+    let file = &entry.secret_file;
+    let mut name = layers.parse(&entry.name);
+    let given = layers.parse(&entry.algorithm);
+    let statement = read_secret(layers, entry, name.as_ref());
+    if let Some(name) = &name {
+        layers.row(&entry.name, name.to_string());
+    } else if !layers.has(&entry.name) {
+        if let Some(text) = statement.as_ref().and_then(|statement| statement.name.as_deref()) {
+            name =
+                layers.check(file, key_name(text)).inspect(|name| layers.row_at(&entry.name, file, name.to_string()));
+        } else if statement.is_some() || !layers.has(file) {
+            layers.refuse(&entry.name, "is missing", EXAMPLE);
         }
-        // A fault in the name has been reported already.
-        (None, _) if present(node, "name").is_some() => None,
-        (None, Some(text)) => {
-            let place = present(node, "secretFile").unwrap_or(node);
-            let name =
-                section.layers.parse_text(section.file, place, &format!("{}.secretFile", section.path), text, key_name);
-            if let Some(name) = &name {
-                section.row("name", name.to_string(), place.line);
-            }
-            name
-        }
-        (None, None) => {
-            if statement.is_some() || present(node, "secretFile").is_none() {
-                section.refuse(node, "name", Misfit::new("is missing", EXAMPLE));
-            }
-            None
-        }
-    };
+    }
     if let Some(name) = &name
         && !found.names.insert(name.clone())
     {
-        let place = present(node, "name").unwrap_or(node);
-        section.refuse(place, "name", Misfit::new(format!("`{name}` is listed twice"), "keep one of them"));
-        return;
+        layers.refuse(&entry.name, &format!("`{name}` is listed twice"), "keep one of them");
+        return None;
     }
-    let Some((statement, place)) = statement else { return };
-    let stated = match &statement.algorithm {
-        Some(text) => {
-            let path = format!("{}.secretFile", section.path);
-            section.layers.parse_text(section.file, place, &path, text, self::algorithm)
-        }
-        None => None,
-    };
-    let chosen = match (&algorithm, stated) {
-        (Some((given, _)), Some(stated)) if *given != stated => {
+    let statement = statement?;
+    let stated = statement.algorithm.as_ref().and_then(|text| layers.check(file, algorithm(text)));
+    let (word, algorithm, hash_size) = match (given, stated) {
+        (Some(given), Some(stated)) if given != stated => {
             let message = format!("is not the algorithm of the secret file, which is {}", stated.0);
-            let place = present(node, "algorithm").unwrap_or(node);
-            section.refuse(place, "algorithm", Misfit::new(message, "remove it here"));
-            return;
+            layers.refuse(&entry.algorithm, &message, "remove it here");
+            return None;
         }
-        (Some((given, _)), _) => *given,
-        (None, Some(stated)) => stated,
-        (None, None) if present(node, "algorithm").is_some() || statement.algorithm.is_some() => return,
-        (None, None) => match self::algorithm(DEFAULT) {
-            Ok(default) => default,
-            Err(_) => return,
-        },
+        (None, None) if !layers.has(&entry.algorithm) && statement.algorithm.is_none() => algorithm(DEFAULT).ok()?,
+        _ => given.or(stated)?,
     };
-    let line = present(node, "algorithm").unwrap_or(node).line;
-    section.row("algorithm", chosen.0.to_owned(), line);
-    let key = if present(node, "secretFile").is_some() { "secretFile" } else { "secret" };
+    layers.row(&entry.algorithm, word.to_owned());
+    let (path, (line, column), invalid) = if layers.has(file) {
+        (layers.path(file).to_owned(), layers.position(file), "the secret in the file is not base64")
+    } else {
+        (layers.path(&entry.secret).to_owned(), layers.position(&entry.secret), "is not base64")
+    };
     let Some(secret) = decode(&statement.secret) else {
-        let message = if key == "secret" { "is not base64" } else { "the secret in the file is not base64" };
-        section.refuse(place, key, Misfit::new(message, SECRET_HELP));
-        return;
+        layers.refuse_path(path, (line, column), Misfit::new(invalid, SECRET_HELP));
+        return None;
     };
-    let mac_size = section.child(node, "macSize", parse::positive);
-    let Some(name) = name else { return };
-    if secret.len() < chosen.2 {
+    let mac_size = layers.file_value(&entry.mac_size);
+    let name = name?;
+    if secret.len() < hash_size {
         let message = format!(
-            "the secret of `{name}` has {} octets; shorter than {} it is weaker than {} (RFC 2104 section 3)",
-            secret.len(),
-            chosen.2,
-            chosen.0
+            "the secret of `{name}` has {} octets; shorter than {hash_size} it is weaker than {word} (RFC 2104 section 3)",
+            secret.len()
         );
-        let mut warning = Finding::new(FindingCode::ShortSecret, message).field(format!("{}.{key}", section.path));
-        warning.place = Some(place.place(section.file));
-        found.warnings.push(warning.help(format!("make a new key with `tsig-keygen -a {} {name}`", chosen.0)));
+        let warning = Finding::new(FindingCode::ShortSecret, message).field(path).at(&layers.file, line, column);
+        found.warnings.push(warning.help(format!("make a new key with `tsig-keygen -a {word} {name}`")));
     }
-    let mut key = Key::new(name, chosen.1, secret);
-    if let Some((octets, line)) = mac_size {
-        section.row("macSize", octets.to_string(), line);
-        key = match key.with_mac_length(octets) {
-            Ok(key) => key,
-            Err(error) => {
-                let help =
-                    "write at least half the length of the MAC (RFC 8945 section 5.2.2.1), or remove it for whole MACs";
-                let place = present(node, "macSize").unwrap_or(node);
-                section.refuse(place, "macSize", Misfit::new(format!("is not a valid length: {error}"), help));
-                return;
-            }
-        };
-    }
-    found.whole.push(key);
+    let key = Key::new(name, algorithm, secret);
+    let Some(size) = mac_size else { return Some(key) };
+    let help = "write at least half the length of the MAC (RFC 8945 section 5.2.2.1), or remove it for whole MACs";
+    let key = key.with_mac_length(size).map_err(|error| Misfit::new(format!("is not a valid length: {error}"), help));
+    layers.check(&entry.mac_size, key)
 }
 
-/// The secret, with name and algorithm if its file has them, and the node it comes from. None, with a finding, if it is
-/// missing or wrong.
-fn read_secret<'n>(
-    section: &mut Section<'_, '_>,
-    node: &'n Node,
-    name: Option<&OwnerName>,
-) -> Option<(Statement, &'n Node)> {
-    match (present(node, "secret"), present(node, "secretFile")) {
-        (Some(_), Some(file)) => {
-            section.refuse(file, "secretFile", Misfit::new("cannot be combined with a secret", "keep one of them"));
-            None
-        }
-        (None, None) => {
-            section.refuse(node, "secret", Misfit::new("is missing", EXAMPLE));
-            None
-        }
-        (Some(secret), None) => {
-            let (text, line) = section.scalar(secret, "secret", |text| Ok(text.to_owned()))?;
-            section.row("secret", "(hidden)".to_owned(), line);
-            Some((Statement { secret: text, ..Statement::default() }, secret))
-        }
-        (None, Some(file)) => {
-            let (statement, line) = section.scalar(file, "secretFile", |path| {
-                let text = read_small(path)?;
-                statement_in(&text, name).map_err(|problem| {
-                    let help = "write base64 alone, or one key \"NAME\" { algorithm …; secret \"…\"; };";
-                    Misfit::new(format!("{path} {problem}"), help)
-                })
-            })?;
-            let Content::Scalar(path) = &file.content else { return None };
-            section.row("secretFile", path.clone(), line);
-            Some((statement, file))
+/// Reads the secret, with the name and algorithm if its file has them.
+fn read_secret(layers: &mut Layers<'_>, entry: &schema::TsigKey, name: Option<&OwnerName>) -> Option<Statement> {
+    match (layers.has(&entry.secret), layers.has(&entry.secret_file)) {
+        (true, true) => layers.refuse(&entry.secret_file, "cannot be combined with a secret", "keep one of them"),
+        (false, false) => layers.refuse(&entry.secret, "is missing", EXAMPLE),
+        (true, false) => return Some(Statement { secret: layers.file_value(&entry.secret)?, ..Statement::default() }),
+        (false, true) => {
+            let path = layers.file_value(&entry.secret_file)?;
+            let text = layers.check(&entry.secret_file, read_small(&path))?;
+            let help = "write base64 alone, or one key \"NAME\" { algorithm …; secret \"…\"; };";
+            let statement = statement_in(&text, name).map_err(|problem| Misfit::new(format!("{path} {problem}"), help));
+            return layers.check(&entry.secret_file, statement);
         }
     }
+    None
 }
 
 /// Reads a text file of [`LONGEST_FILE`] octets at most.
@@ -303,14 +244,14 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 }
 
 /// The name of a key, which is a domain name (RFC 8945 section 4.2).
-fn key_name(text: &str) -> Result<OwnerName, Misfit> {
+pub(super) fn key_name(text: &str) -> Result<OwnerName, Misfit> {
     let help = "write a name such as transfer-key";
     let name =
         OwnerName::parse(text).map_err(|error| Misfit::new(format!("`{text}` is not a valid name: {error}"), help))?;
     if name.is_root() { Err(Misfit::new("is not a valid key name", help)) } else { Ok(name) }
 }
 
-fn algorithm(text: &str) -> Result<(&'static str, Algorithm, usize), Misfit> {
+pub(super) fn algorithm(text: &str) -> Result<(&'static str, Algorithm, usize), Misfit> {
     let lower = text.trim_end_matches('.').to_ascii_lowercase();
     if lower.starts_with("hmac-md5") {
         let message = format!("`{text}` must not be used (RFC 8945 section 6)");

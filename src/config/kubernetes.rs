@@ -4,9 +4,10 @@ use std::{path::PathBuf, time::Duration};
 
 use super::{
     Flags,
-    layers::{Layers, Setting},
+    field::Field,
+    layers::{Layers, Setting, flag},
     parse::{self, Misfit},
-    word_of,
+    schema,
 };
 
 /// A server that is merely busy would lose a shorter lease.
@@ -56,79 +57,32 @@ pub struct KubernetesSettings {
     pub lease_duration: Setting<Duration>,
 }
 
-/// The words of `health.mode`.
-const MODES: [(&str, HealthMode); 3] =
-    [("auto", HealthMode::Auto), ("own", HealthMode::Own), ("observe", HealthMode::Observe)];
-
 /// Reads what [`KubernetesSettings`] holds.
-pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> KubernetesSettings {
-    let optional = |text: &str| parse::not_empty(text).map(Some);
-    let show_optional = |text: &Option<String>| text.clone().unwrap_or_default();
-    let show_time = |time: &Duration| parse::show_duration(*time);
-    let enabled = layers.value(
-        "sources.kubernetes.enabled",
-        None,
-        None,
-        |text| parse::switch(text).map(Some),
-        |enabled| enabled.map(|enabled| enabled.to_string()).unwrap_or_default(),
-    );
-    let kubeconfig =
-        layers.location("sources.kubernetes.kubeconfig", flags.kubeconfig.clone().map(|path| ("--kubeconfig", path)));
-    let context = layers.value(
-        "sources.kubernetes.context",
-        flags.context.clone().map(|context| ("--context", Some(context))),
-        None,
-        optional,
-        show_optional,
-    );
-    let host_only = layers.value(
-        "sources.kubernetes.hostOnly",
-        flags.host_only.then_some(("--host-only", true)),
-        false,
-        parse::switch,
-        ToString::to_string,
-    );
-    let mode = layers.value(
-        "sources.kubernetes.health.mode",
-        None,
-        HealthMode::Auto,
-        |text| parse::word(text, &MODES),
-        |mode| word_of(*mode, &MODES),
-    );
-    // Periods and thresholds are KubeFed's (`clusterHealthCheck` of its KubeFedConfig).
-    let mut time = |key: &str, seconds: u64| {
-        let path = format!("sources.kubernetes.health.{key}");
-        layers.value(&path, None, Duration::from_secs(seconds), some_time, show_time)
-    };
-    let (period, timeout) = (time("period", 10), time("timeout", 3));
-    let mut threshold = |key: &str, default: u32| {
-        let path = format!("sources.kubernetes.health.{key}");
-        layers.value(&path, None, default, |text| parse::small(parse::positive(text)?), ToString::to_string)
-    };
-    let (failure_threshold, success_threshold) = (threshold("failureThreshold", 3), threshold("successThreshold", 1));
-    let lease_name =
-        layers.value("sources.kubernetes.lease.name", None, "mcdns".to_owned(), parse::not_empty, Clone::clone);
-    let lease_identity = layers.value("sources.kubernetes.lease.identity", None, None, optional, show_optional);
-    let lease_duration =
-        layers.value("sources.kubernetes.lease.duration", None, Duration::from_secs(15), lease_duration, show_time);
+pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>, flags: &Flags) -> KubernetesSettings {
+    let (health, lease) = (&section.health, &section.lease);
     KubernetesSettings {
-        is_mentioned: layers.mentions("sources.kubernetes"),
-        enabled,
-        kubeconfig,
-        context,
-        host_only,
-        mode,
-        period,
-        timeout,
-        failure_threshold,
-        success_threshold,
-        lease_name,
-        lease_identity,
-        lease_duration,
+        enabled: layers.optional(&section.enabled, None),
+        kubeconfig: layers.optional(&section.kubeconfig, flag("--kubeconfig", flags.kubeconfig.clone())),
+        context: layers.optional(&section.context, flag("--context", flags.context.clone())),
+        host_only: layers.value_or_flag(
+            &section.host_only,
+            false,
+            flag("--host-only", flags.host_only.then_some(true)),
+        ),
+        mode: layers.value(&health.mode, HealthMode::Auto),
+        // Periods and thresholds are KubeFed's (`clusterHealthCheck` of its KubeFedConfig).
+        period: layers.value(&health.period, Duration::from_secs(10)),
+        timeout: layers.value(&health.timeout, Duration::from_secs(3)),
+        failure_threshold: layers.value(&health.failure_threshold, 3),
+        success_threshold: layers.value(&health.success_threshold, 1),
+        lease_name: layers.value(&lease.name, "mcdns".to_owned()),
+        lease_identity: layers.optional(&lease.identity, None),
+        lease_duration: layers.value(&lease.duration, Duration::from_secs(15)),
+        is_mentioned: layers.mentions(section),
     }
 }
 
-fn some_time(text: &str) -> Result<Duration, Misfit> {
+pub(super) fn some_time(text: &str) -> Result<Duration, Misfit> {
     let time = parse::duration(text)?;
     if time.is_zero() {
         return Err(Misfit::new("must be longer than 0", "write a duration such as 10s"));
@@ -136,7 +90,7 @@ fn some_time(text: &str) -> Result<Duration, Misfit> {
     Ok(time)
 }
 
-fn lease_duration(text: &str) -> Result<Duration, Misfit> {
+pub(super) fn lease_duration(text: &str) -> Result<Duration, Misfit> {
     let time = parse::duration(text)?;
     if time < SHORTEST_LEASE {
         let message = format!("`{text}` is too short: a replica that is merely busy would lose the lease");

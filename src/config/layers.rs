@@ -6,15 +6,15 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ffi::{OsStr, OsString},
     fmt,
-    path::PathBuf,
     sync::Arc,
 };
 
 use mcdns_core::check::{Finding, FindingCode, nearest};
 
 use super::{
-    parse::{self, Misfit},
-    schema,
+    field::{Field, Location, Values},
+    formats::Format,
+    parse::Misfit,
     tree::{Content, Node},
 };
 
@@ -51,10 +51,25 @@ pub struct Setting<T> {
 }
 
 impl<T> Setting<T> {
+    /// Whether a flag, a variable or the file supplied the value.
+    pub(super) fn is_set(&self) -> bool {
+        self.origin != Origin::Default
+    }
+
     /// Converts the value and keeps its origin.
     pub(super) fn map<U>(self, make: impl FnOnce(T) -> U) -> Setting<U> {
         Setting { value: make(self.value), origin: self.origin }
     }
+}
+
+/// The value of a flag, if it was given.
+pub(super) fn flag<T>(name: &'static str, value: Option<T>) -> Option<Setting<T>> {
+    value.map(|value| Setting { value, origin: Origin::Flag(name) })
+}
+
+/// The values of a repeatable flag, if it was given.
+pub(super) fn list_flag<T: Clone>(name: &'static str, values: &[T]) -> Option<Setting<Vec<T>>> {
+    flag(name, (!values.is_empty()).then(|| values.to_vec()))
 }
 
 /// A line of [`super::Settings::describe`].
@@ -67,7 +82,8 @@ pub(super) struct Row {
 
 /// The places that settings come from, and what was found while reading them.
 pub(super) struct Layers<'a> {
-    pub(super) file: Option<(Arc<str>, &'a Node)>,
+    pub(super) file: Arc<str>,
+    locations: Vec<Location<'a>>,
     environment: BTreeMap<String, String>,
     used: BTreeSet<String>,
     pub(super) findings: Vec<Finding>,
@@ -76,11 +92,13 @@ pub(super) struct Layers<'a> {
 
 impl<'a> Layers<'a> {
     pub(super) fn new(
-        file: Option<(Arc<str>, &'a Node)>,
+        file: Arc<str>,
+        locations: Vec<Location<'a>>,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Self {
         let used = BTreeSet::from([SETTINGS_VARIABLE.to_owned()]);
-        let mut layers = Self { file, environment: BTreeMap::new(), used, findings: Vec::new(), rows: Vec::new() };
+        let mut layers =
+            Self { file, locations, environment: BTreeMap::new(), used, findings: Vec::new(), rows: Vec::new() };
         for (name, value) in environment {
             let Some(name) = name.to_str().filter(|name| name.starts_with(VARIABLE)) else { continue };
             match value.into_string() {
@@ -95,131 +113,186 @@ impl<'a> Layers<'a> {
         layers
     }
 
-    /// A setting that is a single value.
-    pub(super) fn value<T>(
+    /// Resolves a scalar that has a default and no flag.
+    pub(super) fn value<F: Format>(&mut self, field: &Field<F>, default: F::Value) -> Setting<F::Value> {
+        self.value_or_flag(field, default, None)
+    }
+
+    /// Resolves a scalar that has a default.
+    pub(super) fn value_or_flag<F: Format>(
         &mut self,
-        path: &str,
-        flag: Option<(&'static str, T)>,
-        default: T,
-        parse: impl Fn(&str) -> Result<T, Misfit>,
-        show: impl Fn(&T) -> String,
-    ) -> Setting<T> {
-        let from_variable = self.variable(path).and_then(|(name, text)| self.parse_variable(&name, &text, &parse));
-        let from_file = self.file.clone().and_then(|(file, root)| {
-            let node = root.at(path)?;
-            self.parse_node(&file, node, path, &parse)
+        field: &Field<F>,
+        default: F::Value,
+        flag: Option<Setting<F::Value>>,
+    ) -> Setting<F::Value> {
+        let found = flag.or(self.variable_or_file(field));
+        self.finish(field, found, default, F::show)
+    }
+
+    /// Resolves a scalar that is unset by default.
+    pub(super) fn optional<F: Format>(
+        &mut self,
+        field: &Field<F>,
+        flag: Option<Setting<F::Value>>,
+    ) -> Setting<Option<F::Value>> {
+        let found = flag.or(self.variable_or_file(field)).map(|setting| setting.map(Some));
+        self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
+    }
+
+    /// Resolves a list of scalars.
+    pub(super) fn values<F: Format>(
+        &mut self,
+        field: &Field<Values<F>>,
+        default: Vec<F::Value>,
+        flag: Option<Setting<Vec<F::Value>>>,
+    ) -> Setting<Vec<F::Value>> {
+        let in_file = self.parse_list(field, F::parse);
+        let found = flag.or(self.list_variable_or(field, in_file, F::parse));
+        self.finish(field, found, default, |items| join(items, F::show))
+    }
+
+    fn variable_or_file<F: Format>(&mut self, field: &Field<F>) -> Option<Setting<F::Value>> {
+        let variable = self.variable(field).and_then(|(name, text)| {
+            let value = F::parse(&text).map_err(|misfit| self.refuse_variable(&name, misfit)).ok()?;
+            Some(Setting { value, origin: Origin::Environment(name) })
         });
-        let flag = flag.map(|(flag, value)| Setting { value, origin: Origin::Flag(flag) });
-        let setting =
-            flag.or(from_variable).or(from_file).unwrap_or(Setting { value: default, origin: Origin::Default });
-        self.row(path, show(&setting.value), setting.origin.clone());
-        setting
+        variable.or(self.parse(field).map(|value| Setting { value, origin: self.origin(field) }))
     }
 
-    /// A setting that names a file or a folder, and by default none.
-    pub(super) fn location(&mut self, path: &str, flag: Option<(&'static str, PathBuf)>) -> Setting<Option<PathBuf>> {
-        self.value(
-            path,
-            flag.map(|(name, location)| (name, Some(location))),
-            None,
-            |text| parse::not_empty(text).map(|text| Some(PathBuf::from(text))),
-            |location| location.as_ref().map_or_else(String::new, |location| location.display().to_string()),
-        )
-    }
-
-    /// A setting that is a list; in the environment, with commas between.
-    pub(super) fn values<T>(
+    /// The comma-separated items of the field's variable if it is set, and otherwise `in_file`.
+    pub(super) fn list_variable_or<T, V>(
         &mut self,
-        path: &str,
-        flag: Option<(&'static str, Vec<T>)>,
-        default: Vec<T>,
-        parse: impl Fn(&str) -> Result<T, Misfit>,
-        from_node: impl Fn(&mut Self, &Arc<str>, &Node, &str) -> Option<T>,
-        show: impl Fn(&T) -> String,
-    ) -> Setting<Vec<T>> {
-        let from_variable = self.variable(path).map(|(name, text)| {
-            let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-            let value = items.filter_map(|item| Some(self.parse_variable(&name, item, &parse)?.value)).collect();
-            Setting { value, origin: Origin::Environment(name) }
-        });
-        let from_file = self.file.clone().and_then(|(file, root)| {
-            let node = root.at(path)?;
-            let items: Vec<(String, &Node)> = match &node.content {
-                Content::List(items) => {
-                    items.iter().enumerate().map(|(index, item)| (format!("{path}[{index}]"), item)).collect()
-                }
-                // A single value may stand for a list of one.
-                Content::Scalar(_) => vec![(path.to_owned(), node)],
-                _ => Vec::new(),
-            };
-            let value = items.iter().filter_map(|(path, item)| from_node(self, &file, item, path)).collect();
-            Some(Setting { value, origin: Origin::File { file, line: node.line } })
-        });
-        let flag = flag.map(|(flag, value)| Setting { value, origin: Origin::Flag(flag) });
-        let setting =
-            flag.or(from_variable).or(from_file).unwrap_or(Setting { value: default, origin: Origin::Default });
-        let shown: Vec<_> = setting.value.iter().map(show).collect();
-        self.row(path, shown.join(", "), setting.origin.clone());
-        setting
+        field: &Field<T>,
+        in_file: Option<Vec<V>>,
+        parse: impl Fn(&str) -> Result<V, Misfit>,
+    ) -> Option<Setting<Vec<V>>> {
+        let Some((name, text)) = self.variable(field) else {
+            return in_file.map(|value| Setting { value, origin: self.origin(field) });
+        };
+        let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
+        let value = items.filter_map(|item| parse(item).map_err(|misfit| self.refuse_variable(&name, misfit)).ok());
+        Some(Setting { value: value.collect(), origin: Origin::Environment(name) })
     }
 
-    /// Parses a scalar of the file.
-    pub(super) fn parse_node<T>(
+    /// Applies the default and adds the result to the table of settings.
+    pub(super) fn finish<T, V>(
         &mut self,
-        file: &Arc<str>,
-        node: &Node,
-        path: &str,
-        parse: impl Fn(&str) -> Result<T, Misfit>,
-    ) -> Option<Setting<T>> {
-        // The schema has refused other kinds of nodes.
-        let Content::Scalar(text) = &node.content else { return None };
-        match parse(text) {
-            Ok(value) => Some(Setting { value, origin: Origin::File { file: file.clone(), line: node.line } }),
-            Err(misfit) => {
-                self.refuse_node(file, node, path, misfit);
-                None
-            }
-        }
+        field: &Field<T>,
+        found: Option<Setting<V>>,
+        default: V,
+        show: impl Fn(&V) -> String,
+    ) -> Setting<V> {
+        let Setting { value, origin } = found.unwrap_or(Setting { value: default, origin: Origin::Default });
+        self.rows.push(Row { path: self.path(field).to_owned(), value: show(&value), origin: origin.clone() });
+        Setting { value, origin }
     }
 
-    /// Parses text that a node of the file refers to, such as the contents of a named file.
-    pub(super) fn parse_text<T>(
+    /// Parses a file-only scalar and adds it to the table of settings.
+    pub(super) fn file_value<F: Format>(&mut self, field: &Field<F>) -> Option<F::Value> {
+        self.parse(field).inspect(|value| self.row(field, F::show(value)))
+    }
+
+    /// Parses a scalar of the file. Returns `None` if it is absent or has been reported as invalid.
+    pub(super) fn parse<F: Format>(&mut self, field: &Field<F>) -> Option<F::Value> {
+        self.parse_with(field, F::parse)
+    }
+
+    /// Like [`Self::parse`], for a parser that needs context.
+    pub(super) fn parse_with<T, V>(
         &mut self,
-        file: &Arc<str>,
-        node: &Node,
-        path: &str,
-        text: &str,
-        parse: impl Fn(&str) -> Result<T, Misfit>,
-    ) -> Option<T> {
-        parse(text).map_err(|misfit| self.refuse_node(file, node, path, misfit)).ok()
+        field: &Field<T>,
+        parse: impl Fn(&str) -> Result<V, Misfit>,
+    ) -> Option<V> {
+        self.check(field, parse(self.text(field)?))
     }
 
-    /// Refuses a node of the file.
-    pub(super) fn refuse_node(&mut self, file: &Arc<str>, node: &Node, path: &str, misfit: Misfit) {
-        let mut finding = Finding::new(FindingCode::RefusedSetting, misfit.message).field(path).help(misfit.help);
-        finding.place = Some(node.place(file));
-        self.findings.push(finding);
+    /// Parses a list of the file, if present. Invalid items are reported and skipped.
+    pub(super) fn parse_list<F: Format>(
+        &mut self,
+        field: &Field<Values<F>>,
+        parse: impl Fn(&str) -> Result<F::Value, Misfit>,
+    ) -> Option<Vec<F::Value>> {
+        self.has(field).then(|| field.items().iter().filter_map(|item| self.parse_with(item, &parse)).collect())
     }
 
-    /// Refuses a setting, wherever it comes from.
-    pub(super) fn refuse(&mut self, path: &str, origin: &Origin, misfit: Misfit) {
-        let finding = Finding::new(FindingCode::RefusedSetting, misfit.message).help(misfit.help);
+    pub(super) fn path<T>(&self, field: &Field<T>) -> &str {
+        &self.locations[field.0].path
+    }
+
+    /// The field's node, even if it is null.
+    pub(super) fn node<T>(&self, field: &Field<T>) -> Option<&'a Node> {
+        self.locations[field.0].node
+    }
+
+    pub(super) fn text<T>(&self, field: &Field<T>) -> Option<&'a str> {
+        self.node(field)?.text()
+    }
+
+    /// Whether the file gives the field a value other than null.
+    pub(super) fn has<T>(&self, field: &Field<T>) -> bool {
+        self.node(field).is_some_and(|node| node.content != Content::Nothing)
+    }
+
+    pub(super) fn is_mapping<T>(&self, field: &Field<T>) -> bool {
+        self.node(field).is_some_and(|node| matches!(node.content, Content::Map(_)))
+    }
+
+    /// Line and column of the field, or of the enclosing mapping if it has no value.
+    pub(super) fn position<T>(&self, field: &Field<T>) -> (u32, u32) {
+        self.locations[field.0].position
+    }
+
+    /// The field's line in the file.
+    pub(super) fn origin<T>(&self, field: &Field<T>) -> Origin {
+        Origin::File { file: self.file.clone(), line: self.position(field).0 }
+    }
+
+    /// Reports the error, if any, at the field.
+    pub(super) fn check<T, V>(&mut self, field: &Field<T>, result: Result<V, Misfit>) -> Option<V> {
+        result.map_err(|misfit| self.refuse_at(field, field, misfit)).ok()
+    }
+
+    /// Reports an error at the field.
+    pub(super) fn refuse<T>(&mut self, field: &Field<T>, message: &str, help: &str) {
+        self.refuse_at(field, field, Misfit::new(message, help));
+    }
+
+    /// Reports an error about `field` at the position of `place`.
+    pub(super) fn refuse_at<T, U>(&mut self, field: &Field<T>, place: &Field<U>, misfit: Misfit) {
+        self.refuse_path(self.path(field).to_owned(), self.position(place), misfit);
+    }
+
+    pub(super) fn refuse_path(&mut self, path: String, (line, column): (u32, u32), misfit: Misfit) {
+        self.findings.push(refusal(misfit).field(path).at(&self.file, line, column));
+    }
+
+    /// Reports an error about a resolved setting, which may come from a flag or variable.
+    pub(super) fn refuse_from<T>(&mut self, field: &Field<T>, origin: &Origin, message: &str, help: &str) {
+        let finding = refusal(Misfit::new(message, help));
         self.findings.push(match origin {
-            Origin::File { .. } | Origin::Default => origin.place(finding.field(path)),
+            Origin::File { .. } | Origin::Default => origin.place(finding.field(self.path(field))),
             other => other.place(finding),
         });
     }
 
-    /// Whether the file, a variable or a flag says anything about a section. Only settings that were read count.
-    pub(super) fn mentions(&self, section: &str) -> bool {
-        let in_file = self.file.as_ref().is_some_and(|(_, root)| root.at(section).is_some());
-        let is_below = |path: &str| path.strip_prefix(section).is_some_and(|rest| rest.starts_with('.'));
-        in_file || self.rows.iter().any(|row| is_below(&row.path) && row.origin != Origin::Default)
+    /// Whether the file has the section, or a setting already read from it has a variable or flag.
+    pub(super) fn mentions<T>(&self, section: &Field<T>) -> bool {
+        let prefix = format!("{}.", self.path(section));
+        self.has(section) || self.rows.iter().any(|row| row.path.starts_with(&prefix) && row.origin != Origin::Default)
     }
 
-    /// Records the value of a setting for the table of settings.
-    pub(super) fn row(&mut self, path: &str, value: String, origin: Origin) {
-        self.rows.push(Row { path: path.to_owned(), value, origin });
+    /// Adds a file-only value to the table of settings.
+    pub(super) fn row<T>(&mut self, field: &Field<T>, value: String) {
+        self.row_at(field, field, value);
+    }
+
+    /// Like [`Self::row`], with the line of `place`.
+    pub(super) fn row_at<T, U>(&mut self, field: &Field<T>, place: &Field<U>, value: String) {
+        self.row_path(self.path(field).to_owned(), self.position(place).0, value);
+    }
+
+    pub(super) fn row_path(&mut self, path: String, line: u32, value: String) {
+        self.rows.push(Row { path, value, origin: Origin::File { file: self.file.clone(), line } });
     }
 
     /// Refuses variables that no setting has read; called once all settings are read.
@@ -231,7 +304,11 @@ impl<'a> Layers<'a> {
             .cloned()
             .collect();
         for name in unknown {
-            let of_file = schema::find(&|path| variable_name(path) == name);
+            let of_file = self
+                .locations
+                .iter()
+                .map(|location| &location.path)
+                .find(|path| !path.is_empty() && variable_name(path) == name);
             let help = match (of_file, nearest(&name, self.used.iter().map(String::as_str))) {
                 (Some(path), _) => format!("write `{path}` into the settings file; there is no variable for it"),
                 (None, Some(nearest)) => format!("did you mean `{nearest}`?"),
@@ -241,32 +318,25 @@ impl<'a> Layers<'a> {
         }
     }
 
-    fn variable(&mut self, path: &str) -> Option<(String, String)> {
-        let name = variable_name(path);
+    fn variable<T>(&mut self, field: &Field<T>) -> Option<(String, String)> {
+        let name = variable_name(self.path(field));
         self.used.insert(name.clone());
         let text = self.environment.get(&name)?.clone();
         Some((name, text))
     }
 
-    fn parse_variable<T>(
-        &mut self,
-        name: &str,
-        text: &str,
-        parse: impl Fn(&str) -> Result<T, Misfit>,
-    ) -> Option<Setting<T>> {
-        match parse(text) {
-            Ok(value) => Some(Setting { value, origin: Origin::Environment(name.to_owned()) }),
-            Err(misfit) => {
-                self.refuse_variable(name, misfit);
-                None
-            }
-        }
-    }
-
     fn refuse_variable(&mut self, name: &str, misfit: Misfit) {
-        let origin = Origin::Environment(name.to_owned());
-        self.refuse("", &origin, misfit);
+        self.findings.push(Origin::Environment(name.to_owned()).place(refusal(misfit)));
     }
+}
+
+fn refusal(misfit: Misfit) -> Finding {
+    Finding::new(FindingCode::RefusedSetting, misfit.message).help(misfit.help)
+}
+
+/// Prints a list with commas.
+pub(super) fn join<T>(items: &[T], show: impl Fn(&T) -> String) -> String {
+    items.iter().map(show).collect::<Vec<_>>().join(", ")
 }
 
 /// `stateDir` is `MCDNS_STATE_DIR`, `admin.listen` is `MCDNS_ADMIN_LISTEN`.

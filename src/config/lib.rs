@@ -8,7 +8,8 @@
 //! remedy. Unknown keys are refused with the nearest known one: a setting that nothing acts on is worse than none.
 //! Relative paths are below the working directory, like those of flags.
 
-mod endpoints;
+mod field;
+mod formats;
 mod keys;
 mod kubernetes;
 mod layers;
@@ -16,7 +17,6 @@ mod listeners;
 pub mod parse;
 mod publish;
 mod schema;
-mod section;
 mod selector;
 mod server;
 mod skydns;
@@ -33,6 +33,8 @@ mod tests_faults;
 #[cfg(test)]
 mod tests_publish;
 #[cfg(test)]
+mod tests_schema;
+#[cfg(test)]
 mod tests_server;
 #[cfg(test)]
 mod tests_units;
@@ -43,7 +45,7 @@ use std::{
     fs,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
@@ -57,13 +59,16 @@ use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, Transfe
 use mcdns_state::HistoryLimits;
 use thiserror::Error;
 
-use layers::{Layers, Row};
+use field::{Field, Location};
+use layers::{Layers, Row, flag};
 use parse::Misfit;
-use tree::{Content, Node};
+use schema::Document;
+use tree::Node;
 
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
+pub use schema::{schema, schema_with};
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
 pub use skydns::zones_of as skydns_zones_of;
 pub use skydns::{SkyDnsSettings, SkyDnsZones};
@@ -74,6 +79,8 @@ pub use zones::ZoneSettings;
 
 /// The version of the settings file that is read.
 const VERSION: &str = "1";
+/// The API group that DNSEndpoints are always read from, and written in by default.
+const OWN_GROUP: &str = "multiclusterdns.kubefed.io";
 
 /// Everything that can be set.
 #[derive(Debug, Clone)]
@@ -220,25 +227,26 @@ impl Settings {
 
     fn read_from(source: Source) -> Result<Self, SettingsError> {
         let one = |finding| SettingsError { findings: vec![finding] };
+        let name: Arc<str> = source.file.as_ref().map(|path| path.to_string_lossy()).unwrap_or_default().into();
         let root = match &source.file {
             Some(path) => {
-                let name: Arc<str> = path.display().to_string().into();
                 let text = fs::read_to_string(path).map_err(|error| {
                     let help = "give --settings a YAML file that this user can read";
                     let message = format!("the settings cannot be read: {error}");
                     one(Finding::new(FindingCode::Unreadable, message).at(&name, 0, 0).help(help))
                 })?;
-                Some((name.clone(), Node::parse(&text, &name).map_err(|finding| one(*finding))?))
+                Some(Node::parse(&text, &name).map_err(|finding| one(*finding))?)
             }
             None => None,
         };
-        let root = root.as_ref().map(|(name, node)| (name.clone(), node));
-        let mut layers = Layers::new(root, source.environment.iter().cloned());
-        if let Some((name, node)) = layers.file.clone() {
-            check_version(&mut layers, &name, node);
-            layers.findings.extend(schema::check(node, &name));
+        let (document, locations, findings) = field::locate(&name, root.as_ref());
+        let mut layers = Layers::new(name, locations, source.environment.iter().cloned());
+        if layers.is_mapping(&document) && layers.node(&document.version).is_none() {
+            layers.refuse(&document.version, "is missing", "start the file with `version: 1`");
         }
-        let settings = Self::read(&mut layers, &source.flags);
+        layers.parse(&document.version);
+        layers.findings.extend(findings);
+        let settings = Self::read(&mut layers, &document, &source.flags);
         layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
@@ -254,7 +262,7 @@ impl Settings {
 
     /// API groups that DNSEndpoints are read from: our own, `dnsEndpoints.groups` and `dnsEndpoints.read`.
     pub fn endpoint_groups(&self) -> Vec<String> {
-        let mut groups = vec![endpoints::OWN_GROUP.to_owned()];
+        let mut groups = vec![OWN_GROUP.to_owned()];
         for group in self.dns_endpoint_groups.value.iter().chain(&self.dns_endpoint_reads.value) {
             if !groups.contains(group) {
                 groups.push(group.clone());
@@ -317,29 +325,38 @@ impl Settings {
 
     /// Resets what cannot change while the program runs to the values of `running`, and returns what was reset.
     pub fn keep_fixed(&mut self, running: &Self) -> Vec<Fixed> {
+        static KEYS: LazyLock<(Field<Document>, Vec<Location<'static>>, Vec<Finding>)> =
+            LazyLock::new(|| field::locate(&Arc::default(), None));
+        let (document, locations, _) = &*KEYS;
         let mut changed = Vec::new();
-        keep(&mut changed, "stateDir", &mut self.state_dir, &running.state_dir);
-        keep(&mut changed, "sources.directory", &mut self.directory, &running.directory);
-        keep(&mut changed, "sources.hosts", &mut self.hosts, &running.hosts);
-        let namespace = "sources.kubernetes.systemNamespace";
-        keep(&mut changed, namespace, &mut self.system_namespace, &running.system_namespace);
-        keep_kubernetes(&mut changed, &mut self.kubernetes, &running.kubernetes);
-        self.skydns.keep(&running.skydns, &mut changed);
-        self.webhook.keep(&running.webhook, &mut changed);
-        keep(&mut changed, "serve.listen", &mut self.listen, &running.listen);
-        keep(&mut changed, "serve.queryLog", &mut self.server.query_log, &running.server.query_log);
-        keep(&mut changed, "serve.dnstap", &mut self.server.dnstap, &running.server.dnstap);
-        keep(&mut changed, "serve.user", &mut self.server.user, &running.server.user);
-        keep(&mut changed, "serve.handover", &mut self.server.handover, &running.server.handover);
-        keep(&mut changed, "serve.workers", &mut self.server.workers, &running.server.workers);
-        keep(&mut changed, "memberSelector", &mut self.member_selector, &running.member_selector);
-        keep(&mut changed, "dnsEndpoints.groups", &mut self.dns_endpoint_groups, &running.dns_endpoint_groups);
-        keep(&mut changed, "dnsEndpoints.read", &mut self.dns_endpoint_reads, &running.dns_endpoint_reads);
-        keep(&mut changed, "publish", &mut self.publish, &running.publish);
-        keep(&mut changed, "admin.listen", &mut self.admin, &running.admin);
-        keep(&mut changed, "history", &mut self.history, &running.history);
-        keep(&mut changed, "log.format", &mut self.log_format, &running.log_format);
-        self.tracing.keep(&running.tracing, &mut changed);
+        // `new, old, section => a, b = c` keeps `new.a` (key `section.a`) and `new.b` (key `section.c`).
+        macro_rules! keep {
+            (@key $section:expr, $name:ident) => { $section.$name.0 };
+            (@key $section:expr, $name:ident $key:ident) => { $section.$key.0 };
+            ($new:expr, $old:expr, $section:expr => $($name:ident $(= $key:ident)?),+) => {$(
+                keep(&mut changed, &locations[keep!(@key $section, $name $($key)?)].path, &mut $new.$name, &$old.$name);
+            )+};
+        }
+        let (sources, kubernetes) = (&document.sources, &document.sources.kubernetes);
+        keep!(self, running, document => state_dir);
+        keep!(self, running, sources => directory, hosts);
+        keep!(self, running, kubernetes => system_namespace);
+        let (new, old) = (&mut self.kubernetes, &running.kubernetes);
+        keep!(new, old, kubernetes => enabled, kubeconfig, context, host_only);
+        keep!(new, old, kubernetes.health => mode, period, timeout, failure_threshold, success_threshold);
+        keep!(new, old, kubernetes.lease => lease_name = name, lease_identity = identity, lease_duration = duration);
+        keep!(self.skydns, running.skydns, sources.skydns => endpoints, zones, prefix, min_lease_ttl, max_lease_ttl);
+        keep!(self.skydns, running.skydns, sources.skydns => username, password_file, ca, certificate, key);
+        keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
+        keep!(self, running, document.serve => listen);
+        keep!(self.server, running.server, document.serve => query_log, dnstap, user, handover, workers);
+        keep!(self, running, document => member_selector);
+        keep!(self, running, document.dns_endpoints => dns_endpoint_groups = groups, dns_endpoint_reads = read);
+        keep!(self, running, document => publish);
+        keep!(self, running, document.admin => admin = listen);
+        keep!(self, running, document => history);
+        keep!(self, running, document.log => log_format = format);
+        keep!(self.tracing, running.tracing, document.tracing => endpoint, ca, sample);
         changed
     }
 
@@ -357,108 +374,50 @@ impl Settings {
         text
     }
 
-    fn read(layers: &mut Layers<'_>, flags: &Flags) -> Self {
-        let flag = |name, path: &Option<PathBuf>| path.clone().map(|path| (name, path));
-        let state_dir = layers.location("stateDir", flag("--state-dir", &flags.state_dir));
-        let directory = layers.location("sources.directory", flag("DIR", &flags.directory));
-        let hosts = layers.location("sources.hosts", flag("--hosts", &flags.hosts));
-        let system_namespace = layers.value(
-            "sources.kubernetes.systemNamespace",
-            flags.system_namespace.clone().map(|namespace| ("--kubefed-namespace", namespace)),
-            "kube-federation-system".to_owned(),
-            parse::not_empty,
-            Clone::clone,
-        );
-        let grace =
-            layers.value("sources.kubernetes.health.grace", None, Duration::from_mins(1), parse::duration, |time| {
-                parse::show_duration(*time)
-            });
-        let kubernetes = kubernetes::read(layers, flags);
-        let skydns = skydns::read(layers, flags);
-        let advertise = layers.values(
-            "serve.advertise",
-            None,
-            Vec::new(),
-            advertised_address,
-            |layers, file, node, path| Some(layers.parse_node(file, node, path, advertised_address)?.value),
-            ToString::to_string,
-        );
-        let listen = listeners::read(layers, &flags.listen);
-        let server = server::read(layers);
-        let mut found = keys::read(layers);
-        let transfer = transfer::read_default(layers, &found.names);
-        let notify_sources = transfer::read_sources(layers);
-        let transfer_limits = transfer::read_limits(layers);
-        let zones = zones::read(layers, &found.names);
-        let publish = publish::read(layers);
-        let webhook = webhook::read(layers, &mut found.warnings);
-        let member_selector = selector::read(layers);
-        let empty_levels = layers.value(
-            "emptyLevels",
-            None,
-            EmptyLevels::Climb,
-            |text| parse::word(text, &EMPTY_LEVELS),
-            |value| word_of(*value, &EMPTY_LEVELS),
-        );
-        let status_entries = layers.value(
-            "statusEntries",
-            None,
-            StatusEntries::All,
-            |text| parse::word(text, &STATUS_ENTRIES),
-            |value| word_of(*value, &STATUS_ENTRIES),
-        );
-        let (dns_endpoint_groups, dns_endpoint_reads) = endpoints::read(layers);
-        let admin = layers.value(
-            "admin.listen",
-            flags.admin.map(|address| ("--admin", address)),
-            SocketAddr::from(([127, 0, 0, 1], 8080)),
-            parse::socket_address,
-            ToString::to_string,
-        );
-        let history = read_history(layers);
-        let log_format = layers.value(
-            "log.format",
-            flags.log_format.map(|format| ("--log-format", format)),
-            LineFormat::Text,
-            |text| parse::word(text, &LOG_FORMATS),
-            |value| word_of(*value, &LOG_FORMATS),
-        );
-        let log_level = layers.value(
-            "log.level",
-            None,
-            "info".to_owned(),
-            |text| parse::word(text, &LEVELS.map(|level| (level, level))).map(ToOwned::to_owned),
-            Clone::clone,
-        );
+    /// Reads every setting, in the order in which [`Settings::describe`] lists them.
+    fn read(layers: &mut Layers<'_>, document: &Document, flags: &Flags) -> Self {
+        let Document { sources, serve, log, .. } = document;
+        let mut keys;
         Self {
-            state_dir,
-            directory,
-            hosts,
-            system_namespace,
-            grace,
-            kubernetes,
-            skydns,
-            advertise,
-            listen,
-            server,
-            keys: found.whole,
-            transfer,
-            notify_sources,
-            transfer_limits,
-            zones,
-            member_selector,
-            empty_levels,
-            status_entries,
-            dns_endpoint_groups,
-            dns_endpoint_reads,
-            publish,
-            webhook,
-            admin,
-            history,
-            log_format,
-            log_level,
-            tracing: traces::read(layers),
-            warnings: found.warnings,
+            state_dir: layers.optional(&document.state_dir, flag("--state-dir", flags.state_dir.clone())),
+            directory: layers.optional(&sources.directory, flag("DIR", flags.directory.clone())),
+            hosts: layers.optional(&sources.hosts, flag("--hosts", flags.hosts.clone())),
+            system_namespace: layers.value_or_flag(
+                &sources.kubernetes.system_namespace,
+                "kube-federation-system".to_owned(),
+                flag("--kubefed-namespace", flags.system_namespace.clone()),
+            ),
+            grace: layers.value(&sources.kubernetes.health.grace, Duration::from_mins(1)),
+            kubernetes: kubernetes::read(layers, &sources.kubernetes, flags),
+            skydns: skydns::read(layers, &sources.skydns, flags),
+            advertise: layers.values(&serve.advertise, Vec::new(), None),
+            listen: listeners::read(layers, &serve.listen, &flags.listen),
+            server: server::read(layers, serve),
+            keys: {
+                keys = keys::read(layers, &serve.keys);
+                keys.whole
+            },
+            transfer: transfer::read_default(layers, &serve.transfer, &keys.names),
+            notify_sources: transfer::read_sources(layers, &serve.transfer),
+            transfer_limits: transfer::read_limits(layers, &serve.transfer),
+            zones: zones::read(layers, &serve.zones, &keys.names),
+            publish: publish::read(layers, &document.publish),
+            webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
+            member_selector: selector::read(layers, &document.member_selector),
+            empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),
+            status_entries: layers.value(&document.status_entries, StatusEntries::All),
+            dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
+            dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
+            admin: layers.value_or_flag(
+                &document.admin.listen,
+                SocketAddr::from(([127, 0, 0, 1], 8080)),
+                flag("--admin", flags.admin),
+            ),
+            history: read_history(layers, &document.history),
+            log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
+            log_level: layers.value(&log.level, "info").map(str::to_owned),
+            tracing: traces::read(layers, &document.tracing),
+            warnings: keys.warnings,
             rows: Vec::new(),
             source: Source::default(),
         }
@@ -488,29 +447,6 @@ fn keep<T: Clone + PartialEq + fmt::Debug>(
     }
 }
 
-/// The source reads all of it once, when it is opened.
-fn keep_kubernetes(changed: &mut Vec<Fixed>, new: &mut KubernetesSettings, running: &KubernetesSettings) {
-    keep(changed, "sources.kubernetes.enabled", &mut new.enabled, &running.enabled);
-    keep(changed, "sources.kubernetes.kubeconfig", &mut new.kubeconfig, &running.kubeconfig);
-    keep(changed, "sources.kubernetes.context", &mut new.context, &running.context);
-    keep(changed, "sources.kubernetes.hostOnly", &mut new.host_only, &running.host_only);
-    keep(changed, "sources.kubernetes.health.mode", &mut new.mode, &running.mode);
-    keep(changed, "sources.kubernetes.health.period", &mut new.period, &running.period);
-    keep(changed, "sources.kubernetes.health.timeout", &mut new.timeout, &running.timeout);
-    keep(changed, "sources.kubernetes.health.failureThreshold", &mut new.failure_threshold, &running.failure_threshold);
-    keep(changed, "sources.kubernetes.health.successThreshold", &mut new.success_threshold, &running.success_threshold);
-    keep(changed, "sources.kubernetes.lease.name", &mut new.lease_name, &running.lease_name);
-    keep(changed, "sources.kubernetes.lease.identity", &mut new.lease_identity, &running.lease_identity);
-    keep(changed, "sources.kubernetes.lease.duration", &mut new.lease_duration, &running.lease_duration);
-}
-
-const LEVELS: [&str; 5] = ["error", "warn", "info", "debug", "trace"];
-
-/// The words of `emptyLevels`.
-const EMPTY_LEVELS: [(&str, EmptyLevels); 2] = [("climb", EmptyLevels::Climb), ("omit", EmptyLevels::Omit)];
-/// The words of `statusEntries`.
-const STATUS_ENTRIES: [(&str, StatusEntries); 2] =
-    [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
 /// The words of `log.format` and `serve.queryLog.format`.
 pub const LOG_FORMATS: [(&str, LineFormat); 2] = [("text", LineFormat::Text), ("json", LineFormat::Json)];
 
@@ -523,20 +459,12 @@ impl fmt::Display for SettingsError {
     }
 }
 
-/// Refuses a file whose version is missing or not ours.
-fn check_version(layers: &mut Layers<'_>, file: &Arc<str>, root: &Node) {
-    match root.child("version").map(|node| (node, &node.content)) {
-        Some((_, Content::Scalar(version))) if version == VERSION => {}
-        Some((node, Content::Scalar(version))) => {
-            let message = format!("version {version} of the settings is not supported");
-            layers.refuse_node(file, node, "version", Misfit::new(message, "this program reads `version: 1`"));
-        }
-        None if matches!(root.content, Content::Map(_)) => {
-            layers.refuse_node(file, root, "version", Misfit::new("is missing", "start the file with `version: 1`"));
-        }
-        // The schema refuses a root that is not a mapping and a version that is not a single value.
-        _ => {}
+/// Accepts only the supported version of the file format.
+fn version(text: &str) -> Result<String, Misfit> {
+    if text == VERSION {
+        return Ok(text.to_owned());
     }
+    Err(Misfit::new(format!("version {text} of the settings is not supported"), "this program reads `version: 1`"))
 }
 
 fn advertised_address(text: &str) -> Result<IpAddr, Misfit> {
@@ -548,12 +476,11 @@ fn advertised_address(text: &str) -> Result<IpAddr, Misfit> {
     Ok(address)
 }
 
-fn read_history(layers: &mut Layers<'_>) -> Setting<HistoryLimits> {
+fn read_history(layers: &mut Layers<'_>, section: &schema::History) -> Setting<HistoryLimits> {
     let defaults = HistoryLimits::default();
-    let show = |octets: &u64| parse::show_size(*octets);
-    let changes = layers.value("history.changes", None, defaults.changes, parse::count, ToString::to_string);
-    let memory = layers.value("history.memory", None, defaults.memory as u64, parse::size, show);
-    let disk = layers.value("history.disk", None, defaults.disk, parse::size, show);
+    let changes = layers.value(&section.changes, defaults.changes);
+    let memory = layers.value(&section.memory, defaults.memory as u64);
+    let disk = layers.value(&section.disk, defaults.disk);
     let limits = HistoryLimits {
         changes: changes.value,
         memory: usize::try_from(memory.value).unwrap_or(usize::MAX),
@@ -564,6 +491,16 @@ fn read_history(layers: &mut Layers<'_>) -> Setting<HistoryLimits> {
     Setting { value: limits, origin }
 }
 
-fn word_of<T: Copy + PartialEq>(value: T, words: &[(&str, T)]) -> String {
-    words.iter().find(|(_, known)| *known == value).map_or_else(String::new, |(word, _)| (*word).to_owned())
+fn read_groups(layers: &mut Layers<'_>, section: &schema::DnsEndpoints) -> Setting<Vec<&'static str>> {
+    let errors = layers.findings.len();
+    let groups = layers.values(&section.groups, vec![OWN_GROUP], None);
+    if groups.value.is_empty() && layers.findings.len() == errors {
+        let help = format!("name a group, such as {OWN_GROUP}, or take the setting out");
+        layers.refuse_from(&section.groups, &groups.origin, "is empty", &help);
+    }
+    groups
+}
+
+fn to_strings(words: Vec<&str>) -> Vec<String> {
+    words.into_iter().map(str::to_owned).collect()
 }

@@ -5,15 +5,16 @@
 //! Encrypted transports need a certificate and a key; both files are read here, so that a wrong path is reported with
 //! its place in the settings and not when the socket opens.
 
-use std::{fs, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, net::SocketAddr, path::PathBuf, time::Duration};
 
 use mcdns_serve::{CertificateFiles, Listener, ListenerOptions, Service};
 
 use super::{
-    layers::{Layers, Setting},
+    field::{Entries, Field, Values},
+    formats::{Format, Protocol},
+    layers::{Layers, Setting, join, list_flag},
     parse::{self, Misfit},
-    section::{Section, present},
-    tree::{Content, Node},
+    schema,
 };
 
 /// Smallest UDP payload that a server may be set to (RFC 6891 section 6.2.5), and the largest that is not certain to be
@@ -24,12 +25,9 @@ const LONGEST_IDLE: Duration = Duration::from_millis(6_553_500);
 /// Where clients of DNS over HTTPS look by default (RFC 8484 section 4.1.1 has it as its example).
 const DOH_PATH: &str = "/dns-query";
 
-/// Keys that only encrypted transports have.
-const CERTIFICATE_KEYS: [&str; 2] = ["certificate", "key"];
-
 /// What may stand in `transports`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Transport {
+pub(super) enum Transport {
     Udp,
     Tcp,
     Dot,
@@ -37,7 +35,7 @@ enum Transport {
     Doq,
 }
 
-const TRANSPORTS: [(&str, Transport); 5] = [
+pub(super) const TRANSPORTS: [(&str, Transport); 5] = [
     ("udp", Transport::Udp),
     ("tcp", Transport::Tcp),
     ("dot", Transport::Dot),
@@ -46,23 +44,20 @@ const TRANSPORTS: [(&str, Transport); 5] = [
 ];
 
 /// Reads all listeners; flags are addresses for UDP and TCP.
-pub(super) fn read(layers: &mut Layers<'_>, flags: &[SocketAddr]) -> Setting<Vec<Listener>> {
-    const PATH: &str = "serve.listen";
-    let faults = layers.findings.len();
-    let plain = |address: &SocketAddr| vec![Listener::plain(*address)];
-    let flag: Vec<_> = flags.iter().map(plain).collect();
-    let entries = layers.values(
-        PATH,
-        Some(("--listen", flag)).filter(|(_, flag)| !flag.is_empty()),
-        vec![plain(&SocketAddr::from(([127, 0, 0, 1], 5300)))],
-        |text| parse::socket_address(text).map(|address| plain(&address)),
-        read_entry,
-        |entry| show(entry),
-    );
-    let listen = Setting { value: entries.value.into_iter().flatten().collect::<Vec<_>>(), origin: entries.origin };
-    if listen.value.is_empty() && layers.findings.len() == faults {
-        let misfit = Misfit::new("is empty, so nothing would be answered", "name an address, or remove the setting");
-        layers.refuse(PATH, &listen.origin, misfit);
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    field: &Field<Entries<schema::Listen>>,
+    flags: &[SocketAddr],
+) -> Setting<Vec<Listener>> {
+    let errors = layers.findings.len();
+    let flags: Vec<_> = flags.iter().map(|address| vec![Listener::plain(*address)]).collect();
+    let in_file = layers.has(field).then(|| field.items().iter().filter_map(|item| read_entry(layers, item)).collect());
+    let found = list_flag("--listen", &flags).or(layers.list_variable_or(field, in_file, plain_entry));
+    let default = vec![vec![Listener::plain(SocketAddr::from(([127, 0, 0, 1], 5300)))]];
+    let listen = layers.finish(field, found, default, |all| join(all, |entry| show(entry))).map(|all| all.concat());
+    if listen.value.is_empty() && layers.findings.len() == errors {
+        let help = "name an address, or remove the setting";
+        layers.refuse_from(field, &listen.origin, "is empty, so nothing would be answered", help);
     }
     for (index, listener) in listen.value.iter().enumerate() {
         let address = listener.address;
@@ -72,8 +67,7 @@ pub(super) fn read(layers: &mut Layers<'_>, flags: &[SocketAddr]) -> Setting<Vec
         };
         // Port 0 is a free port, a new one each time.
         if address.port() != 0 && listen.value[..index].iter().any(taken) {
-            let misfit = Misfit::new(format!("{address} is listed twice"), "name each address once");
-            layers.refuse(PATH, &listen.origin, misfit);
+            layers.refuse_from(field, &listen.origin, &format!("{address} is listed twice"), "name each address once");
         }
     }
     listen
@@ -88,47 +82,35 @@ fn ports(service: &Service) -> (bool, bool) {
     }
 }
 
-fn read_entry(layers: &mut Layers<'_>, file: &Arc<str>, node: &Node, path: &str) -> Option<Vec<Listener>> {
-    if matches!(node.content, Content::Scalar(_)) {
-        let address = layers.parse_node(file, node, path, parse::socket_address)?.value;
-        return Some(vec![Listener::plain(address)]);
+fn plain_entry(text: &str) -> Result<Vec<Listener>, Misfit> {
+    Ok(vec![Listener::plain(parse::socket_address(text)?)])
+}
+
+fn read_entry(layers: &mut Layers<'_>, entry: &Field<schema::Listen>) -> Option<Vec<Listener>> {
+    if layers.text(entry).is_some() {
+        return layers.parse_with(entry, plain_entry);
     }
-    let mut section = Section { layers, file, path: path.to_owned() };
-    let Some(address) = present(node, "address") else {
-        let misfit = Misfit::new("has no address", "write {address: 127.0.0.1:5300, transports: [udp, tcp]}");
-        section.refuse(node, "", misfit);
+    if !layers.has(&entry.address) {
+        layers.refuse(entry, "has no address", "write {address: 127.0.0.1:5300, transports: [udp, tcp]}");
         return None;
-    };
-    // Everything is read before the first return, so that all faults show.
-    let address = section.scalar(address, "address", parse::socket_address);
-    let transports = read_transports(&mut section, node);
-    let options = read_options(&mut section, node);
+    }
+    // Everything is read before the first return, so that all errors are reported.
+    let address = layers.parse(&entry.address);
+    let transports = read_transports(layers, &entry.transports);
+    let options = read_options(layers, entry);
     let transports = transports?;
     let encrypted = transports.iter().any(|transport| *transport >= Transport::Dot);
-    let certificate = if encrypted {
-        read_certificate(&mut section, node)
-    } else {
-        for key in CERTIFICATE_KEYS {
-            if let Some(node) = present(node, key) {
-                let misfit =
-                    Misfit::new("applies to dot, doh and doq only", "remove it, or name one of these in transports");
-                section.refuse(node, key, misfit);
-            }
-        }
-        None
-    };
-    let http = transports.contains(&Transport::Doh);
-    let resource = section.child(node, "path", http_path).map_or_else(|| DOH_PATH.to_owned(), |(path, _)| path);
-    if let Some(node) = present(node, "path").filter(|_| !http) {
-        section.refuse(node, "path", Misfit::new("applies to doh only", "remove it, or write transports: [doh]"));
+    let files = read_pem(layers, &entry.certificate, encrypted).zip(read_pem(layers, &entry.key, encrypted));
+    let resource = layers.parse(&entry.path).unwrap_or_else(|| DOH_PATH.to_owned());
+    if layers.has(&entry.path) && !transports.contains(&Transport::Doh) {
+        layers.refuse(&entry.path, "applies to doh only", "remove it, or write transports: [doh]");
     }
-    let (address, _) = address?;
-    let options = options?;
+    let (address, options) = (address?, options?);
     let listener = |service| Listener { address, service, options: options.clone() };
     if !encrypted {
         return Some(vec![listener(Service::Plain)]);
     }
-    let certificate = certificate?;
+    let certificate = files.map(|(certificate, key)| CertificateFiles { certificate, key })?;
     let service = |transport: &Transport| match transport {
         Transport::Doh => Service::Https { certificate: certificate.clone(), path: resource.clone() },
         Transport::Doq => Service::Quic(certificate.clone()),
@@ -138,18 +120,13 @@ fn read_entry(layers: &mut Layers<'_>, file: &Arc<str>, node: &Node, path: &str)
 }
 
 /// The transports of an entry: each once, in a fixed order, in combinations that one address can have.
-fn read_transports(section: &mut Section<'_, '_>, node: &Node) -> Option<Vec<Transport>> {
-    const KEY: &str = "transports";
-    let Some(list) = present(node, KEY) else { return Some(vec![Transport::Udp, Transport::Tcp]) };
-    let mut transports = Vec::new();
-    let mut whole = true;
-    for item in list.values() {
-        match section.scalar(item, KEY, |text| parse::word(text, &TRANSPORTS)) {
-            Some((transport, _)) => transports.push(transport),
-            None => whole = false,
-        }
+fn read_transports(layers: &mut Layers<'_>, field: &Field<Values<Protocol>>) -> Option<Vec<Transport>> {
+    if !layers.has(field) {
+        return Some(vec![Transport::Udp, Transport::Tcp]);
     }
-    if !whole {
+    let parse = |item| Protocol::parse(layers.text(item)?).map_err(|misfit| layers.refuse_at(field, item, misfit)).ok();
+    let mut transports: Vec<_> = field.items().iter().filter_map(parse).collect();
+    if transports.len() < field.items().len() {
         return None;
     }
     transports.sort_unstable();
@@ -172,24 +149,23 @@ fn read_transports(section: &mut Section<'_, '_>, node: &Node) -> Option<Vec<Tra
             "give each an entry of its own: one with [udp, tcp], one with [dot, doq]",
         ),
     };
-    section.refuse(list, KEY, misfit);
+    layers.check(field, Err(misfit))
+}
+
+/// Reads a key that encrypted transports require and others forbid.
+fn read_pem<F: Format>(layers: &mut Layers<'_>, field: &Field<F>, encrypted: bool) -> Option<F::Value> {
+    match (encrypted, layers.has(field)) {
+        (true, false) => layers.refuse(field, "is missing", "write certificate: CHAIN.pem and key: KEY.pem"),
+        (false, true) => {
+            layers.refuse(field, "applies to dot, doh and doq only", "remove it, or name one of these in transports");
+        }
+        _ => return layers.parse(field),
+    }
     None
 }
 
-fn read_certificate(section: &mut Section<'_, '_>, node: &Node) -> Option<CertificateFiles> {
-    for key in CERTIFICATE_KEYS {
-        if present(node, key).is_none() {
-            let misfit = Misfit::new("is missing", "write certificate: CHAIN.pem and key: KEY.pem");
-            section.refuse(node, key, misfit);
-        }
-    }
-    let certificate = section.child(node, "certificate", |text| pem_file(text, "CERTIFICATE-----", "certificate"));
-    let key = section.child(node, "key", |text| pem_file(text, "PRIVATE KEY-----", "private key"));
-    Some(CertificateFiles { certificate: certificate?.0, key: key?.0 })
-}
-
 /// Path of a readable PEM file with at least one block of the wanted kind. The TLS library checks what is in the block.
-fn pem_file(text: &str, mark: &str, what: &str) -> Result<PathBuf, Misfit> {
+pub(super) fn pem_file(text: &str, mark: &str, what: &str) -> Result<PathBuf, Misfit> {
     let path = PathBuf::from(parse::not_empty(text)?);
     let help = format!("name a PEM file with a {what} that this user can read");
     let octets = fs::read(&path)
@@ -200,52 +176,40 @@ fn pem_file(text: &str, mark: &str, what: &str) -> Result<PathBuf, Misfit> {
     Ok(path)
 }
 
-fn read_options(section: &mut Section<'_, '_>, node: &Node) -> Option<ListenerOptions> {
-    let faults = section.layers.findings.len();
+fn read_options(layers: &mut Layers<'_>, entry: &schema::Listen) -> Option<ListenerOptions> {
+    let errors = layers.findings.len();
     let default = ListenerOptions::default();
-    let payload = section.child(node, "payload", payload);
-    let transfers = section.child(node, "transfers", parse::switch);
-    let rate_limit = section.child(node, "rateLimit", parse::switch);
-    let connections = section.child(node, "connections", parse::positive);
-    let per_client = section.child(node, "connectionsPerClient", parse::positive);
-    let idle = section.child(node, "idleTimeout", idle_time);
-    let lifetime = section.child(node, "lifetime", |text| {
-        let least = idle.as_ref().map_or(default.idle, |(idle, _)| *idle);
-        let time = parse::duration(text)?;
-        if time < least {
-            let least = parse::show_duration(least);
-            return Err(Misfit::new("is shorter than idleTimeout", format!("write {least} or more")));
-        }
-        Ok(time)
-    });
-    let connections = connections.map_or(default.connections, |(count, _)| count);
-    if let (Some((count, _)), Some(node)) = (&per_client, present(node, "connectionsPerClient"))
-        && *count > connections
-    {
-        let misfit = Misfit::new("is more than connections allows", format!("write 1 to {connections}"));
-        section.refuse(node, "connectionsPerClient", misfit);
-    }
+    let connections = layers.parse(&entry.connections).unwrap_or(default.connections);
+    let per_client = layers.parse(&entry.connections_per_client);
+    let idle = layers.parse(&entry.idle_timeout).unwrap_or(default.idle);
     let options = ListenerOptions {
-        udp_payload: payload.map_or(default.udp_payload, |(octets, _)| octets),
-        transfers: transfers.map_or(default.transfers, |(on, _)| on),
-        rate_limit: rate_limit.map_or(default.rate_limit, |(on, _)| on),
+        udp_payload: layers.parse(&entry.payload).unwrap_or(default.udp_payload),
+        transfers: layers.parse(&entry.transfers).unwrap_or(default.transfers),
+        rate_limit: layers.parse(&entry.rate_limit).unwrap_or(default.rate_limit),
         connections,
-        connections_per_client: per_client.map_or(default.connections_per_client.min(connections), |(count, _)| count),
-        idle: idle.map_or(default.idle, |(time, _)| time),
-        lifetime: lifetime
-            .map_or(default.lifetime.max(idle.map_or(Duration::ZERO, |(time, _)| time)), |(time, _)| time),
+        connections_per_client: per_client.unwrap_or(default.connections_per_client.min(connections)),
+        idle,
+        lifetime: layers.parse(&entry.lifetime).unwrap_or(default.lifetime.max(idle)),
     };
-    (section.layers.findings.len() == faults).then_some(options)
+    if options.lifetime < idle {
+        let help = format!("write {} or more", parse::show_duration(idle));
+        layers.refuse(&entry.lifetime, "is shorter than idleTimeout", &help);
+    }
+    if options.connections_per_client > connections {
+        let help = format!("write 1 to {connections}");
+        layers.refuse(&entry.connections_per_client, "is more than connections allows", &help);
+    }
+    (layers.findings.len() == errors).then_some(options)
 }
 
-fn payload(text: &str) -> Result<u16, Misfit> {
+pub(super) fn payload(text: &str) -> Result<u16, Misfit> {
     text.parse().ok().filter(|octets| PAYLOADS.contains(octets)).ok_or_else(|| {
         let help = format!("write {} to {} octets; 1232 fits every path", PAYLOADS.start(), PAYLOADS.end());
         Misfit::new(format!("`{text}` is not a valid size of a UDP answer"), help)
     })
 }
 
-fn idle_time(text: &str) -> Result<Duration, Misfit> {
+pub(super) fn idle_time(text: &str) -> Result<Duration, Misfit> {
     let time = parse::duration(text)?;
     if time < Duration::from_millis(100) || time > LONGEST_IDLE {
         let message = format!("`{text}` cannot be sent to clients as an idle timeout (RFC 7828 section 3.1)");
@@ -254,7 +218,7 @@ fn idle_time(text: &str) -> Result<Duration, Misfit> {
     Ok(time)
 }
 
-fn http_path(text: &str) -> Result<String, Misfit> {
+pub(super) fn http_path(text: &str) -> Result<String, Misfit> {
     if let Some(path) = text.strip_suffix("{?dns}") {
         return Err(Misfit::new(format!("`{text}` is a URI template"), format!("write its path alone: {path}")));
     }

@@ -7,18 +7,17 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_core::{
     dns::OwnerName,
-    plan::{ManagerId, PlanOptions, Policy},
+    plan::{ManagerId, PlanOptions},
     records::EmptyLevels,
 };
 use serde_json::Value;
 
 use super::{
-    EMPTY_LEVELS,
-    layers::{Layers, Origin, Setting},
+    field::Field,
+    layers::{Layers, Origin, Setting, join},
     parse::{self, Misfit},
-    section::{Section, present},
+    schema,
     tree::{Content, Node},
-    word_of,
 };
 
 /// Keys that a provider's own settings are written under.
@@ -73,85 +72,58 @@ impl PartialEq for ProviderSection {
 
 impl Eq for ProviderSection {}
 
-const POLICIES: [(&str, Policy); 3] =
-    [("sync", Policy::Sync), ("upsert-only", Policy::UpsertOnly), ("create-only", Policy::CreateOnly)];
-
 /// Reads `publish`; entries with faults are reported and left out.
-pub(super) fn read(layers: &mut Layers<'_>) -> Setting<PublishSettings> {
-    let mut settings = PublishSettings::default();
-    let nothing = |value| Setting { value, origin: Origin::Default };
-    let Some((file, root)) = layers.file.clone() else { return nothing(settings) };
-    let Some(node) = root.at("publish").filter(|node| node.content != Content::Nothing) else {
-        return nothing(settings);
-    };
-    let origin = Origin::File { file: file.clone(), line: node.line };
-    let mut section = Section { layers, file: &file, path: "publish".to_owned() };
-    if let Some((manager, line)) = section.child(node, "manager", manager) {
-        section.row("manager", manager.to_string(), line);
-        settings.manager = Some(manager);
-    }
-    let items = node.child("to").map(Node::items).unwrap_or_default();
-    if !items.is_empty() && present(node, "manager").is_none() {
+pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Publish>) -> Setting<PublishSettings> {
+    let mut settings = PublishSettings { manager: layers.file_value(&section.manager), to: Vec::new() };
+    if !section.to.is_empty() && !layers.has(&section.manager) {
         let help = "name this installation, the same in all its replicas and in no other installation: manager: prod";
-        section.refuse(node, "manager", Misfit::new("is missing", help));
+        layers.refuse(&section.manager, "is missing", help);
     }
-    for (index, node) in items.iter().enumerate() {
-        let mut section = Section { layers, file: &file, path: format!("publish.to[{index}]") };
-        let Some(destination) = read_destination(&mut section, node) else { continue };
+    for entry in section.to.iter() {
+        let rows = layers.rows.len();
+        let Some(destination) = read_destination(layers, entry) else {
+            layers.rows.truncate(rows);
+            continue;
+        };
         if settings.to.iter().any(|other| other.name == destination.name) {
-            section.refuse(node, "name", Misfit::new("is used twice", "give each entry its own name"));
+            layers.refuse_at(&entry.name, entry, Misfit::new("is used twice", "give each entry its own name"));
         } else {
             settings.to.push(destination);
         }
     }
-    Setting { value: settings, origin }
+    Setting { value: settings, origin: if layers.has(section) { layers.origin(section) } else { Origin::Default } }
 }
 
-fn read_destination(section: &mut Section<'_, '_>, node: &Node) -> Option<DestinationSettings> {
-    if !matches!(node.content, Content::Map(_)) {
-        // The schema has refused anything but a mapping.
+fn read_destination(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Option<DestinationSettings> {
+    if !layers.is_mapping(entry) {
         return None;
     }
-    for (key, help) in [("name", "write a word: name: coredns"), ("zones", "write the apexes: zones: [example.com]")] {
-        if present(node, key).is_none() {
-            section.refuse(node, key, Misfit::new("is missing", help));
-        }
+    if !layers.has(&entry.name) {
+        layers.refuse(&entry.name, "is missing", "write a word: name: coredns");
     }
-    if let Some(zones) = present(node, "zones").filter(|zones| zones.content == Content::List(Vec::new())) {
-        section.refuse(zones, "zones", Misfit::new("is empty", "write the apexes, or take the entry out"));
+    if !layers.has(&entry.zones) {
+        layers.refuse(&entry.zones, "is missing", "write the apexes: zones: [example.com]");
+    } else if entry.zones.items().is_empty() && !layers.is_mapping(&entry.zones) {
+        layers.refuse(&entry.zones, "is empty", "write the apexes, or take the entry out");
     }
-    let name = section.child(node, "name", name);
-    let zones = section.list(node, "zones", parse::apex);
-    let policy = section.child(node, "policy", |text| parse::word(text, &POLICIES));
-    let adopt = section.child(node, "adopt", parse::switch);
-    let empty_levels = section.child(node, "emptyLevels", |text| parse::word(text, &EMPTY_LEVELS));
-    let provider = read_provider(section, node);
-    let (name, line) = name?;
-    let zones = zones.filter(|zones| !zones.is_empty())?;
-    section.row("name", name.clone(), line);
-    let shown: Vec<String> = zones.iter().map(ToString::to_string).collect();
-    section.row("zones", shown.join(", "), node.line);
-    let policy = policy.map(|(policy, _)| policy).unwrap_or_default();
-    section.row("policy", policy.to_string(), node.line);
-    let (adopt, line) = adopt.unwrap_or((false, node.line));
-    section.row("adopt", adopt.to_string(), line);
-    if let Some((levels, line)) = empty_levels {
-        section.row("emptyLevels", word_of(levels, &EMPTY_LEVELS), line);
-    }
-    let provider = provider?;
-    if let Some(node) = node.child(provider.word) {
-        show(section, provider.word, node);
-    }
-    let options = PlanOptions { policy, adopt };
-    Some(DestinationSettings { name, zones, options, empty_levels: empty_levels.map(|(levels, _)| levels), provider })
+    let name = layers.file_value(&entry.name);
+    let zones = layers.parse_list(&entry.zones, parse::apex).unwrap_or_default();
+    layers.row_at(&entry.zones, entry, join(&zones, ToString::to_string));
+    let policy = layers.parse(&entry.policy).unwrap_or_default();
+    layers.row_at(&entry.policy, entry, policy.to_string());
+    let adopt = layers.parse(&entry.adopt).unwrap_or_default();
+    layers.row(&entry.adopt, adopt.to_string());
+    let empty_levels = layers.file_value(&entry.empty_levels);
+    let (provider, options) = (read_provider(layers, entry)?, PlanOptions { policy, adopt });
+    (!zones.is_empty()).then_some(DestinationSettings { name: name?, zones, options, empty_levels, provider })
 }
 
 /// Notes what a provider is told, as it was written. Secrets stand in files of their own, unless one is in a URL.
-fn show(section: &mut Section<'_, '_>, key: &str, node: &Node) {
+fn show(layers: &mut Layers<'_>, path: &str, node: &Node) {
     match &node.content {
         Content::Map(entries) if !entries.is_empty() => {
             for (inner, node) in entries {
-                show(section, &format!("{key}.{}", inner.text), node);
+                show(layers, &format!("{path}.{}", inner.text), node);
             }
         }
         _ => {
@@ -161,36 +133,29 @@ fn show(section: &mut Section<'_, '_>, key: &str, node: &Node) {
                 _ => None,
             };
             let texts: Vec<String> = node.values().iter().filter_map(text).collect();
-            section.row(key, texts.join(", "), node.line);
+            layers.row_path(path.to_owned(), node.line, texts.join(", "));
         }
     }
 }
 
-fn read_provider(section: &mut Section<'_, '_>, node: &Node) -> Option<ProviderSection> {
-    let found: Vec<_> = PROVIDERS.iter().filter_map(|word| Some((*word, node.child(word)?))).collect();
-    match found[..] {
-        [(word, inner)] => {
-            let keys = if let Content::Map(entries) = &inner.content { &entries[..] } else { &[] };
-            Some(ProviderSection {
-                word,
-                value: value(inner),
-                file: section.file.clone(),
-                path: format!("{}.{word}", section.path),
-                line: inner.line,
-                places: keys.iter().map(|(key, _)| (key.text.clone(), (key.line, key.column))).collect(),
-            })
-        }
-        [] => {
-            let help = format!("add one of {}", PROVIDERS.join(", "));
-            section.refuse(node, "", Misfit::new("names no provider", help));
-            None
-        }
-        [_, (second, _), ..] => {
-            let misfit = Misfit::new("is a second provider in one entry", "give it an entry of its own");
-            section.refuse(node, second, misfit);
-            None
-        }
+fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Option<ProviderSection> {
+    let fields: [_; PROVIDERS.len()] = [&entry.etcd, &entry.route53, &entry.webhook, &entry.memory];
+    let mut found =
+        fields.into_iter().zip(PROVIDERS).filter_map(|(field, word)| Some((field, word, layers.node(field)?)));
+    let Some((field, word, node)) = found.next() else {
+        layers.refuse(entry, "names no provider", &format!("add one of {}", PROVIDERS.join(", ")));
+        return None;
+    };
+    if let Some((second, ..)) = found.next() {
+        let misfit = Misfit::new("is a second provider in one entry", "give it an entry of its own");
+        layers.refuse_at(second, entry, misfit);
+        return None;
     }
+    let path = layers.path(field).to_owned();
+    show(layers, &path, node);
+    let keys = if let Content::Map(entries) = &node.content { &entries[..] } else { &[] };
+    let places = keys.iter().map(|(key, _)| (key.text.clone(), (key.line, key.column))).collect();
+    Some(ProviderSection { word, value: value(node), file: layers.file.clone(), path, line: node.line, places })
 }
 
 fn value(node: &Node) -> Value {
@@ -215,7 +180,7 @@ fn value(node: &Node) -> Value {
     }
 }
 
-fn manager(text: &str) -> Result<ManagerId, Misfit> {
+pub(super) fn manager(text: &str) -> Result<ManagerId, Misfit> {
     text.parse().map_err(|_| {
         let help = "write 1 to 63 letters, digits, `.`, `_`, `/`, `:` or `-`, such as prod";
         Misfit::new(format!("`{text}` is not a valid manager name"), help)
@@ -223,7 +188,7 @@ fn manager(text: &str) -> Result<ManagerId, Misfit> {
 }
 
 /// A word that fits into the type of a condition (`Published.<name>`) and in a label of a metric.
-fn name(text: &str) -> Result<String, Misfit> {
+pub(super) fn name(text: &str) -> Result<String, Misfit> {
     let fits = |octet: u8| octet.is_ascii_alphanumeric() || octet == b'-';
     if text.is_empty() || text.len() > 63 || !text.bytes().all(fits) {
         return Err(Misfit::new(format!("`{text}` is not a valid name"), "write 1 to 63 letters, digits and hyphens"));

@@ -1,287 +1,260 @@
-//! Which keys a settings file may have.
+//! The keys of the settings file.
+//!
+//! Paths, variable names, suggestions and the JSON Schema all derive from these types. To add a setting, add a field
+//! here and read it through [`crate::layers::Layers`]; the compiler warns about a field that is never read.
 
-use std::sync::Arc;
+use schemars::{JsonSchema, generate::SchemaSettings};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
 
-use mcdns_core::check::{Finding, FindingCode, suggestion};
+use crate::field::{Entries, Field, List, Mapping, Values};
+#[allow(clippy::wildcard_imports, reason = "every format is used here")]
+use crate::formats::*;
 
-use super::tree::{Content, Key, Node};
-
-/// What a key may hold.
-enum Shape {
-    /// A single value.
-    Value,
-    /// A list of single values.
-    Values,
-    /// A list of addresses, each alone or as a mapping with these keys.
-    Listeners(&'static [(&'static str, Shape)]),
-    /// A mapping with these keys.
-    Map(&'static [(&'static str, Shape)]),
-    /// A list of mappings with these keys.
-    Maps(&'static [(&'static str, Shape)]),
-    /// A mapping with any keys.
-    Free,
+/// The JSON Schema of the settings file, with any keys allowed in provider sections.
+pub fn schema() -> Value {
+    schema_with(&[])
 }
 
-use Shape::{Free, Listeners, Map, Maps, Value, Values};
-
-const TOP: Shape = Map(&[
-    ("version", Value),
-    ("stateDir", Value),
-    (
-        "sources",
-        Map(&[
-            ("directory", Value),
-            ("hosts", Value),
-            (
-                "kubernetes",
-                Map(&[
-                    ("enabled", Value),
-                    ("kubeconfig", Value),
-                    ("context", Value),
-                    ("hostOnly", Value),
-                    ("systemNamespace", Value),
-                    (
-                        "health",
-                        Map(&[
-                            ("mode", Value),
-                            ("period", Value),
-                            ("timeout", Value),
-                            ("failureThreshold", Value),
-                            ("successThreshold", Value),
-                            ("grace", Value),
-                        ]),
-                    ),
-                    ("lease", Map(&[("name", Value), ("identity", Value), ("duration", Value)])),
-                ]),
-            ),
-            (
-                "skydns",
-                Map(&[
-                    ("endpoints", Values),
-                    ("zones", Values),
-                    ("prefix", Value),
-                    ("minLeaseTtl", Value),
-                    ("maxLeaseTtl", Value),
-                    ("username", Value),
-                    ("passwordFile", Value),
-                    ("ca", Value),
-                    ("certificate", Value),
-                    ("key", Value),
-                ]),
-            ),
-        ]),
-    ),
-    (
-        "serve",
-        Map(&[
-            ("advertise", Values),
-            (
-                "listen",
-                Listeners(&[
-                    ("address", Value),
-                    ("transports", Values),
-                    ("certificate", Value),
-                    ("key", Value),
-                    ("path", Value),
-                    ("payload", Value),
-                    ("transfers", Value),
-                    ("rateLimit", Value),
-                    ("connections", Value),
-                    ("connectionsPerClient", Value),
-                    ("idleTimeout", Value),
-                    ("lifetime", Value),
-                ]),
-            ),
-            ("nsid", Value),
-            ("version", Value),
-            ("identity", Value),
-            ("cookies", Map(&[("enabled", Value), ("secret", Value), ("otherSecret", Value), ("secretFile", Value)])),
-            (
-                "rateLimit",
-                Map(&[("responsesPerSecond", Value), ("slip", Value), ("ipv4Prefix", Value), ("ipv6Prefix", Value)]),
-            ),
-            ("queryLog", Map(&[("file", Value), ("format", Value), ("sample", Value)])),
-            ("dnstap", Map(&[("socket", Value), ("file", Value), ("sample", Value), ("queries", Value)])),
-            ("user", Value),
-            ("handover", Value),
-            ("workers", Value),
-            (
-                "keys",
-                Maps(&[
-                    ("name", Value),
-                    ("algorithm", Value),
-                    ("macSize", Value),
-                    ("secret", Value),
-                    ("secretFile", Value),
-                ]),
-            ),
-            ("transfer", Map(ALL_TRANSFERS)),
-            (
-                "zones",
-                Maps(&[
-                    ("apex", Value),
-                    ("file", Value),
-                    ("nameServers", Maps(&[("name", Value), ("addresses", Values)])),
-                    (
-                        "soa",
-                        Map(&[
-                            ("contact", Value),
-                            ("refresh", Value),
-                            ("retry", Value),
-                            ("expire", Value),
-                            ("negativeTtl", Value),
-                        ]),
-                    ),
-                    ("transfer", Map(TRANSFER)),
-                ]),
-            ),
-        ]),
-    ),
-    ("memberSelector", Map(&[("matchLabels", Free), ("matchExpressions", Maps(EXPRESSION))])),
-    ("emptyLevels", Value),
-    ("statusEntries", Value),
-    ("dnsEndpoints", Map(&[("groups", Values), ("read", Values)])),
-    (
-        "publish",
-        Map(&[
-            ("manager", Value),
-            (
-                "to",
-                Maps(&[
-                    ("name", Value),
-                    ("zones", Values),
-                    ("policy", Value),
-                    ("adopt", Value),
-                    ("emptyLevels", Value),
-                    ("etcd", Free),
-                    ("route53", Free),
-                    ("webhook", Free),
-                    ("memory", Free),
-                ]),
-            ),
-        ]),
-    ),
-    ("webhook", Map(&[("listen", Value), ("zones", Values), ("emptying", Value)])),
-    ("admin", Map(&[("listen", Value)])),
-    ("history", Map(&[("changes", Value), ("memory", Value), ("disk", Value)])),
-    ("log", Map(&[("format", Value), ("level", Value)])),
-    ("tracing", Map(&[("endpoint", Value), ("ca", Value), ("sample", Value)])),
-]);
-
-/// `transfer` of a zone.
-const TRANSFER: &[(&str, Shape)] =
-    &[("allow", Values), ("keys", Values), ("rules", RULES), ("notify", NOTIFY), ("notifySource", Values)];
-
-/// `serve.transfer`: defaults for zones without their own, and limits for all zones together.
-const ALL_TRANSFERS: &[(&str, Shape)] = &[
-    ("allow", Values),
-    ("keys", Values),
-    ("rules", RULES),
-    ("notify", NOTIFY),
-    ("notifySource", Values),
-    ("concurrent", Value),
-    ("history", Map(&[("changes", Value), ("zoneSize", Value), ("memory", Value)])),
-];
-
-const RULES: Shape = Maps(&[("allow", Values), ("keys", Values)]);
-const NOTIFY: Shape = Listeners(&[("address", Value), ("key", Value), ("source", Value)]);
-
-const EXPRESSION: &[(&str, Shape)] = &[("key", Value), ("operator", Value), ("values", Values)];
-
-/// Reports every unknown key and every node of the wrong kind.
-pub(super) fn check(node: &Node, file: &Arc<str>) -> Vec<Finding> {
-    let mut checker = Checker { file, findings: Vec::new() };
-    checker.check(node, &TOP, "");
-    checker.findings
-}
-
-/// The path of the first setting outside of lists for which this holds.
-pub(super) fn find(is_it: &dyn Fn(&str) -> bool) -> Option<String> {
-    fn below(shape: &Shape, path: &str, is_it: &dyn Fn(&str) -> bool) -> Option<String> {
-        let Map(keys) = shape else { return None };
-        keys.iter().find_map(|(key, shape)| {
-            let path = if path.is_empty() { (*key).to_owned() } else { format!("{path}.{key}") };
-            if is_it(&path) { Some(path) } else { below(shape, &path, is_it) }
-        })
+/// The JSON Schema of the settings file, given each provider's name and its keys with their descriptions.
+pub fn schema_with(providers: &[(&str, &[(&str, &str)])]) -> Value {
+    let mut schema = SchemaSettings::draft07().into_generator().into_root_schema_for::<Document>().to_value();
+    schema["title"] = json!("mcdns settings");
+    schema["required"] = json!(["version"]);
+    for (name, keys) in providers {
+        let section = &mut schema["properties"]["publish"]["properties"]["to"]["items"]["properties"][name];
+        let keys: Map<_, _> = keys.iter().map(|&(key, help)| (key.to_owned(), json!({"description": help}))).collect();
+        section["properties"] = keys.into();
+        section["additionalProperties"] = false.into();
     }
-    below(&TOP, "", is_it)
+    schema
 }
 
-struct Checker<'a> {
-    file: &'a Arc<str>,
-    findings: Vec<Finding>,
-}
-
-impl Checker<'_> {
-    fn check(&mut self, node: &Node, shape: &Shape, path: &str) {
-        match (shape, &node.content) {
-            (_, Content::Nothing) | (Value | Values | Listeners(_), Content::Scalar(_)) | (Free, Content::Map(_)) => {}
-            (Values, Content::List(items)) => {
-                for (index, item) in items.iter().enumerate() {
-                    self.check(item, &Value, &format!("{path}[{index}]"));
-                }
-            }
-            (Listeners(keys), Content::List(items)) => {
-                for (index, item) in items.iter().enumerate() {
-                    if !matches!(item.content, Content::Scalar(_)) {
-                        self.check_map(item, keys, &format!("{path}[{index}]"));
-                    }
-                }
-            }
-            (Maps(keys), Content::List(items)) => {
-                for (index, item) in items.iter().enumerate() {
-                    self.check_map(item, keys, &format!("{path}[{index}]"));
-                }
-            }
-            (Map(keys), _) => self.check_map(node, keys, path),
-            (shape, content) => {
-                self.refuse(node, path, format!("is {}", content.kind()), Some(format!("write {}", shape.wanted())));
-            }
+/// Declares one struct per mapping, with one `key: Type, "description";` line per key.
+macro_rules! sections {
+    ($($name:ident { $($key:ident: $type:ty, $description:literal;)* })*) => {$(
+        #[derive(Deserialize, JsonSchema)]
+        #[serde(rename_all = "camelCase", deny_unknown_fields)]
+        pub(crate) struct $name {
+            $(#[schemars(description = $description)] pub(crate) $key: Field<$type>,)*
         }
-    }
-
-    fn check_map(&mut self, node: &Node, keys: &'static [(&'static str, Shape)], path: &str) {
-        let entries = match &node.content {
-            Content::Map(entries) => entries,
-            Content::Nothing => return,
-            other => {
-                let message = format!("is {}", other.kind());
-                let names: Vec<_> = keys.iter().map(|(name, _)| *name).collect();
-                let help = format!("write a mapping with some of the keys {}", names.join(", "));
-                return self.refuse(node, path, message, Some(help));
-            }
-        };
-        for (key, value) in entries {
-            let path = if path.is_empty() { key.text.clone() } else { format!("{path}.{}", key.text) };
-            if let Some((_, shape)) = keys.iter().find(|(name, _)| *name == key.text) {
-                self.check(value, shape, &path);
-                continue;
-            }
-            let help = suggestion(&key.text, keys.iter().map(|(name, _)| *name), "settings");
-            self.refuse_key(key, &path, "is not a known setting", help);
-        }
-    }
-
-    fn refuse(&mut self, node: &Node, path: &str, message: String, help: Option<String>) {
-        let mut finding = Finding::new(FindingCode::RefusedSetting, message).at(self.file, node.line, node.column);
-        finding.field = Some(path.to_owned()).filter(|path| !path.is_empty());
-        finding.help = help;
-        self.findings.push(finding);
-    }
-
-    fn refuse_key(&mut self, key: &Key, path: &str, message: &str, help: String) {
-        let finding = Finding::new(FindingCode::RefusedSetting, message).at(self.file, key.line, key.column);
-        self.findings.push(finding.field(path).help(help));
-    }
+    )*};
 }
 
-impl Shape {
-    fn wanted(&self) -> &'static str {
-        match self {
-            Value => "a single value",
-            Values => "a list of values",
-            Listeners(_) | Maps(_) => "a list",
-            Map(_) | Free => "a mapping",
-        }
+sections! {
+    Document {
+        version: Version, "Version of the file format.";
+        state_dir: FilePath, "Directory for state that survives restarts.";
+        sources: Sources, "Where records come from.";
+        serve: Serve, "The DNS server.";
+        member_selector: Selector, "Label selector for objects in member clusters.";
+        empty_levels: Fallback, "Whether a level without targets falls back by CNAME or is omitted.";
+        status_entries: StatusFilter, "Which clusters appear in record status.";
+        dns_endpoints: DnsEndpoints, "API groups of DNSEndpoints.";
+        publish: Publish, "Publishing to other DNS systems.";
+        webhook: Webhook, "The webhook that external-dns writes to.";
+        admin: Admin, "The admin API.";
+        history: History, "Limits of the change history.";
+        log: Log, "Logging.";
+        tracing: Tracing, "Trace export.";
+    }
+    Sources {
+        directory: FilePath, "Federation directory.";
+        hosts: FilePath, "A hosts(5) file that replaces the resolver.";
+        kubernetes: Kubernetes, "The host cluster and its members.";
+        skydns: SkyDns, "SkyDNS keys in etcd.";
+    }
+    Kubernetes {
+        enabled: Switch, "Whether to observe Kubernetes. If unset, this depends on the other sources.";
+        kubeconfig: FilePath, "Kubeconfig of the host cluster.";
+        context: Text, "Kubeconfig context.";
+        host_only: Switch, "Answer from record status, without contacting members.";
+        system_namespace: Text, "Namespace of Domains and KubeFedClusters.";
+        health: Health, "Member health checks.";
+        lease: Lease, "Leader election.";
+    }
+    Health {
+        mode: Mode, "Who maintains the status of KubeFedClusters.";
+        period: Interval, "Probe interval.";
+        timeout: Interval, "Probe timeout.";
+        failure_threshold: Threshold, "Consecutive failures until unready.";
+        success_threshold: Threshold, "Consecutive successes until ready.";
+        grace: Time, "How long unready clusters keep their targets.";
+    }
+    Lease {
+        name: Text, "Name of the Lease.";
+        identity: Text, "Name of this replica.";
+        duration: LeaseTime, "Failover time, 3s to 2m.";
+    }
+    SkyDns {
+        endpoints: Values<EtcdUrl>, "HTTP or HTTPS URLs of etcd.";
+        zones: Values<SkyDnsZone>, "Zones to serve; a CIDR means its reverse zones.";
+        prefix: Text, "Key prefix.";
+        min_lease_ttl: MinTtl, "Minimum TTL of leased keys; 0 selects the default.";
+        max_lease_ttl: MaxTtl, "Maximum TTL of leased keys; 0 selects the default.";
+        username: Text, "The etcd user.";
+        password_file: FilePath, "File with the password.";
+        ca: FilePath, "CA bundle (PEM).";
+        certificate: FilePath, "Client certificate (PEM).";
+        key: FilePath, "Client key (PEM).";
+    }
+    Serve {
+        advertise: Values<Advertised>, "Default name server addresses.";
+        listen: Entries<Listen>, "Listeners.";
+        nsid: Nsid, "NSID: text, or hex after 0x.";
+        version: ShortText, "Answer to version.bind.";
+        identity: ShortText, "Answer to id.server.";
+        cookies: Cookies, "DNS cookies.";
+        rate_limit: RateLimit, "Response rate limiting.";
+        query_log: QueryLog, "The query log.";
+        dnstap: Dnstap, "Export by dnstap.";
+        user: User, "The user, or user:group, to become after binding.";
+        handover: NewPath, "Socket for zero-downtime restarts.";
+        workers: Workers, "UDP threads per address.";
+        keys: List<TsigKey>, "TSIG keys.";
+        transfer: Transfer, "Defaults and limits for zone transfers.";
+        zones: List<Zone>, "Settings of individual zones.";
+    }
+    Listen {
+        address: Socket, "Address and port.";
+        transports: Values<Protocol>, "Transports on this address.";
+        certificate: Certificate, "Certificate chain (PEM), leaf first.";
+        key: PrivateKey, "Private key (PEM).";
+        path: HttpPath, "Path for DNS over HTTPS.";
+        payload: Payload, "Maximum UDP response, 512 to 4096 bytes.";
+        transfers: Switch, "Whether zone transfers are allowed.";
+        rate_limit: Switch, "Whether the rate limit applies.";
+        connections: Positive, "Maximum open connections.";
+        connections_per_client: Positive, "Maximum connections per address or IPv6 /64.";
+        idle_timeout: IdleTime, "Maximum idle time.";
+        lifetime: Time, "Maximum connection age.";
+    }
+    Cookies {
+        enabled: Switch, "Whether to issue server cookies.";
+        secret: CookieSecret, "32 hex digits, quoted.";
+        other_secret: CookieSecret, "Also accepted, for rotation.";
+        secret_file: CookieFile, "File with one or both secrets, one per line.";
+    }
+    RateLimit {
+        responses_per_second: Rate, "Limit per client network; 0 turns it off.";
+        slip: Rate, "Truncate one in N excess responses; 0 drops all.";
+        ipv4_prefix: Ipv4Prefix, "Client network size.";
+        ipv6_prefix: Ipv6Prefix, "Client network size.";
+    }
+    QueryLog {
+        file: LogPath, "A path, or `log` for the program's log.";
+        format: LogFormat, "Line format.";
+        sample: Sample, "Log one in N queries.";
+    }
+    Dnstap {
+        socket: NewPath, "The collector's UNIX socket.";
+        file: NewPath, "Alternative to socket.";
+        sample: Sample, "Export one in N queries.";
+        queries: Switch, "Export queries as well as responses.";
+    }
+    TsigKey {
+        name: KeyName, "Unique DNS name, the same on both sides.";
+        algorithm: KeyAlgorithm, "An HMAC algorithm, such as hmac-sha256.";
+        mac_size: Positive, "Truncated MAC length in bytes.";
+        secret: Secret, "The secret in base64.";
+        secret_file: Text, "File with base64 or tsig-keygen output.";
+    }
+    Transfer {
+        allow: Values<Cidr>, "Addresses or prefixes with transfer access.";
+        keys: Values<KeyName>, "Keys with transfer access.";
+        rules: List<Rule>, "Alternative to allow and keys: one rule must match.";
+        notify: Entries<Notify>, "Secondaries to notify.";
+        notify_source: Values<SourceIp>, "NOTIFY source, one per address family.";
+        concurrent: Positive, "Maximum concurrent transfers.";
+        history: TransferHistory, "Limits of the IXFR history.";
+    }
+    TransferHistory {
+        changes: Count, "Changes per zone.";
+        zone_size: Size, "Size per zone.";
+        memory: Size, "Size for all zones.";
+    }
+    Rule {
+        allow: Values<Cidr>, "Addresses or prefixes.";
+        keys: Values<KeyName>, "TSIG keys.";
+    }
+    Notify {
+        address: NotifyTarget, "Address, with an optional port.";
+        key: KeyName, "TSIG key to sign with.";
+        source: SourceIp, "Source address.";
+    }
+    Zone {
+        apex: Apex, "Name of the zone.";
+        file: FilePath, "Master file with static records.";
+        name_servers: List<NameServer>, "Overrides the master file and Domain.";
+        soa: Soa, "Fields of the SOA record.";
+        transfer: ZoneTransfer, "Overrides serve.transfer.";
+    }
+    NameServer {
+        name: HostName, "Host name.";
+        addresses: Values<Ip>, "List of addresses.";
+    }
+    Soa {
+        contact: Mailbox, "Mailbox as a DNS name.";
+        refresh: Seconds, "Refresh interval.";
+        retry: Seconds, "Retry interval.";
+        expire: Seconds, "Expiry time.";
+        negative_ttl: Seconds, "TTL of negative answers.";
+    }
+    ZoneTransfer {
+        allow: Values<Cidr>, "Addresses or prefixes with transfer access.";
+        keys: Values<KeyName>, "Keys with transfer access.";
+        rules: List<Rule>, "Alternative to allow and keys: one rule must match.";
+        notify: Entries<Notify>, "Secondaries to notify.";
+        notify_source: Values<SourceIp>, "NOTIFY source, one per address family.";
+    }
+    Selector {
+        match_labels: Mapping, "Labels that must have these values.";
+        match_expressions: List<Expression>, "Requirements that must all hold.";
+    }
+    Expression {
+        key: Text, "Label name.";
+        operator: Operator, "How the label is compared.";
+        values: Values<AnyText>, "List of label values.";
+    }
+    DnsEndpoints {
+        groups: Values<Group>, "Groups to write in.";
+        read: Values<Group>, "Further groups to read from.";
+    }
+    Publish {
+        manager: Manager, "Name of this installation, the same in all its replicas.";
+        to: List<Destination>, "Destinations, each with one provider.";
+    }
+    Destination {
+        name: DestinationName, "Unique name for logs, metrics and conditions.";
+        zones: Values<Apex>, "Zones to publish.";
+        policy: PublishPolicy, "Which changes are allowed.";
+        adopt: Switch, "Whether to take over records without an owner.";
+        empty_levels: Fallback, "Overrides the top-level setting.";
+        etcd: Mapping, "Publish to etcd, for CoreDNS.";
+        route53: Mapping, "Publish to Amazon Route 53.";
+        webhook: Mapping, "Publish to an external-dns webhook provider.";
+        memory: Mapping, "Publish to memory.";
+    }
+    Webhook {
+        listen: Socket, "Address; anyone who reaches it can write the zones.";
+        zones: Values<Apex>, "Zones that external-dns may write.";
+        emptying: Emptying, "Whether one call may delete all names.";
+    }
+    Admin {
+        listen: Socket, "Address and port.";
+    }
+    History {
+        changes: Count, "Changes kept in memory.";
+        memory: Size, "Memory limit.";
+        disk: Size, "Disk limit.";
+    }
+    Log {
+        format: LogFormat, "Line format.";
+        level: LogLevel, "Minimum severity.";
+    }
+    Tracing {
+        endpoint: Collector, "URL of an OTLP/gRPC collector.";
+        ca: FilePath, "CA bundle (PEM).";
+        sample: Threshold, "Export one in N traces.";
     }
 }

@@ -1,81 +1,52 @@
 //! `memberSelector`, a Kubernetes label selector; only the file can set it.
 
-use std::sync::Arc;
-
 use mcdns_core::model::{LabelOperator, LabelRequirement, LabelSelector};
 
 use super::{
-    layers::{Layers, Origin, Setting},
-    parse::{self, Misfit},
+    field::Field,
+    layers::{Layers, Setting, join},
+    parse::Misfit,
+    schema,
     tree::{Content, Node},
 };
 
 /// Reads `memberSelector`; the default is the label that KubeFed sets.
-pub(super) fn read(layers: &mut Layers<'_>) -> Setting<LabelSelector> {
-    const PATH: &str = "memberSelector";
-    let require = |key: &str, operator, values: Vec<String>| LabelRequirement { key: key.to_owned(), operator, values };
-    let found = layers.file.clone().and_then(|(file, root)| Some((file, root.at(PATH)?)));
-    let setting = match found {
-        None => {
-            let requirements = vec![require("kubefed.io/managed", LabelOperator::In, vec!["true".to_owned()])];
-            Setting { value: LabelSelector { requirements }, origin: Origin::Default }
-        }
-        Some((file, node)) => {
-            let mut requirements = Vec::new();
-            if let Some(Content::Map(labels)) = node.child("matchLabels").map(|node| &node.content) {
-                for (key, value) in labels {
-                    let path = format!("{PATH}.matchLabels.{}", key.text);
-                    if let Content::Scalar(text) = &value.content {
-                        requirements.push(require(&key.text, LabelOperator::In, vec![text.clone()]));
-                    } else {
-                        layers.refuse_node(&file, value, &path, Misfit::new("is not a single value", "write text"));
-                    }
-                }
-            }
-            let expressions = node.child("matchExpressions").map(Node::items).unwrap_or_default();
-            for (index, expression) in expressions.iter().enumerate() {
-                let path = format!("{PATH}.matchExpressions[{index}]");
-                requirements.extend(read_requirement(layers, &file, expression, &path));
-            }
-            Setting { value: LabelSelector { requirements }, origin: Origin::File { file, line: node.line } }
-        }
+pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Selector>) -> Setting<LabelSelector> {
+    let equals = |key: &str, value: &str| LabelRequirement {
+        key: key.to_owned(),
+        operator: LabelOperator::In,
+        values: vec![value.to_owned()],
     };
-    let shown: Vec<_> = setting.value.requirements.iter().map(show_requirement).collect();
-    let shown = if shown.is_empty() { "everything".to_owned() } else { shown.join(", ") };
-    layers.row(PATH, shown, setting.origin.clone());
-    setting
+    let mut requirements = Vec::new();
+    if let Some(Content::Map(labels)) = layers.node(&section.match_labels).map(|node| &node.content) {
+        for (key, value) in labels {
+            if let Some(text) = value.text() {
+                requirements.push(equals(&key.text, text));
+            } else {
+                let path = format!("{}.{}", layers.path(&section.match_labels), key.text);
+                layers.refuse_path(path, value.position(), Misfit::new("is not a single value", "write text"));
+            }
+        }
+    }
+    requirements.extend(section.match_expressions.iter().filter_map(|entry| read_requirement(layers, entry)));
+    let found = layers.has(section).then(|| Setting { value: requirements, origin: layers.origin(section) });
+    let show = |all: &Vec<_>| if all.is_empty() { "everything".to_owned() } else { join(all, show_requirement) };
+    let default = vec![equals("kubefed.io/managed", "true")];
+    layers.finish(section, found, default, show).map(|requirements| LabelSelector { requirements })
 }
 
-fn read_requirement(layers: &mut Layers<'_>, file: &Arc<str>, node: &Node, path: &str) -> Option<LabelRequirement> {
-    const OPERATORS: [(&str, LabelOperator); 4] = [
-        ("In", LabelOperator::In),
-        ("NotIn", LabelOperator::NotIn),
-        ("Exists", LabelOperator::Exists),
-        ("DoesNotExist", LabelOperator::DoesNotExist),
-    ];
-    let (Some(key), Some(operator)) = (node.child("key"), node.child("operator")) else {
-        let misfit = Misfit::new("needs a key and an operator", "write {key: tier, operator: In, values: [public]}");
-        layers.refuse_node(file, node, path, misfit);
+fn read_requirement(layers: &mut Layers<'_>, entry: &Field<schema::Expression>) -> Option<LabelRequirement> {
+    if layers.node(&entry.key).is_none() || layers.node(&entry.operator).is_none() {
+        layers.refuse(entry, "needs a key and an operator", "write {key: tier, operator: In, values: [public]}");
         return None;
-    };
-    let key = layers.parse_node(file, key, &format!("{path}.key"), parse::not_empty)?.value;
-    let operator =
-        layers.parse_node(file, operator, &format!("{path}.operator"), |text| parse::word(text, &OPERATORS))?.value;
-    let values = node.child("values").map(Node::items).unwrap_or_default();
-    let text = |node: &Node| match &node.content {
-        Content::Scalar(text) => Some(text.clone()),
-        _ => None,
-    };
-    let values: Vec<String> = values.iter().filter_map(text).collect();
-    let wants_values = matches!(operator, LabelOperator::In | LabelOperator::NotIn);
-    if wants_values == values.is_empty() {
-        let misfit = if wants_values {
-            Misfit::new("has no values", "In and NotIn need at least one")
-        } else {
-            Misfit::new("has values", "Exists and DoesNotExist take none")
-        };
-        layers.refuse_node(file, node, path, misfit);
-        return None;
+    }
+    let (key, operator) = (layers.parse(&entry.key)?, layers.parse(&entry.operator)?);
+    let items = layers.node(&entry.values).map(Node::items).unwrap_or_default();
+    let values: Vec<_> = items.iter().filter_map(Node::text).map(str::to_owned).collect();
+    match (matches!(operator, LabelOperator::In | LabelOperator::NotIn), values.is_empty()) {
+        (true, true) => layers.refuse(entry, "has no values", "In and NotIn need at least one"),
+        (false, false) => layers.refuse(entry, "has values", "Exists and DoesNotExist take none"),
+        _ => {}
     }
     Some(LabelRequirement { key, operator, values })
 }

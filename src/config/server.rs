@@ -11,10 +11,11 @@ use std::{
 use mcdns_serve::{COOKIE_SECRET, CookieSecrets, DnstapOutput, LineFormat, QueryLog, RateLimit};
 
 use super::{
-    LOG_FORMATS,
+    field::Field,
     keys::read_small,
-    layers::{Layers, Origin, Setting},
+    layers::{Layers, Setting},
     parse::{self, Misfit},
+    schema,
 };
 
 /// Longest NSID in octets: it is added to answers, the smallest of which have room for 512.
@@ -72,54 +73,19 @@ pub struct UserSettings {
 }
 
 /// Reads what [`ServerSettings`] holds.
-pub(super) fn read(layers: &mut Layers<'_>) -> ServerSettings {
-    let nsid = layers.value(
-        "serve.nsid",
-        None,
-        None,
-        |text| nsid(text).map(Some),
-        |value| value.as_deref().map_or_else(String::new, show_nsid),
-    );
-    let text = |text: &str| character_string(text).map(Some);
-    let show = |value: &Option<String>| value.clone().unwrap_or_default();
-    let version = layers.value("serve.version", None, None, text, show);
-    let identity = layers.value("serve.identity", None, None, text, show);
-    let (cookies, cookie_secrets) = read_cookies(layers);
-    let rate_limit = read_rate_limit(layers);
-    let query_log = read_query_log(layers);
-    let dnstap = read_dnstap(layers);
-    let user = layers.value(
-        "serve.user",
-        None,
-        None,
-        |text| user(text).map(Some),
-        |value| {
-            value.as_ref().map_or_else(String::new, |user| match &user.group {
-                Some(group) => format!("{}:{group}", user.user),
-                None => user.user.clone(),
-            })
-        },
-    );
-    let handover = layers.value("serve.handover", None, None, |text| path(text).map(Some), show_path);
-    let workers = layers.value(
-        "serve.workers",
-        None,
-        None,
-        |text| workers(text).map(Some),
-        |value| value.map_or_else(String::new, |count| count.to_string()),
-    );
+pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Serve) -> ServerSettings {
     ServerSettings {
-        nsid,
-        version,
-        identity,
-        cookies,
-        cookie_secrets,
-        rate_limit,
-        query_log,
-        dnstap,
-        user,
-        handover,
-        workers,
+        nsid: layers.optional(&section.nsid, None),
+        version: layers.optional(&section.version, None),
+        identity: layers.optional(&section.identity, None),
+        cookies: layers.value(&section.cookies.enabled, true),
+        cookie_secrets: read_cookie_secrets(layers, &section.cookies),
+        rate_limit: read_rate_limit(layers, &section.rate_limit),
+        query_log: read_query_log(layers, &section.query_log),
+        dnstap: read_dnstap(layers, &section.dnstap),
+        user: layers.optional(&section.user, None),
+        handover: layers.optional(&section.handover, None),
+        workers: layers.optional(&section.workers, None),
     }
 }
 
@@ -149,88 +115,60 @@ fn random_secret() -> Option<[u8; COOKIE_SECRET]> {
     })
 }
 
-fn read_cookies(layers: &mut Layers<'_>) -> (Setting<bool>, Option<CookieSecrets>) {
-    let enabled = layers.value("serve.cookies.enabled", None, true, parse::switch, ToString::to_string);
-    let hidden = |secret: &Option<_>| if secret.is_some() { "(hidden)".to_owned() } else { String::new() };
-    let secret = |text: &str| cookie_secret(text).map(Some);
-    let current = layers.value("serve.cookies.secret", None, None, secret, hidden);
-    let other = layers.value("serve.cookies.otherSecret", None, None, secret, hidden);
-    let file = layers.value(
-        "serve.cookies.secretFile",
-        None,
-        None,
-        |text| secret_file(text).map(|secrets| Some((text.to_owned(), secrets))),
-        |file| file.as_ref().map_or_else(String::new, |(path, _)| path.clone()),
-    );
-    let beside = [&current, &other].into_iter().find(|setting| setting.value.is_some());
-    if let (Some(_), true) = (beside, file.value.is_some()) {
-        let misfit = Misfit::new("cannot be combined with a secret", "keep one of them");
-        layers.refuse("serve.cookies.secretFile", &file.origin, misfit);
+fn read_cookie_secrets(layers: &mut Layers<'_>, section: &schema::Cookies) -> Option<CookieSecrets> {
+    let current = layers.optional(&section.secret, None);
+    let other = layers.optional(&section.other_secret, None);
+    let file = layers.optional(&section.secret_file, None);
+    if file.is_set() && (current.is_set() || other.is_set()) {
+        layers.refuse_from(&section.secret_file, &file.origin, "cannot be combined with a secret", "keep one of them");
     }
-    if current.value.is_none() && other.value.is_some() {
+    if other.is_set() && !current.is_set() {
         let help = "write the secret that makes new cookies as serve.cookies.secret";
-        layers.refuse("serve.cookies.otherSecret", &other.origin, Misfit::new("has no effect without a secret", help));
+        layers.refuse_from(&section.other_secret, &other.origin, "has no effect without a secret", help);
     }
     let written = current.value.map(|current| CookieSecrets { current, other: other.value });
-    (enabled, written.or(file.value.map(|(_, secrets)| secrets)))
+    written.or(file.value.map(|(_, secrets)| secrets))
 }
 
-fn read_rate_limit(layers: &mut Layers<'_>) -> Option<RateLimit> {
+fn read_rate_limit(layers: &mut Layers<'_>, section: &schema::RateLimit) -> Option<RateLimit> {
     // Defaults: slip and prefixes as NSD and BIND have them; the /56 is what one site gets (RFC 6177).
-    let number = |text: &str| {
-        let help = "write a whole number from 0 to 1000000";
-        let number = text.parse::<u32>().ok().filter(|number| *number <= 1_000_000);
-        number.ok_or_else(|| Misfit::new(format!("`{text}` is not a valid number of answers"), help))
+    let limit = RateLimit {
+        responses_per_second: layers.value(&section.responses_per_second, 0).value,
+        slip: layers.value(&section.slip, 2).value,
+        ipv4_prefix: layers.value(&section.ipv4_prefix, 24).value,
+        ipv6_prefix: layers.value(&section.ipv6_prefix, 56).value,
     };
-    let rate = layers.value("serve.rateLimit.responsesPerSecond", None, 0, number, ToString::to_string);
-    let slip = layers.value("serve.rateLimit.slip", None, 2, number, ToString::to_string);
-    let ipv4 = layers.value("serve.rateLimit.ipv4Prefix", None, 24, |text| prefix(text, 32), ToString::to_string);
-    let ipv6 = layers.value("serve.rateLimit.ipv6Prefix", None, 56, |text| prefix(text, 128), ToString::to_string);
-    (rate.value > 0).then_some(RateLimit {
-        responses_per_second: rate.value,
-        slip: slip.value,
-        ipv4_prefix: ipv4.value,
-        ipv6_prefix: ipv6.value,
-    })
+    (limit.responses_per_second > 0).then_some(limit)
 }
 
-fn read_query_log(layers: &mut Layers<'_>) -> Setting<Option<QueryLog>> {
-    const FILE: &str = "serve.queryLog.file";
-    // `log` means the log of the program; a file of that name can be written as ./log.
-    let target = |text: &str| if text == "log" { Ok(Some(None)) } else { path(text).map(|path| Some(Some(path))) };
-    let file = layers.value(FILE, None, None, target, |file| match file {
-        Some(None) => "log".to_owned(),
-        Some(Some(path)) => path.display().to_string(),
-        None => String::new(),
-    });
-    let format = layers.value(
-        "serve.queryLog.format",
-        None,
-        LineFormat::Text,
-        |text| parse::word(text, &LOG_FORMATS),
-        |format| super::word_of(*format, &LOG_FORMATS),
-    );
-    let sample = layers.value("serve.queryLog.sample", None, NonZeroU32::MIN, sample, ToString::to_string);
-    if file.value.is_none() {
-        refuse_alone(layers, "serve.queryLog.format", &format.origin, FILE);
-        refuse_alone(layers, "serve.queryLog.sample", &sample.origin, FILE);
+fn read_query_log(layers: &mut Layers<'_>, section: &schema::QueryLog) -> Setting<Option<QueryLog>> {
+    let file = layers.optional(&section.file, None);
+    let format = layers.value(&section.format, LineFormat::Text);
+    let sample = layers.value(&section.sample, NonZeroU32::MIN);
+    if !file.is_set() {
+        refuse_alone(layers, &section.format, &format, &section.file);
+        refuse_alone(layers, &section.sample, &sample, &section.file);
     }
-    file.map(|file| Some(QueryLog { file: file?, format: format.value, sample: sample.value }))
+    let target = |path: PathBuf| (path.as_os_str() != "log").then_some(path);
+    file.map(|file| Some(QueryLog { file: target(file?), format: format.value, sample: sample.value }))
 }
 
-fn read_dnstap(layers: &mut Layers<'_>) -> Setting<Option<DnstapSettings>> {
-    let place = |text: &str| path(text).map(Some);
-    let socket = layers.value("serve.dnstap.socket", None, None, place, show_path);
-    let file = layers.value("serve.dnstap.file", None, None, place, show_path);
-    let sample = layers.value("serve.dnstap.sample", None, NonZeroU32::MIN, sample, ToString::to_string);
-    let queries = layers.value("serve.dnstap.queries", None, false, parse::switch, ToString::to_string);
-    if socket.value.is_some() && file.value.is_some() {
-        let misfit = Misfit::new("cannot be combined with a socket", "keep one of them");
-        layers.refuse("serve.dnstap.file", &file.origin, misfit);
+/// `log` means the log of the program; a file of that name can be written as `./log`.
+pub(super) fn log_path(text: &str) -> Result<PathBuf, Misfit> {
+    if text == "log" { Ok(text.into()) } else { path(text) }
+}
+
+fn read_dnstap(layers: &mut Layers<'_>, section: &schema::Dnstap) -> Setting<Option<DnstapSettings>> {
+    let socket = layers.optional(&section.socket, None);
+    let file = layers.optional(&section.file, None);
+    let sample = layers.value(&section.sample, NonZeroU32::MIN);
+    let queries = layers.value(&section.queries, false);
+    if socket.is_set() && file.is_set() {
+        layers.refuse_from(&section.file, &file.origin, "cannot be combined with a socket", "keep one of them");
     }
-    if socket.value.is_none() && file.value.is_none() {
-        refuse_alone(layers, "serve.dnstap.sample", &sample.origin, "serve.dnstap.socket");
-        refuse_alone(layers, "serve.dnstap.queries", &queries.origin, "serve.dnstap.socket");
+    if !socket.is_set() && !file.is_set() {
+        refuse_alone(layers, &section.sample, &sample, &section.socket);
+        refuse_alone(layers, &section.queries, &queries, &section.socket);
     }
     let output = if socket.value.is_some() {
         socket.map(|path| path.map(DnstapOutput::Socket))
@@ -241,22 +179,28 @@ fn read_dnstap(layers: &mut Layers<'_>) -> Setting<Option<DnstapSettings>> {
 }
 
 /// Refuses a setting without the one it depends on, since it would have no effect.
-fn refuse_alone(layers: &mut Layers<'_>, path: &str, origin: &Origin, needs: &str) {
-    if *origin != Origin::Default {
-        let misfit = Misfit::new(format!("has no effect without {needs}"), "set both, or remove it");
-        layers.refuse(path, origin, misfit);
+fn refuse_alone<T, U, V>(layers: &mut Layers<'_>, field: &Field<T>, setting: &Setting<V>, needs: &Field<U>) {
+    if setting.is_set() {
+        let message = format!("has no effect without {}", layers.path(needs));
+        layers.refuse_from(field, &setting.origin, &message, "set both, or remove it");
     }
 }
 
+pub(super) fn rate(text: &str) -> Result<u32, Misfit> {
+    let help = "write a whole number from 0 to 1000000";
+    let number = text.parse::<u32>().ok().filter(|number| *number <= 1_000_000);
+    number.ok_or_else(|| Misfit::new(format!("`{text}` is not a valid number of answers"), help))
+}
+
 /// A sampling rate: one in this many.
-fn sample(text: &str) -> Result<NonZeroU32, Misfit> {
+pub(super) fn sample(text: &str) -> Result<NonZeroU32, Misfit> {
     let number = parse::positive(text).and_then(parse::small)?;
     // Nothing is below 1 here.
     Ok(NonZeroU32::new(number).unwrap_or(NonZeroU32::MIN))
 }
 
 /// Plain text, or hexadecimal digits after `0x`.
-fn nsid(text: &str) -> Result<Box<[u8]>, Misfit> {
+pub(super) fn nsid(text: &str) -> Result<Box<[u8]>, Misfit> {
     let help = "write text, or 0x and an even number of hexadecimal digits";
     let octets = match text.strip_prefix("0x") {
         Some(digits) => data_encoding::HEXLOWER_PERMISSIVE
@@ -271,14 +215,14 @@ fn nsid(text: &str) -> Result<Box<[u8]>, Misfit> {
     }
 }
 
-fn show_nsid(octets: &[u8]) -> String {
+pub(super) fn show_nsid(octets: &[u8]) -> String {
     match std::str::from_utf8(octets) {
         Ok(text) if !text.chars().any(char::is_control) => text.to_owned(),
         _ => format!("0x{}", data_encoding::HEXLOWER.encode(octets)),
     }
 }
 
-fn character_string(text: &str) -> Result<String, Misfit> {
+pub(super) fn character_string(text: &str) -> Result<String, Misfit> {
     let text = parse::not_empty(text)?;
     if text.len() <= LONGEST_TEXT {
         return Ok(text);
@@ -288,7 +232,7 @@ fn character_string(text: &str) -> Result<String, Misfit> {
 }
 
 /// 128 bits in hexadecimal. The error does not quote the text, which is secret.
-fn cookie_secret(text: &str) -> Result<[u8; COOKIE_SECRET], Misfit> {
+pub(super) fn cookie_secret(text: &str) -> Result<[u8; COOKIE_SECRET], Misfit> {
     let decoded = data_encoding::HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).ok();
     decoded.and_then(|secret| secret.try_into().ok()).ok_or_else(|| {
         let help = "write 32 hexadecimal digits, in quotes: `openssl rand -hex 16` makes them";
@@ -297,7 +241,7 @@ fn cookie_secret(text: &str) -> Result<[u8; COOKIE_SECRET], Misfit> {
 }
 
 /// One secret a line: new cookies are made with the first; those made with the second are valid too.
-fn secret_file(path: &str) -> Result<CookieSecrets, Misfit> {
+pub(super) fn secret_file(path: &str) -> Result<CookieSecrets, Misfit> {
     let text = read_small(path)?;
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let help = "write one or two lines of 32 hexadecimal digits: the first makes cookies, the second is accepted too";
@@ -311,12 +255,12 @@ fn secret_file(path: &str) -> Result<CookieSecrets, Misfit> {
     Ok(secrets)
 }
 
-fn prefix(text: &str, most: u8) -> Result<u8, Misfit> {
+pub(super) fn prefix(text: &str, most: u8) -> Result<u8, Misfit> {
     let bits = text.parse::<u8>().ok().filter(|bits| (1..=most).contains(bits));
     bits.ok_or_else(|| Misfit::new(format!("`{text}` is not a valid prefix length"), format!("write 1 to {most}")))
 }
 
-fn user(text: &str) -> Result<UserSettings, Misfit> {
+pub(super) fn user(text: &str) -> Result<UserSettings, Misfit> {
     let (user, group) = text.split_once(':').map_or((text, None), |(user, group)| (user, Some(group)));
     let is_name =
         |name: &str| !name.is_empty() && !name.contains(|letter: char| letter.is_whitespace() || letter == ':');
@@ -326,7 +270,7 @@ fn user(text: &str) -> Result<UserSettings, Misfit> {
     Err(Misfit::new(format!("`{text}` is not a valid user"), "write a user, or a user and a group: mcdns, mcdns:dns"))
 }
 
-fn workers(text: &str) -> Result<usize, Misfit> {
+pub(super) fn workers(text: &str) -> Result<usize, Misfit> {
     let count = text.parse::<usize>().ok().filter(|count| (1..=MOST_WORKERS).contains(count));
     count.ok_or_else(|| {
         let help = format!("write 1 to {MOST_WORKERS}, or remove it for one worker per core");
@@ -334,7 +278,7 @@ fn workers(text: &str) -> Result<usize, Misfit> {
     })
 }
 
-fn path(text: &str) -> Result<PathBuf, Misfit> {
+pub(super) fn path(text: &str) -> Result<PathBuf, Misfit> {
     let path = PathBuf::from(parse::not_empty(text)?);
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     if fs::metadata(folder).is_ok_and(|folder| folder.is_dir()) {
@@ -344,9 +288,9 @@ fn path(text: &str) -> Result<PathBuf, Misfit> {
     Err(Misfit::new(message, "create the folder, or name another one"))
 }
 
-#[allow(clippy::ref_option, reason = "it is what the layers hand over")]
-fn show_path(path: &Option<PathBuf>) -> String {
-    path.as_ref().map_or_else(String::new, |path| path.display().to_string())
+/// Prints `user` or `user:group`.
+pub(super) fn show_user(UserSettings { user, group }: &UserSettings) -> String {
+    group.as_ref().map_or_else(|| user.clone(), |group| format!("{user}:{group}"))
 }
 
 #[cfg(test)]

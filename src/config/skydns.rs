@@ -1,14 +1,15 @@
 //! `sources.skydns`: an etcd cluster with keys as CoreDNS reads them, and the zones that are answered from them.
 
-use std::{fmt, path::PathBuf, time::Duration};
+use std::{fmt, path::PathBuf};
 
 use mcdns_core::dns::OwnerName;
 use mcdns_skydns::{LeaseLimits, reverse_zones};
 
 use super::{
-    Fixed, Flags, keep,
-    layers::{Layers, Setting},
+    Flags,
+    layers::{Layers, Setting, list_flag},
     parse::{self, Misfit},
+    schema,
 };
 
 /// `sources.skydns`.
@@ -50,57 +51,26 @@ impl fmt::Display for SkyDnsZones {
 }
 
 /// Reads everything under `sources.skydns`.
-pub(super) fn read(layers: &mut Layers<'_>, flags: &Flags) -> SkyDnsSettings {
-    let given = |list: &[String]| (!list.is_empty()).then(|| list.to_vec());
-    let endpoints = layers.values(
-        "sources.skydns.endpoints",
-        given(&flags.skydns).map(|endpoints| ("--skydns", endpoints)),
-        Vec::new(),
-        endpoint,
-        |layers, file, node, path| Some(layers.parse_node(file, node, path, endpoint)?.value),
-        Clone::clone,
-    );
-    let zones = layers.values(
-        "sources.skydns.zones",
-        (!flags.skydns_zones.is_empty()).then(|| ("--skydns-zone", flags.skydns_zones.clone())),
-        Vec::new(),
-        zones_of,
-        |layers, file, node, path| Some(layers.parse_node(file, node, path, zones_of)?.value),
-        ToString::to_string,
-    );
-    let prefix = layers.value("sources.skydns.prefix", None, "/skydns".to_owned(), parse::not_empty, Clone::clone);
-    let limits = LeaseLimits::default();
-    let mut limit = |key: &str, default: u32| {
-        // As in CoreDNS, 0 is the default.
-        let parse = |text: &str| parse::seconds(text).map(|seconds| if seconds == 0 { default } else { seconds });
-        let show = |seconds: &u32| parse::show_duration(Duration::from_secs((*seconds).into()));
-        layers.value(&format!("sources.skydns.{key}"), None, default, parse, show)
-    };
-    let min_lease_ttl = limit("minLeaseTtl", limits.least);
-    let max_lease_ttl = limit("maxLeaseTtl", limits.greatest);
-    let username = layers.value(
-        "sources.skydns.username",
-        None,
-        None,
-        |text| parse::not_empty(text).map(Some),
-        |text| text.clone().unwrap_or_default(),
-    );
-    let mut path = |key: &str| layers.location(&format!("sources.skydns.{key}"), None);
-    let (password_file, ca, certificate, key) = (path("passwordFile"), path("ca"), path("certificate"), path("key"));
+pub(super) fn read(layers: &mut Layers<'_>, section: &schema::SkyDns, flags: &Flags) -> SkyDnsSettings {
     let settings = SkyDnsSettings {
-        endpoints,
-        zones,
-        prefix,
-        min_lease_ttl,
-        max_lease_ttl,
-        username,
-        password_file,
-        ca,
-        certificate,
-        key,
+        endpoints: layers.values(&section.endpoints, Vec::new(), list_flag("--skydns", &flags.skydns)),
+        zones: layers.values(&section.zones, Vec::new(), list_flag("--skydns-zone", &flags.skydns_zones)),
+        prefix: layers.value(&section.prefix, "/skydns".to_owned()),
+        min_lease_ttl: layers.value(&section.min_lease_ttl, LeaseLimits::default().least),
+        max_lease_ttl: layers.value(&section.max_lease_ttl, LeaseLimits::default().greatest),
+        username: layers.optional(&section.username, None),
+        password_file: layers.optional(&section.password_file, None),
+        ca: layers.optional(&section.ca, None),
+        certificate: layers.optional(&section.certificate, None),
+        key: layers.optional(&section.key, None),
     };
-    settings.check(layers);
+    settings.check(layers, section);
     settings
+}
+
+/// Parses a TTL limit. As in CoreDNS, 0 selects the default.
+pub(super) fn ttl(text: &str, default: u32) -> Result<u32, Misfit> {
+    parse::seconds(text).map(|seconds| if seconds == 0 { default } else { seconds })
 }
 
 impl SkyDnsSettings {
@@ -109,63 +79,38 @@ impl SkyDnsSettings {
         self.zones.value.iter().flat_map(|zones| &zones.apexes)
     }
 
-    /// Resets everything to the values of `running`, and adds what differed to `changed`.
-    pub(super) fn keep(&mut self, running: &Self, changed: &mut Vec<Fixed>) {
-        keep(changed, "sources.skydns.endpoints", &mut self.endpoints, &running.endpoints);
-        keep(changed, "sources.skydns.zones", &mut self.zones, &running.zones);
-        keep(changed, "sources.skydns.prefix", &mut self.prefix, &running.prefix);
-        keep(changed, "sources.skydns.minLeaseTtl", &mut self.min_lease_ttl, &running.min_lease_ttl);
-        keep(changed, "sources.skydns.maxLeaseTtl", &mut self.max_lease_ttl, &running.max_lease_ttl);
-        keep(changed, "sources.skydns.username", &mut self.username, &running.username);
-        keep(changed, "sources.skydns.passwordFile", &mut self.password_file, &running.password_file);
-        keep(changed, "sources.skydns.ca", &mut self.ca, &running.ca);
-        keep(changed, "sources.skydns.certificate", &mut self.certificate, &running.certificate);
-        keep(changed, "sources.skydns.key", &mut self.key, &running.key);
-    }
-
     /// Refuses settings that contradict each other.
-    fn check(&self, layers: &mut Layers<'_>) {
-        let mut refuse = |path: &str, origin, message: &str, help: &str| {
-            layers.refuse(&format!("sources.skydns.{path}"), origin, Misfit::new(message, help));
-        };
+    fn check(&self, layers: &mut Layers<'_>, section: &schema::SkyDns) {
         let has_endpoint = !self.endpoints.value.is_empty();
         if has_endpoint && self.zones.value.is_empty() {
             let help = "name the zones that the keys answer for: zones: [example.org], or --skydns-zone example.org";
-            refuse("zones", &self.endpoints.origin, "is missing, but endpoints is set", help);
+            layers.refuse_from(&section.zones, &self.endpoints.origin, "is missing, but endpoints is set", help);
         }
         if !has_endpoint && !self.zones.value.is_empty() {
             let help = "say where etcd is: endpoints: [http://127.0.0.1:2379], or --skydns http://127.0.0.1:2379";
-            refuse("endpoints", &self.zones.origin, "is missing, but zones is set", help);
+            layers.refuse_from(&section.endpoints, &self.zones.origin, "is missing, but zones is set", help);
         }
         if self.min_lease_ttl.value > self.max_lease_ttl.value {
             let help = "write a smaller value, or raise maxLeaseTtl";
-            refuse("minLeaseTtl", &self.min_lease_ttl.origin, "is above maxLeaseTtl", help);
+            layers.refuse_from(&section.min_lease_ttl, &self.min_lease_ttl.origin, "is above maxLeaseTtl", help);
         }
-        let pairs = [
-            (
-                "passwordFile",
+        let help = "give both or neither";
+        if self.password_file.is_set() && !self.username.is_set() {
+            layers.refuse_from(
+                &section.username,
                 &self.password_file.origin,
-                self.password_file.value.is_some(),
-                "username",
-                &self.username.origin,
-                self.username.value.is_some(),
-            ),
-            (
-                "key",
-                &self.key.origin,
-                self.key.value.is_some(),
-                "certificate",
-                &self.certificate.origin,
-                self.certificate.value.is_some(),
-            ),
-        ];
-        for (one, one_origin, has_one, other, other_origin, has_other) in pairs {
-            let (missing, present, origin) = match (has_one, has_other) {
-                (true, false) => (other, one, one_origin),
-                (false, true) => (one, other, other_origin),
-                _ => continue,
-            };
-            refuse(missing, origin, &format!("is missing, but {present} is set"), "give both or neither");
+                "is missing, but passwordFile is set",
+                help,
+            );
+        }
+        if self.username.is_set() && !self.password_file.is_set() {
+            layers.refuse_from(&section.password_file, &self.username.origin, "is missing, but username is set", help);
+        }
+        if self.key.is_set() && !self.certificate.is_set() {
+            layers.refuse_from(&section.certificate, &self.key.origin, "is missing, but key is set", help);
+        }
+        if self.certificate.is_set() && !self.key.is_set() {
+            layers.refuse_from(&section.key, &self.certificate.origin, "is missing, but certificate is set", help);
         }
     }
 }
@@ -187,7 +132,7 @@ pub fn zones_of(text: &str) -> Result<SkyDnsZones, Misfit> {
     Ok(SkyDnsZones { text, apexes })
 }
 
-fn endpoint(text: &str) -> Result<String, Misfit> {
+pub(super) fn endpoint(text: &str) -> Result<String, Misfit> {
     let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
     match rest.map(|rest| rest.trim_end_matches('/')) {
         Some(rest) if !rest.is_empty() && !rest.contains('/') => Ok(text.trim_end_matches('/').to_owned()),

@@ -7,7 +7,9 @@ use proptest::{prelude::*, test_runner::RngSeed};
 use serde_json::{from_value, json};
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn printed_values_parse_back(number in any::<u64>(), right in 0..64, left in 0..40) {

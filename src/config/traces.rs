@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use http::{Uri, uri::Scheme};
 
 use super::{
-    Fixed, keep,
     layers::{Layers, Setting},
-    parse::{self, Misfit},
+    parse::Misfit,
+    schema,
 };
 
 /// `tracing`.
@@ -22,38 +22,20 @@ pub struct TracingSettings {
 }
 
 /// Reads everything under `tracing`.
-pub(super) fn read(layers: &mut Layers<'_>) -> TracingSettings {
+pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Tracing) -> TracingSettings {
     let faults = layers.findings.len();
-    let endpoint = layers.value(
-        "tracing.endpoint",
-        None,
-        None,
-        |text| collector(text).map(Some),
-        |endpoint| endpoint.as_ref().map_or_else(String::new, ToString::to_string),
-    );
-    let ca = layers.location("tracing.ca", None);
+    let endpoint = layers.optional(&section.endpoint, None);
+    let ca = layers.optional(&section.ca, None);
     let is_encrypted = endpoint.value.as_ref().is_some_and(|endpoint| endpoint.scheme() == Some(&Scheme::HTTPS));
     if ca.value.is_some() && !is_encrypted && layers.findings.len() == faults {
-        let misfit =
-            Misfit::new("is set, but no endpoint has TLS", "begin tracing.endpoint with https://, or take this out");
-        layers.refuse("tracing.ca", &ca.origin, misfit);
+        let help = "begin tracing.endpoint with https://, or take this out";
+        layers.refuse_from(&section.ca, &ca.origin, "is set, but no endpoint has TLS", help);
     }
-    let sample =
-        layers.value("tracing.sample", None, 1, |text| parse::small(parse::positive(text)?), ToString::to_string);
-    TracingSettings { endpoint, ca, sample }
-}
-
-impl TracingSettings {
-    /// Resets everything to the values of `running`, and adds what differed to `changed`.
-    pub(super) fn keep(&mut self, running: &Self, changed: &mut Vec<Fixed>) {
-        keep(changed, "tracing.endpoint", &mut self.endpoint, &running.endpoint);
-        keep(changed, "tracing.ca", &mut self.ca, &running.ca);
-        keep(changed, "tracing.sample", &mut self.sample, &running.sample);
-    }
+    TracingSettings { endpoint, ca, sample: layers.value(&section.sample, 1) }
 }
 
 /// Scheme, host and port.
-fn collector(text: &str) -> Result<Uri, Misfit> {
+pub(super) fn collector(text: &str) -> Result<Uri, Misfit> {
     if text.contains('@') {
         return Err(Misfit::new("has credentials in it", "give them in the variable OTEL_EXPORTER_OTLP_HEADERS"));
     }

@@ -13,10 +13,10 @@ use mcdns_core::{check::nearest, dns::OwnerName};
 use mcdns_serve::{AccessList, AccessRule, Network, Secondary, TransferLimits, ZonePolicy};
 
 use super::{
-    layers::{Layers, Origin},
+    field::{Entries, Field, List},
+    layers::{Layers, join},
     parse::{self, Misfit},
-    section::{Section, present},
-    tree::{Content, Node},
+    schema,
 };
 
 /// Port of secondaries unless set.
@@ -41,94 +41,54 @@ struct Access {
 }
 
 /// Reads the policy of `serve.transfer`, for zones without their own.
-pub(super) fn read_default(layers: &mut Layers<'_>, known: &BTreeSet<OwnerName>) -> ZonePolicy {
+pub(super) fn read_default(
+    layers: &mut Layers<'_>,
+    section: &schema::Transfer,
+    known: &BTreeSet<OwnerName>,
+) -> ZonePolicy {
     let reference = |text: &str| key_reference(text, known);
-    let faults = layers.findings.len();
-    let rules = layers.file.clone().and_then(|(file, root)| {
-        let node = root.at("serve.transfer")?;
-        let mut section = Section { layers, file: &file, path: "serve.transfer".to_owned() };
-        read_rules(&mut section, node, known)
-    });
-    let keys = layers.values(
-        "serve.transfer.keys",
-        None,
-        Vec::new(),
-        reference,
-        |layers, file, node, path| Some(layers.parse_node(file, node, path, reference)?.value),
-        ToString::to_string,
-    );
-    let only_default = rules.is_none() && keys.origin == Origin::Default;
-    let loopback = if only_default { Network::LOOPBACK.to_vec() } else { Vec::new() };
-    let allow = layers.values(
-        "serve.transfer.allow",
-        None,
-        loopback,
-        network,
-        |layers, file, node, path| Some(layers.parse_node(file, node, path, network)?.value),
-        show_network,
-    );
-    let notify = layers.values(
-        "serve.transfer.notify",
-        None,
-        Vec::new(),
-        secondary,
-        |layers, file, node, path| {
-            let mut section = Section { layers, file, path: path.to_owned() };
-            read_secondary(&mut section, node, "", known)
-        },
-        show_secondary,
-    );
-    let is_default = only_default && allow.origin == Origin::Default;
+    let errors = layers.findings.len();
+    let rules = read_rules(layers, &section.rules, known);
+    let keys = layers.parse_list(&section.keys, reference);
+    let keys = layers.list_variable_or(&section.keys, keys, reference);
+    let keys = layers.finish(&section.keys, keys, Vec::new(), |keys| join(keys, ToString::to_string));
+    let by_address = rules.is_none() && !keys.is_set();
+    let allow = layers.values(&section.allow, if by_address { Network::LOOPBACK.to_vec() } else { Vec::new() }, None);
+    let notify = read_notify(layers, &section.notify, known);
+    let notify = layers.list_variable_or(&section.notify, notify, secondary);
+    let notify = layers.finish(&section.notify, notify, Vec::new(), |all| join(all, show_secondary)).value;
     let access = Access {
-        allow: (is_default || allow.origin != Origin::Default).then(|| allow.value.clone()),
-        keys: (keys.origin != Origin::Default).then(|| keys.value.clone()),
+        allow: (by_address || allow.is_set()).then_some(allow.value),
+        keys: keys.is_set().then_some(keys.value),
         rules,
     };
-    let transfer = if layers.findings.len() == faults {
-        access.list().unwrap_or_else(|(key, misfit)| {
-            let origin = if key == "keys" { &keys.origin } else { &allow.origin };
-            layers.refuse(&format!("serve.transfer.{key}"), origin, misfit);
-            None
-        })
-    } else {
-        None
-    };
-    ZonePolicy { transfer: transfer.unwrap_or_default(), notify: notify.value }
+    let access = if layers.findings.len() == errors { access.list() } else { Ok(None) };
+    let transfer = access.map_err(|(key, Misfit { message, help })| match key {
+        AccessKey::Allow => layers.refuse_from(&section.allow, &allow.origin, &message, &help),
+        AccessKey::Keys => layers.refuse_from(&section.keys, &keys.origin, &message, &help),
+        AccessKey::Rules => layers.refuse_from(&section.rules, &allow.origin, &message, &help),
+    });
+    ZonePolicy { transfer: transfer.ok().flatten().unwrap_or_default(), notify }
 }
 
 /// Reads `serve.transfer.notifySource`: at most one address of each family.
-pub(super) fn read_sources(layers: &mut Layers<'_>) -> Vec<IpAddr> {
-    const PATH: &str = "serve.transfer.notifySource";
-    let sources = layers.values(
-        PATH,
-        None,
-        Vec::new(),
-        source,
-        |layers, file, node, path| Some(layers.parse_node(file, node, path, source)?.value),
-        ToString::to_string,
-    );
-    if let Err(misfit) = one_of_each_family(&sources.value) {
-        layers.refuse(PATH, &sources.origin, misfit);
+pub(super) fn read_sources(layers: &mut Layers<'_>, section: &schema::Transfer) -> Vec<IpAddr> {
+    let sources = layers.values(&section.notify_source, Vec::new(), None);
+    if let Err(Misfit { message, help }) = one_of_each_family(&sources.value) {
+        layers.refuse_from(&section.notify_source, &sources.origin, &message, &help);
     }
     sources.value
 }
 
 /// Reads the limits of `serve.transfer`, which hold for all zones together.
-pub(super) fn read_limits(layers: &mut Layers<'_>) -> TransferLimits {
+pub(super) fn read_limits(layers: &mut Layers<'_>, section: &schema::Transfer) -> TransferLimits {
     let defaults = TransferLimits::default();
-    let octets = |octets: u64| usize::try_from(octets).unwrap_or(usize::MAX);
-    let show = |octets: &u64| parse::show_size(*octets);
-    let concurrent =
-        layers.value("serve.transfer.concurrent", None, defaults.concurrent, parse::positive, ToString::to_string);
-    let changes =
-        layers.value("serve.transfer.history.changes", None, defaults.differences, parse::count, ToString::to_string);
-    let zone_size = layers.value("serve.transfer.history.zoneSize", None, defaults.octets as u64, parse::size, show);
-    let memory = layers.value("serve.transfer.history.memory", None, defaults.total_octets as u64, parse::size, show);
+    let clamp = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
     TransferLimits {
-        differences: changes.value,
-        octets: octets(zone_size.value),
-        total_octets: octets(memory.value),
-        concurrent: concurrent.value,
+        concurrent: layers.value(&section.concurrent, defaults.concurrent).value,
+        differences: layers.value(&section.history.changes, defaults.differences).value,
+        octets: clamp(layers.value(&section.history.zone_size, defaults.octets as u64).value),
+        total_octets: clamp(layers.value(&section.history.memory, defaults.total_octets as u64).value),
     }
 }
 
@@ -142,66 +102,58 @@ pub(super) fn with_sources(notify: &[Secondary], sources: &[IpAddr]) -> Vec<Seco
     notify.iter().map(with_source).collect()
 }
 
-/// Reads `transfer` of the zone that `section` stands for.
-pub(super) fn read(section: &mut Section<'_, '_>, zone: &Node, known: &BTreeSet<OwnerName>) -> TransferSettings {
-    let Some(node) = present(zone, "transfer") else { return TransferSettings::default() };
-    let faults = section.layers.findings.len();
-    let inner = format!("{}.transfer", section.path);
-    let mut section = Section { layers: section.layers, file: section.file, path: inner };
-    let access = Access {
-        allow: section.list(node, "allow", network),
-        keys: section.list(node, "keys", |text| key_reference(text, known)),
-        rules: read_rules(&mut section, node, known),
-    };
-    let line = |key: &str| present(node, key).map_or(node.line, |node| node.line);
-    if let Some(allow) = &access.allow {
-        section.row("allow", join(allow, show_network), line("allow"));
-    }
-    if let Some(keys) = &access.keys {
-        section.row("keys", join(keys, ToString::to_string), line("keys"));
-    }
-    let notify = present(node, "notify").map(|list| {
-        let mut notify = Vec::new();
-        for (index, item) in list.values().iter().enumerate() {
-            notify.extend(read_secondary(&mut section, item, &format!("notify[{index}]"), known));
-        }
-        section.row("notify", join(&notify, show_secondary), list.line);
-        notify
+/// Reads `transfer` of one zone.
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    section: &schema::ZoneTransfer,
+    known: &BTreeSet<OwnerName>,
+) -> TransferSettings {
+    let errors = layers.findings.len();
+    let rules = read_rules(layers, &section.rules, known);
+    let allow = layers.parse_list(&section.allow, network);
+    let allow = allow.inspect(|all| layers.row(&section.allow, join(all, show_network)));
+    let keys = layers.parse_list(&section.keys, |text| key_reference(text, known));
+    let keys = keys.inspect(|all| layers.row(&section.keys, join(all, ToString::to_string)));
+    let notify = read_notify(layers, &section.notify, known);
+    let notify = notify.inspect(|all| layers.row(&section.notify, join(all, show_secondary)));
+    let sources = layers.parse_list(&section.notify_source, source).inspect(|all| {
+        layers.row(&section.notify_source, join(all, ToString::to_string));
+        layers.check(&section.notify_source, one_of_each_family(all));
     });
-    let sources = section.list(node, "notifySource", source);
-    if let Some(sources) = &sources {
-        section.row("notifySource", join(sources, ToString::to_string), line("notifySource"));
-        if let Err(misfit) = one_of_each_family(sources) {
-            section.refuse(present(node, "notifySource").unwrap_or(node), "notifySource", misfit);
-        }
-    }
-    // A list that is incomplete because of a fault must not cause another.
-    if section.layers.findings.len() > faults {
+    // A list that is incomplete because of an error must not cause another.
+    if layers.findings.len() > errors {
         return TransferSettings::default();
     }
-    let access = access.list().unwrap_or_else(|(key, misfit)| {
-        section.refuse(present(node, key).unwrap_or(node), key, misfit);
-        None
+    let access = Access { allow, keys, rules }.list().unwrap_or_else(|(key, misfit)| match key {
+        AccessKey::Allow => layers.check(&section.allow, Err(misfit)),
+        AccessKey::Keys => layers.check(&section.keys, Err(misfit)),
+        AccessKey::Rules => layers.check(&section.rules, Err(misfit)),
     });
     TransferSettings { access, notify, sources }
 }
 
+enum AccessKey {
+    Allow,
+    Keys,
+    Rules,
+}
+
 impl Access {
     /// The access list; none if nothing is set. The error names the key that is wrong.
-    fn list(self) -> Result<Option<AccessList>, (&'static str, Misfit)> {
+    fn list(self) -> Result<Option<AccessList>, (AccessKey, Misfit)> {
         let rules = match (self.rules, self.allow, self.keys) {
             (Some(rules), None, None) => rules,
             (Some(_), ..) => {
                 let help = "write {allow: […], keys: […]} into the list of rules";
-                return Err(("rules", Misfit::new("cannot be combined with allow or keys", help)));
+                return Err((AccessKey::Rules, Misfit::new("cannot be combined with allow or keys", help)));
             }
             (None, None, None) => return Ok(None),
             (None, _, Some(keys)) if keys.is_empty() => {
-                return Err(("keys", Misfit::new("is empty", "name a key, or remove it")));
+                return Err((AccessKey::Keys, Misfit::new("is empty", "name a key, or remove it")));
             }
             (None, Some(allow), Some(_)) if allow.is_empty() => {
                 let help = "remove it to accept the keys from any address, or name addresses";
-                return Err(("allow", Misfit::new("is empty, but both allow and keys must match", help)));
+                return Err((AccessKey::Allow, Misfit::new("is empty, but both allow and keys must match", help)));
             }
             // `allow: []` means nobody.
             (None, Some(allow), None) if allow.is_empty() => Vec::new(),
@@ -213,72 +165,58 @@ impl Access {
     }
 }
 
-fn read_rules(section: &mut Section<'_, '_>, node: &Node, known: &BTreeSet<OwnerName>) -> Option<Vec<AccessRule>> {
-    let list = present(node, "rules")?;
-    let mut rules = Vec::new();
-    let outer = section.path.clone();
-    for (index, item) in list.items().iter().enumerate() {
-        let path = format!("{outer}.rules[{index}]");
-        let mut section = Section { layers: section.layers, file: section.file, path };
-        let faults = section.layers.findings.len();
-        let networks = section.list(item, "allow", network).unwrap_or_default();
-        let keys = section.list(item, "keys", |text| key_reference(text, known)).unwrap_or_default();
-        let whole = section.layers.findings.len() == faults && matches!(item.content, Content::Map(_));
-        if whole && networks.is_empty() && keys.is_empty() {
-            let misfit = Misfit::new("would let everyone in", "name addresses in allow, or keys, or both");
-            section.refuse(item, "", misfit);
+fn read_rules(
+    layers: &mut Layers<'_>,
+    field: &Field<List<schema::Rule>>,
+    known: &BTreeSet<OwnerName>,
+) -> Option<Vec<AccessRule>> {
+    let mut rules = layers.has(field).then(Vec::new)?;
+    for rule in field.iter() {
+        let errors = layers.findings.len();
+        let networks = layers.parse_list(&rule.allow, network).unwrap_or_default();
+        let keys = layers.parse_list(&rule.keys, |text| key_reference(text, known)).unwrap_or_default();
+        if layers.findings.len() == errors && layers.is_mapping(rule) && networks.is_empty() && keys.is_empty() {
+            layers.refuse(rule, "would let everyone in", "name addresses in allow, or keys, or both");
         }
         rules.push(AccessRule { networks, keys });
     }
-    section.row("rules", join(&rules, show_rule), list.line);
+    layers.row(field, join(&rules, show_rule));
     Some(rules)
+}
+
+fn read_notify(
+    layers: &mut Layers<'_>,
+    field: &Field<Entries<schema::Notify>>,
+    known: &BTreeSet<OwnerName>,
+) -> Option<Vec<Secondary>> {
+    layers.has(field).then(|| field.items().iter().filter_map(|entry| read_secondary(layers, entry, known)).collect())
 }
 
 /// A server to notify: an address alone, or a mapping with a key.
 fn read_secondary(
-    section: &mut Section<'_, '_>,
-    node: &Node,
-    key: &str,
+    layers: &mut Layers<'_>,
+    entry: &Field<schema::Notify>,
     known: &BTreeSet<OwnerName>,
 ) -> Option<Secondary> {
-    if matches!(node.content, Content::Scalar(_)) {
-        return section.scalar(node, key, secondary).map(|(secondary, _)| secondary);
+    if !layers.is_mapping(entry) {
+        return layers.parse_with(entry, secondary);
     }
-    let inner = |part: &str| if key.is_empty() { part.to_owned() } else { format!("{key}.{part}") };
-    let Some(address) = present(node, "address") else {
-        if matches!(node.content, Content::Map(_)) {
-            let misfit = Misfit::new("has no address", "write {address: 192.0.2.53, key: transfer-key}");
-            section.refuse(node, key, misfit);
-        }
-        return None;
-    };
-    let address = section.scalar(address, &inner("address"), secondary);
-    let signed = present(node, "key");
-    let name = signed.and_then(|node| section.scalar(node, &inner("key"), |text| key_reference(text, known)));
-    if signed.is_some() && name.is_none() {
+    if !layers.has(&entry.address) {
+        layers.refuse(entry, "has no address", "write {address: 192.0.2.53, key: transfer-key}");
         return None;
     }
-    let from = present(node, "source");
-    let own = from.and_then(|node| section.scalar(node, &inner("source"), source));
-    if from.is_some() && own.is_none() {
-        return None;
+    let key = layers.parse_with(&entry.key, |text| key_reference(text, known));
+    let source = layers.parse(&entry.source);
+    let address = layers.parse(&entry.address)?.address;
+    if let Some(source) = source.filter(|source| source.is_ipv4() != address.is_ipv4()) {
+        let message = format!("`{source}` and {address} are of different families");
+        layers.refuse(&entry.source, &message, "use an address of the same family");
     }
-    let (secondary, own) = (address?.0, own.map(|(own, _)| own));
-    if let (Some(place), Some(own)) = (from, own)
-        && own.is_ipv4() != secondary.address.is_ipv4()
-    {
-        let misfit = Misfit::new(
-            format!("`{own}` and {} are of different families", secondary.address),
-            "use an address of the same family",
-        );
-        section.refuse(place, &inner("source"), misfit);
-        return None;
-    }
-    Some(Secondary { key: name.map(|(name, _)| name), source: own, ..secondary })
+    Some(Secondary { address, key, source })
 }
 
 /// `192.0.2.53`, `192.0.2.53:5300`, `2001:db8::53`, `[2001:db8::53]:5300`.
-fn secondary(text: &str) -> Result<Secondary, Misfit> {
+pub(super) fn secondary(text: &str) -> Result<Secondary, Misfit> {
     let parsed = text.parse::<IpAddr>().map(|address| SocketAddr::new(address, DNS_PORT));
     let address = parsed.or_else(|_| text.parse::<SocketAddr>()).map_err(|_| {
         let help = "write 192.0.2.53, or with a port other than 53: 192.0.2.53:5300, [2001:db8::53]:5300";
@@ -291,7 +229,7 @@ fn secondary(text: &str) -> Result<Secondary, Misfit> {
 }
 
 /// An address to send from.
-fn source(text: &str) -> Result<IpAddr, Misfit> {
+pub(super) fn source(text: &str) -> Result<IpAddr, Misfit> {
     let address = parse::address(text)?;
     if address.is_unspecified() || address.is_multicast() {
         let misfit = format!("`{text}` is not an address that messages can be sent from");
@@ -310,7 +248,7 @@ fn one_of_each_family(sources: &[IpAddr]) -> Result<(), Misfit> {
 }
 
 /// `192.0.2.1`, `192.0.2.0/24`, `2001:db8::/32`.
-fn network(text: &str) -> Result<Network, Misfit> {
+pub(super) fn network(text: &str) -> Result<Network, Misfit> {
     const HELP: &str = "write an address or a prefix: 192.0.2.1, 192.0.2.0/24, 2001:db8::/32";
     let misfit = || Misfit::new(format!("`{text}` is neither an address nor a prefix"), HELP);
     if text == "any" {
@@ -363,7 +301,7 @@ fn key_reference(text: &str, known: &BTreeSet<OwnerName>) -> Result<OwnerName, M
     })
 }
 
-fn show_network(network: &Network) -> String {
+pub(super) fn show_network(network: &Network) -> String {
     let whole = if network.address.is_ipv4() { 32 } else { 128 };
     if network.prefix == whole {
         network.address.to_string()
@@ -372,7 +310,7 @@ fn show_network(network: &Network) -> String {
     }
 }
 
-fn show_secondary(secondary: &Secondary) -> String {
+pub(super) fn show_secondary(secondary: &Secondary) -> String {
     let address = secondary.address;
     let key = secondary.key.as_ref().map_or_else(String::new, |key| format!(" ({key})"));
     let source = secondary.source.map_or_else(String::new, |source| format!(" from {source}"));
@@ -387,10 +325,6 @@ fn show_rule(rule: &AccessRule) -> String {
         (false, true) => format!("({networks})"),
         _ => format!("with ({keys})"),
     }
-}
-
-fn join<T>(items: &[T], show: impl Fn(&T) -> String) -> String {
-    items.iter().map(show).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 
 use std::{fmt, ops::Range, sync::Arc};
 
-use mcdns_core::check::{Finding, FindingCode, Place};
+use mcdns_core::check::{Finding, FindingCode};
 use serde::{
     Deserialize, Deserializer,
     de::{self, MapAccess, SeqAccess, Visitor},
@@ -100,13 +100,14 @@ impl Node {
         }
     }
 
-    /// The node under a path of keys separated by dots, through mappings only.
-    pub(super) fn at(&self, path: &str) -> Option<&Self> {
-        path.split('.').try_fold(self, Self::child).filter(|node| node.content != Content::Nothing)
+    /// Line and column.
+    pub(super) fn position(&self) -> (u32, u32) {
+        (self.line, self.column)
     }
 
-    pub(super) fn place(&self, file: &Arc<str>) -> Place {
-        Place { file: file.clone(), line: self.line, column: self.column }
+    /// The text of a scalar.
+    pub(super) fn text(&self) -> Option<&str> {
+        if let Content::Scalar(text) = &self.content { Some(text) } else { None }
     }
 
     /// True for what YAML takes for a number or a truth value.

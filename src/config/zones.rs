@@ -8,11 +8,11 @@ use mcdns_core::{
 };
 
 use super::{
-    layers::Layers,
+    field::Field,
+    layers::{Layers, join},
     parse::{self, Misfit},
-    section::Section,
+    schema,
     transfer::{self, TransferSettings},
-    tree::{Content, Node},
 };
 
 /// One zone.
@@ -49,16 +49,17 @@ impl ZoneSettings {
 }
 
 /// Reads all zones, which may refer to `keys`; zones with faults are reported and left out.
-pub(super) fn read(layers: &mut Layers<'_>, keys: &BTreeSet<OwnerName>) -> Vec<ZoneSettings> {
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    entries: &[Field<schema::Zone>],
+    keys: &BTreeSet<OwnerName>,
+) -> Vec<ZoneSettings> {
     let mut zones: Vec<ZoneSettings> = Vec::new();
-    let Some((file, root)) = layers.file.clone() else { return zones };
-    let items = root.at("serve.zones").map(Node::items).unwrap_or_default();
-    for (index, node) in items.iter().enumerate() {
-        let mut section = Section { layers, file: &file, path: format!("serve.zones[{index}]") };
-        let Some(zone) = read_zone(&mut section, node, keys) else { continue };
+    for entry in entries {
+        let Some(zone) = read_zone(layers, entry, keys) else { continue };
         if zones.iter().any(|other| other.apex == zone.apex) {
             let misfit = Misfit::new(format!("`{}` is listed twice", zone.apex), "keep one of them");
-            layers.refuse_node(&file, node, &format!("serve.zones[{index}].apex"), misfit);
+            layers.refuse_at(&entry.apex, entry, misfit);
         } else {
             zones.push(zone);
         }
@@ -66,73 +67,33 @@ pub(super) fn read(layers: &mut Layers<'_>, keys: &BTreeSet<OwnerName>) -> Vec<Z
     zones
 }
 
-fn read_zone(section: &mut Section<'_, '_>, node: &Node, keys: &BTreeSet<OwnerName>) -> Option<ZoneSettings> {
-    let Some(apex) = node.child("apex").filter(|apex| apex.content != Content::Nothing) else {
-        // The schema has refused anything but a mapping.
-        if matches!(node.content, Content::Map(_)) {
-            section.refuse(node, "apex", Misfit::new("is missing", "write the name of the zone: apex: example.com"));
-        }
-        return None;
+fn read_zone(layers: &mut Layers<'_>, zone: &Field<schema::Zone>, keys: &BTreeSet<OwnerName>) -> Option<ZoneSettings> {
+    if layers.is_mapping(zone) && !layers.has(&zone.apex) {
+        layers.refuse(&zone.apex, "is missing", "write the name of the zone: apex: example.com");
+    }
+    let (apex, file) = (layers.file_value(&zone.apex)?, layers.file_value(&zone.file));
+    let name_servers: Vec<_> = zone.name_servers.iter().filter_map(|entry| read_name_server(layers, entry)).collect();
+    if let Some(node) = layers.node(&zone.name_servers) {
+        let path = layers.path(&zone.name_servers).to_owned();
+        layers.row_path(path, node.line, join(&name_servers, show_name_server));
+    }
+    let soa = SoaOptions {
+        contact: layers.file_value(&zone.soa.contact),
+        refresh: layers.file_value(&zone.soa.refresh),
+        retry: layers.file_value(&zone.soa.retry),
+        expire: layers.file_value(&zone.soa.expire),
+        negative_ttl: layers.file_value(&zone.soa.negative_ttl),
     };
-    let (apex, line) = section.scalar(apex, "apex", parse::apex)?;
-    section.row("apex", apex.to_string(), line);
-    let mut zone = ZoneSettings::new(apex);
-    let not_empty_path = |text: &str| parse::not_empty(text).map(PathBuf::from);
-    if let Some((file, line)) = node.child("file").and_then(|node| section.scalar(node, "file", not_empty_path)) {
-        section.row("file", file.display().to_string(), line);
-        zone.file = Some(file);
-    }
-    if let Some(servers) = node.child("nameServers") {
-        for (index, server) in servers.items().iter().enumerate() {
-            zone.name_servers.extend(read_name_server(section, server, &format!("nameServers[{index}]")));
-        }
-        let shown: Vec<_> = zone.name_servers.iter().map(show_name_server).collect();
-        section.row("nameServers", shown.join(", "), servers.line);
-    }
-    read_soa(section, node, &mut zone.soa);
-    zone.transfer = transfer::read(section, node, keys);
-    Some(zone)
+    Some(ZoneSettings { apex, file, name_servers, soa, transfer: transfer::read(layers, &zone.transfer, keys) })
 }
 
-fn read_name_server(section: &mut Section<'_, '_>, node: &Node, key: &str) -> Option<NameServer> {
-    let Some(name) = node.child("name") else {
-        if matches!(node.content, Content::Map(_)) {
-            let misfit = Misfit::new("is missing", "write {name: ns1.example.com, addresses: [192.0.2.1]}");
-            section.refuse(node, &format!("{key}.name"), misfit);
-        }
-        return None;
-    };
-    let name = section.scalar(name, &format!("{key}.name"), parse::host_name);
-    let mut addresses = Vec::new();
-    let items = node.child("addresses").map(Node::items).unwrap_or_default();
-    for (index, item) in items.iter().enumerate() {
-        let address = section.scalar(item, &format!("{key}.addresses[{index}]"), parse::address);
-        addresses.extend(address.map(|(address, _)| address));
+fn read_name_server(layers: &mut Layers<'_>, entry: &Field<schema::NameServer>) -> Option<NameServer> {
+    if layers.is_mapping(entry) && layers.node(&entry.name).is_none() {
+        layers.refuse(&entry.name, "is missing", "write {name: ns1.example.com, addresses: [192.0.2.1]}");
     }
-    Some(NameServer { name: name?.0, addresses })
-}
-
-fn read_soa(section: &mut Section<'_, '_>, node: &Node, soa: &mut SoaOptions) {
-    let Some(node) = node.child("soa") else { return };
-    if let Some((contact, line)) =
-        node.child("contact").and_then(|node| section.scalar(node, "soa.contact", parse::mailbox))
-    {
-        section.row("soa.contact", contact.to_string(), line);
-        soa.contact = Some(contact);
-    }
-    let numbers = [
-        ("refresh", &mut soa.refresh),
-        ("retry", &mut soa.retry),
-        ("expire", &mut soa.expire),
-        ("negativeTtl", &mut soa.negative_ttl),
-    ];
-    for (key, target) in numbers {
-        let Some(value) = node.child(key) else { continue };
-        if let Some((seconds, line)) = section.scalar(value, &format!("soa.{key}"), parse::seconds) {
-            section.row(&format!("soa.{key}"), seconds.to_string(), line);
-            *target = Some(seconds);
-        }
-    }
+    let is_list = layers.text(&entry.addresses).is_none();
+    let addresses = if is_list { layers.parse_list(&entry.addresses, parse::address) } else { None };
+    Some(NameServer { name: layers.parse(&entry.name)?, addresses: addresses.unwrap_or_default() })
 }
 
 fn show_name_server(server: &NameServer) -> String {

@@ -1,0 +1,180 @@
+//! The formats of scalar settings: how each is parsed, printed and described in the JSON Schema.
+
+use std::{
+    borrow::Cow,
+    net::{IpAddr, SocketAddr},
+    num::NonZeroU32,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use mcdns_core::{
+    dns::OwnerName,
+    model::LabelOperator,
+    plan::{ManagerId, Policy},
+    records::{EmptyLevels, StatusEntries},
+};
+use mcdns_serve::{Algorithm, COOKIE_SECRET, CookieSecrets, LineFormat, Network, Secondary};
+use mcdns_skydns::LeaseLimits;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Deserialize;
+
+use crate::{
+    HealthMode, LOG_FORMATS, OWN_GROUP, SkyDnsZones, UserSettings, keys, kubernetes, listeners,
+    parse::{self, Misfit},
+    publish, server, skydns, traces, transfer,
+};
+
+/// The syntax of a scalar setting.
+pub(crate) trait Format {
+    type Value;
+
+    fn parse(text: &str) -> Result<Self::Value, Misfit>;
+
+    /// The value as `mcdns settings` prints it.
+    fn show(value: &Self::Value) -> String;
+}
+
+/// Declares formats as `Name: Value = schema, parser, printer;`.
+macro_rules! formats {
+    ($($name:ident: $value:ty = $schema:expr, $parse:expr, $show:expr;)*) => {$(
+        #[derive(Deserialize)]
+        pub(crate) struct $name;
+
+        impl Format for $name {
+            type Value = $value;
+            fn parse(text: &str) -> Result<$value, Misfit> { apply(text, $parse) }
+            fn show(value: &$value) -> String { apply(value, $show) }
+        }
+
+        impl JsonSchema for $name {
+            fn schema_name() -> Cow<'static, str> { stringify!($name).into() }
+            fn json_schema(_: &mut SchemaGenerator) -> Schema { $schema }
+        }
+    )*};
+}
+
+/// Declares formats from tables of words and their values.
+macro_rules! choices {
+    ($($name:ident: $value:ty = $words:expr;)*) => {
+        formats! {$(
+            $name: $value = json_schema!({"enum": $words.map(|(word, _)| word)}), |text| parse::word(text, &$words),
+                |value| $words.iter().find(|(_, known)| known == value).map_or("", |(word, _)| word).to_owned();
+        )*}
+    };
+}
+
+formats! {
+    Version: String = json_schema!({"enum": [1, "1"]}), crate::version, display;
+    Text: String = text(), parse::not_empty, display;
+    AnyText: String = text(), |text| Ok(text.to_owned()), display;
+    ShortText: String = text(), server::character_string, display;
+    Secret: String = text(), AnyText::parse, hidden;
+    Switch: bool = json_schema!({"type": ["boolean", "string"]}), parse::switch, display;
+
+    Count: usize = number(), parse::count, display;
+    Positive: usize = number(), parse::positive, display;
+    Threshold: u32 = number(), |text| parse::small(parse::positive(text)?), display;
+    Sample: NonZeroU32 = number(), server::sample, display;
+    Rate: u32 = number(), server::rate, display;
+    Workers: usize = number(), server::workers, display;
+    Payload: u16 = number(), listeners::payload, display;
+    Ipv4Prefix: u8 = number(), |text| server::prefix(text, 32), display;
+    Ipv6Prefix: u8 = number(), |text| server::prefix(text, 128), display;
+    Size: u64 = quantity(r"^[0-9]+\s*([KMG]iB)?\s*$"), parse::size, |size| parse::show_size(*size);
+
+    Time: Duration = duration(), parse::duration, |time| parse::show_duration(*time);
+    Interval: Duration = duration(), kubernetes::some_time, Time::show;
+    LeaseTime: Duration = duration(), kubernetes::lease_duration, Time::show;
+    IdleTime: Duration = duration(), listeners::idle_time, Time::show;
+    Seconds: u32 = seconds(), parse::seconds, display;
+    MinTtl: u32 = seconds(), |text| skydns::ttl(text, LeaseLimits::default().least), MaxTtl::show;
+    MaxTtl: u32 = seconds(), |text| skydns::ttl(text, LeaseLimits::default().greatest),
+        |ttl| parse::show_duration(Duration::from_secs((*ttl).into()));
+
+    FilePath: PathBuf = text(), |text| parse::not_empty(text).map(PathBuf::from), path;
+    NewPath: PathBuf = text(), server::path, path;
+    LogPath: PathBuf = text(), server::log_path, path;
+    Certificate: PathBuf = text(), |text| listeners::pem_file(text, "CERTIFICATE-----", "certificate"), path;
+    PrivateKey: PathBuf = text(), |text| listeners::pem_file(text, "PRIVATE KEY-----", "private key"), path;
+
+    Socket: SocketAddr = text(), parse::socket_address, display;
+    Ip: IpAddr = text(), parse::address, display;
+    Advertised: IpAddr = text(), crate::advertised_address, display;
+    SourceIp: IpAddr = text(), transfer::source, display;
+    Cidr: Network = text(), transfer::network, transfer::show_network;
+    NotifyTarget: Secondary = text(), transfer::secondary, transfer::show_secondary;
+    EtcdUrl: String = text(), skydns::endpoint, display;
+    Collector: http::Uri = text(), traces::collector, display;
+    HttpPath: String = text(), listeners::http_path, display;
+
+    Apex: OwnerName = text(), parse::apex, display;
+    HostName: OwnerName = text(), parse::host_name, display;
+    Mailbox: OwnerName = text(), parse::mailbox, display;
+    KeyName: OwnerName = text(), keys::key_name, display;
+    SkyDnsZone: SkyDnsZones = text(), skydns::zones_of, display;
+    Manager: ManagerId = text(), publish::manager, display;
+    DestinationName: String = text(), publish::name, display;
+    User: UserSettings = text(), server::user, server::show_user;
+    Nsid: Box<[u8]> = text(), server::nsid, |bytes| server::show_nsid(bytes);
+    KeyAlgorithm: (&'static str, Algorithm, usize) = text(), keys::algorithm, |(name, ..)| display(name);
+    CookieSecret: [u8; COOKIE_SECRET] = text(), server::cookie_secret, hidden;
+    CookieFile: (String, CookieSecrets) = text(), |text| Ok((text.to_owned(), server::secret_file(text)?)),
+        |(path, _)| path.clone();
+}
+
+choices! {
+    Mode: HealthMode = [("auto", HealthMode::Auto), ("own", HealthMode::Own), ("observe", HealthMode::Observe)];
+    Fallback: EmptyLevels = [("climb", EmptyLevels::Climb), ("omit", EmptyLevels::Omit)];
+    StatusFilter: StatusEntries = [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
+    Emptying: bool = [("hold", false), ("allow", true)];
+    LogFormat: LineFormat = LOG_FORMATS;
+    LogLevel: &'static str = ["error", "warn", "info", "debug", "trace"].map(|level| (level, level));
+    // Only these groups have the kind DNSEndpoint.
+    Group: &'static str = [OWN_GROUP, "externaldns.k8s.io"].map(|group| (group, group));
+    Protocol: listeners::Transport = listeners::TRANSPORTS;
+    PublishPolicy: Policy =
+        [("sync", Policy::Sync), ("upsert-only", Policy::UpsertOnly), ("create-only", Policy::CreateOnly)];
+    Operator: LabelOperator = [
+        ("In", LabelOperator::In), ("NotIn", LabelOperator::NotIn),
+        ("Exists", LabelOperator::Exists), ("DoesNotExist", LabelOperator::DoesNotExist),
+    ];
+}
+
+/// Lets the compiler infer the argument types of the closures in the tables.
+fn apply<T, U>(argument: T, function: impl FnOnce(T) -> U) -> U {
+    function(argument)
+}
+
+fn display(value: &impl ToString) -> String {
+    value.to_string()
+}
+
+fn path(path: &impl AsRef<Path>) -> String {
+    path.as_ref().display().to_string()
+}
+
+fn hidden<T>(_: &T) -> String {
+    "(hidden)".to_owned()
+}
+
+/// Text is read as written, even where YAML sees a number or a boolean.
+fn text() -> Schema {
+    json_schema!({"type": ["string", "number", "boolean"]})
+}
+
+fn quantity(pattern: &str) -> Schema {
+    json_schema!({"type": ["integer", "string"], "minimum": 0, "pattern": pattern})
+}
+
+fn number() -> Schema {
+    quantity(r"^\+?[0-9]+$")
+}
+
+fn seconds() -> Schema {
+    quantity(r"^\+?([0-9]+|([0-9]+(ms|[smhd]))+)$")
+}
+
+fn duration() -> Schema {
+    json_schema!({"anyOf": [{"type": "string", "pattern": r"^(0|\+?([0-9]+(ms|[smhd]))+)$"}, {"enum": [0, null]}]})
+}
