@@ -103,7 +103,7 @@ fn read_destination(layers: &mut Layers<'_>, entry: &Field<schema::Destination>)
     }
     if !layers.has(&entry.zones) {
         layers.refuse(&entry.zones, "is missing", "write the apexes: zones: [example.com]");
-    } else if entry.zones.items().is_empty() && !layers.is_mapping(&entry.zones) {
+    } else if !entry.zones.items().iter().any(|zone| layers.has(zone)) && !layers.is_mapping(&entry.zones) {
         layers.refuse(&entry.zones, "is empty", "write the apexes, or take the entry out");
     }
     let name = layers.file_value(&entry.name);

@@ -497,3 +497,16 @@ fn kubernetes_is_mentioned_by_anything_that_is_said_about_it() {
     assert!(mentioned("", &[("MCDNS_SOURCES_KUBERNETES_HEALTH_MODE", "own")], &none));
     assert!(mentioned("", &[], &Flags { context: Some("host".to_owned()), ..none }));
 }
+
+#[test]
+fn an_empty_list_item_neither_admits_everyone_nor_drops_a_publisher() {
+    assert!(refused("version: 1\nserve: {transfer: {rules: [null]}}").contains("would let everyone in"));
+    let error = refused("version: 1\npublish: {manager: prod, to: [{name: a, zones: [null], memory: {}}]}");
+    assert!(error.contains("publish.to[0].zones: is empty"), "{error}");
+}
+
+#[test]
+fn a_single_name_server_address_needs_no_list() {
+    let text = "version: 1\nserve: {zones: [{apex: a.test, nameServers: [{name: ns.a.test, addresses: 192.0.2.1}]}]}";
+    assert_eq!(plain(text).unwrap().zones[0].name_servers[0].addresses, [std::net::IpAddr::from([192, 0, 2, 1])]);
+}

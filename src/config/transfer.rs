@@ -175,7 +175,11 @@ fn read_rules(
         let errors = layers.findings.len();
         let networks = layers.parse_list(&rule.allow, network).unwrap_or_default();
         let keys = layers.parse_list(&rule.keys, |text| key_reference(text, known)).unwrap_or_default();
-        if layers.findings.len() == errors && layers.is_mapping(rule) && networks.is_empty() && keys.is_empty() {
+        if layers.findings.len() == errors
+            && (layers.is_mapping(rule) || !layers.has(rule))
+            && networks.is_empty()
+            && keys.is_empty()
+        {
             layers.refuse(rule, "would let everyone in", "name addresses in allow, or keys, or both");
         }
         rules.push(AccessRule { networks, keys });

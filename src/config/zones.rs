@@ -91,8 +91,7 @@ fn read_name_server(layers: &mut Layers<'_>, entry: &Field<schema::NameServer>) 
     if layers.is_mapping(entry) && layers.node(&entry.name).is_none() {
         layers.refuse(&entry.name, "is missing", "write {name: ns1.example.com, addresses: [192.0.2.1]}");
     }
-    let is_list = layers.text(&entry.addresses).is_none();
-    let addresses = if is_list { layers.parse_list(&entry.addresses, parse::address) } else { None };
+    let addresses = layers.parse_list(&entry.addresses, parse::address);
     Some(NameServer { name: layers.parse(&entry.name)?, addresses: addresses.unwrap_or_default() })
 }
 
