@@ -150,22 +150,27 @@ pub(crate) fn open(listener: &Listener, workers: usize, inherited: &mut Inherite
 
 fn open_both(address: SocketAddr, workers: usize) -> Result<Opened, BindError> {
     let (tcp, address, first) = bind_both(address)?;
-    // Closed just before the sockets that share the port are opened.
-    drop(first);
-    let udp = shared_udp_sockets(address, workers)?;
+    let udp = share(first, address, workers)?;
     Ok(Opened { address, udp, udp_sockets: workers, tcp: Some(tcp), quic: Vec::new() })
 }
 
 /// Opens a socket for each thread. A predecessor still has its own on the same port.
 fn open_quic(address: SocketAddr, threads: usize, alone: bool) -> Result<(Vec<UdpSocket>, SocketAddr), BindError> {
     let refused = |source| refused(address, "UDP", source);
-    let found = if alone {
-        // Closed just before the sockets that share the port are opened.
-        udp_socket(address, false).and_then(|first| first.local_addr()).map_err(refused)?
-    } else {
-        address
-    };
-    Ok((shared_udp_sockets(found, threads)?, found))
+    if !alone {
+        return Ok((shared_udp_sockets(address, threads)?, address));
+    }
+    let first = udp_socket(address, false).map_err(refused)?;
+    let found = first.local_addr().map_err(refused)?;
+    Ok((share(first, found, threads)?, found))
+}
+
+/// Opens further sockets on the port that `first` has bound exclusively. Closing `first` instead would not free the port
+/// while another thread starts a child process, and would let others take it.
+fn share(first: UdpSocket, address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
+    sockopt::set_socket_reuseport(&first, true).map_err(|error| refused(address, "UDP", error.into()))?;
+    let others = shared_udp_sockets(address, workers.saturating_sub(1))?;
+    Ok([first].into_iter().chain(others).collect())
 }
 
 fn shared_udp_sockets(address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
@@ -269,6 +274,13 @@ fn advice(error: &io::Error) -> &'static str {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_port_is_shared_although_a_child_has_a_copy_of_the_first_socket() {
+        let (_tcp, address, first) = bind_both((Ipv4Addr::LOCALHOST, 0).into()).expect("a port");
+        let _inherited = first.try_clone().expect("a copy");
+        assert_eq!(share(first, address, 3).expect("sockets").len(), 3);
+    }
 
     #[test]
     fn what_is_said_of_a_path_by_icmp_makes_no_fragments() {
