@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Result, bail};
 use mcdns_admin::Admin;
 use mcdns_core::check::Finding;
-use mcdns_runtime::{Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, State, open_state};
+use mcdns_runtime::{Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, SourceId, State, open_state};
 
 use crate::{
     settings::{Origin, Settings},
@@ -52,7 +52,10 @@ impl Builder {
 
 /// The findings for the start-up summary. Those about the settings are printed earlier.
 pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Finding> {
-    let mut findings = state.findings();
+    // The initial review has just computed the findings of the engine.
+    let all = state.source_findings().chain(state.findings_of(SourceId::ENGINE));
+    let mut findings: Vec<Finding> = all.cloned().map(Finding::from).collect();
+    findings.sort();
     findings.retain(|finding| !settings.warnings.contains(finding));
     findings.dedup();
     findings
