@@ -47,7 +47,7 @@ use crate::host::Host;
 
 /// Longest duration of a lease. A follower waits no longer for any holder: an hour written by mistake must not stop
 /// writing for an hour. So no replica may count on more either.
-pub const LONGEST_DURATION: Duration = Duration::from_mins(2);
+pub const LONGEST_DURATION: Duration = mcdns_config::LONGEST_LEASE;
 
 /// How long releasing the lease may take. After that the process goes on, and the others wait until the lease expires.
 const RELEASE_LIMIT: Duration = Duration::from_secs(3);
