@@ -21,4 +21,5 @@ pub mod model;
 pub mod plan;
 pub mod records;
 pub mod steering;
+pub mod text;
 pub mod units;
