@@ -6,6 +6,7 @@ mod neutral;
 mod observation;
 mod placement;
 mod reference;
+mod routing;
 mod store;
 mod time;
 
@@ -14,6 +15,7 @@ pub use locality::{Locality, level_label};
 pub(crate) use neutral::{Backends, Cluster, ClusterSelection, NameClaim, NameTemplate, Names, Placement, Readiness};
 pub use observation::*;
 pub use reference::ObjectRef;
+pub use routing::{Routing, pack_endpoints, unpack_endpoints};
 pub use store::{
     IngressFacts, MemberFacts, Model, NamespacedName, RecordFacts, RecordKey, RecordKind, ServiceFacts, ServiceShard,
     Touched,

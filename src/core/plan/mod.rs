@@ -31,4 +31,4 @@ pub use group::{Content, Group, RecordSet};
 pub use guard::{Guard, GuardOptions, World};
 pub use render::{to_json, to_markdown, to_text};
 pub use standing::{Beside, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership, Standing};
-pub use wanted::{ClusterTarget, Infrastructure, WantedName};
+pub use wanted::{ClusterTarget, Infrastructure, RoutedSet, WantedName};

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::{
     dns::{OwnerName, RecordType, Rrset, Ttl},
-    model::{ClusterName, RecordKey},
+    model::{ClusterName, RecordKey, Routing},
     steering::Target,
 };
 
@@ -36,6 +36,20 @@ pub struct WantedName {
     pub unsettled: Option<String>,
     /// Set if no object asks for the name, and the zone itself needs it.
     pub infrastructure: Option<Infrastructure>,
+}
+
+/// A DNSEndpoint entry that a plain RRset cannot express: it has routing properties, or is a CNAME at the apex.
+///
+/// For providers that support them, the routed sets of a name replace the RRsets of the same types in
+/// [`WantedName::rrsets`], which hold what the built-in server answers. An alias also replaces A and AAAA.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RoutedSet {
+    /// The entry's records. An alias to a host name is a CNAME here, even if it was written as A or AAAA.
+    pub rrset: Rrset,
+    /// The `recordType` as written, which differs from that of `rrset` only for such an alias.
+    pub record_type: RecordType,
+    /// Its set identifier and properties.
+    pub routing: Routing,
 }
 
 /// Why a zone itself needs a name. A system with name servers of its own needs other records instead.

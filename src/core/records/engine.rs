@@ -53,7 +53,7 @@ pub struct Engine {
     pub(super) records: BTreeMap<RecordKey, RecordState>,
     pub(super) foreign: Foreign,
     pub(super) holds: Holds,
-    counts: Counts,
+    pub(super) counts: Counts,
     pub(super) host_users: HostUsers,
     /// Names that were unsettled when their record was recomputed, since the last update.
     resettled: BTreeSet<OwnerName>,
@@ -155,7 +155,7 @@ impl Engine {
     pub fn observe_with(&mut self, observations: &[Observation], word: &HostWord, now: Option<Timestamp>) -> Update {
         let is_set_back = self.set_clock(now);
         let first = !std::mem::replace(&mut self.started, true);
-        let mut accepted = self.holds.filter(observations, &word.left, &mut self.counts, &self.model, now);
+        let mut accepted = self.guard_deletions(observations, word, now);
         keep_zones(&mut accepted, &self.model);
         let (mut touched, events) = self.apply(&accepted);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));

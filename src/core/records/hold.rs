@@ -108,6 +108,18 @@ fn is_superseded((scope, kind): &(Scope, Kind), counts: &Counts, batch: &[Observ
 /// How many objects of each kind there are in each place.
 pub(super) type Counts = BTreeMap<(Scope, Kind), usize>;
 
+impl super::Engine {
+    /// Returns the observations that take effect now.
+    pub(super) fn guard_deletions(
+        &mut self,
+        batch: &[Observation],
+        word: &crate::model::HostWord,
+        now: Option<Timestamp>,
+    ) -> Vec<Observation> {
+        self.holds.filter(batch, &word.left, &mut self.counts, &self.model, now)
+    }
+}
+
 impl Holds {
     /// What a restart has to know.
     pub(super) fn to_keep(&self) -> Self {
