@@ -2,6 +2,7 @@
 
 #![allow(clippy::panic, reason = "a test fails by a panic")]
 
+mod admission;
 mod changes;
 mod common;
 mod domains;
@@ -9,6 +10,7 @@ mod external_dns;
 mod faults;
 mod guides;
 mod harness;
+mod holds;
 mod install;
 mod kubefed;
 mod members;
@@ -18,6 +20,7 @@ mod quick_start;
 mod refusals;
 mod replicas;
 mod sources;
+mod tokens;
 mod traces;
 mod versions;
 mod webhook;

@@ -1,0 +1,1 @@
+//! Acknowledged writes, damaged state and hostile HTTP clients.

@@ -1,0 +1,1 @@
+//! The deletion guard, as an operator sees and releases it.

@@ -1,0 +1,1 @@
+//! Ownership, admission and likely mistakes in names.

@@ -1,0 +1,1 @@
+//! What `mcdns plan` plans and skips.

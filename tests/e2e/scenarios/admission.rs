@@ -1,0 +1,1 @@
+//! Conditions of rejected and unserved objects.

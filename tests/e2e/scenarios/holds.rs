@@ -1,0 +1,1 @@
+//! The deletion guard on several replicas.

@@ -1,0 +1,1 @@
+//! Renewal and revocation of member tokens.
