@@ -1,10 +1,12 @@
-//! `cargo xtask e2e`: tests against real API servers, CoreDNS, external-dns and moto.
+//! `cargo xtask e2e`: tests against real API servers, etcd, CoreDNS, external-dns and moto.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
-use tools::{COLLECTOR, COREDNS, EXTERNAL_DNS, HELM, KUBE_APISERVER, KUBECTL, LAST_RELEASE, MOTO, Tool};
+use tools::{
+    COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KUBE_APISERVER, KUBECTL, LAST_RELEASE, MOTO, Tool,
+};
 
 use crate::{
     process::{self, cargo},
@@ -64,7 +66,7 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
     tools::debian::provide(top)?;
     // A test installs the tools it needs. A full run needs all, and a Go build beside it would cause timeouts.
     if options.names.is_empty() {
-        let all = [KUBE_APISERVER, KUBECTL, HELM, MOTO, COREDNS, EXTERNAL_DNS, COLLECTOR];
+        let all = [KUBE_APISERVER, KUBECTL, HELM, HELM_4, MOTO, CURRENT_ETCD, COREDNS, EXTERNAL_DNS, COLLECTOR];
         all.iter().map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
     suite::count(&mut tests)

@@ -43,6 +43,20 @@ pub const HELM: Tool = Tool {
     recipe: Recipe::GoInstall("helm.sh/helm/v3/cmd/helm"),
     conda: Some(("kubernetes-helm", "3.19.0")),
 };
+/// Helm 4.
+pub const HELM_4: Tool = Tool {
+    name: "helm",
+    version: "4.3.3",
+    recipe: Recipe::GoInstall("helm.sh/helm/v4/cmd/helm"),
+    conda: Some(("kubernetes-helm", "4.2.0")),
+};
+/// A current etcd. Debian and conda-forge have only 3.4.
+pub const CURRENT_ETCD: Tool = Tool {
+    name: "etcd",
+    version: "3.6.18",
+    recipe: Recipe::GoModule { module: "etcd", package: "go.etcd.io/etcd/server/v3" },
+    conda: None,
+};
 /// CoreDNS.
 pub const COREDNS: Tool =
     Tool { name: "coredns", version: "1.14.7", recipe: Recipe::GoInstall("github.com/coredns/coredns"), conda: None };
@@ -200,6 +214,7 @@ mod tests {
             assert!(include_str!("kube-apiserver/go.mod").contains(&format!("k8s.io/kubernetes v{}\n", tool.version)));
         }
         assert!(include_str!("otelcol/go.mod").contains(&format!("otelcol v{}\n", COLLECTOR.version)));
+        assert!(include_str!("etcd/go.mod").contains(&format!("etcd/server/v3 v{}", CURRENT_ETCD.version)));
         let requirements = include_str!("moto/requirements.txt");
         assert!(requirements.lines().any(|line| line == format!("moto=={}", MOTO.version)));
         for line in requirements.lines().filter(|line| !line.starts_with('#')) {
