@@ -1,12 +1,15 @@
 //! Parsers for the KubeFed kinds, and for DNSEndpoint, which external-dns shares.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
+};
 
 use mcdns_core::{
     check::shorten,
     model::{
         ClusterFact, Condition, ConditionStatus, DomainFact, Fact, ForeignRrset, IngressRecordFact, LabelOperator,
-        LabelRequirement, LabelSelector, PlacementFact, ServiceRecordFact, Unreadable,
+        LabelRequirement, LabelSelector, PlacementFact, Routing, ServiceRecordFact, Unreadable, pack_endpoints,
     },
 };
 
@@ -127,13 +130,29 @@ pub(super) fn service_status(input: &mut Input<'_>) -> Parsed {
 pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
     let object: wire::WithSpec<wire::EndpointSpec> = input.body.read("")?;
     let endpoints = object.spec.unwrap_or_default().endpoints.unwrap_or_default();
-    let rrset = |item: wire::EndpointItem| ForeignRrset {
-        owner: item.dns_name.unwrap_or_default(),
-        record_type: item.record_type.unwrap_or_default(),
-        targets: item.targets.unwrap_or_default(),
-        ttl: item.record_ttl.unwrap_or(0),
-    };
-    Ok(Some(Fact::ForeignRrsets(endpoints.into_iter().flatten().map(rrset).collect())))
+    let entries = endpoints.into_iter().enumerate().filter_map(|(index, item)| {
+        let item = item?;
+        let mut routing = Routing { set_identifier: item.set_identifier.unwrap_or_default(), ..Routing::default() };
+        for (position, property) in item.provider_specific.unwrap_or_default().into_iter().enumerate() {
+            // external-dns also uses the first property of a name.
+            match routing.properties.entry(property.name.unwrap_or_default()) {
+                Entry::Vacant(entry) => _ = entry.insert(property.value.unwrap_or_default()),
+                Entry::Occupied(entry) => {
+                    let field = format!("spec.endpoints[{index}].providerSpecific[{position}]");
+                    let message = format!("`{}` is set twice; the first value is used", shorten(entry.key()));
+                    input.warnings.push(FieldError::about(field, message).help("keep one of them"));
+                }
+            }
+        }
+        let rrset = ForeignRrset {
+            owner: item.dns_name.unwrap_or_default(),
+            record_type: item.record_type.unwrap_or_default(),
+            targets: item.targets.unwrap_or_default(),
+            ttl: item.record_ttl.unwrap_or(0),
+        };
+        Some((rrset, routing))
+    });
+    Ok(Some(Fact::ForeignRrsets(pack_endpoints(entries))))
 }
 
 fn selector(selector: wire::Selector<'_>) -> Result<LabelSelector, FieldError> {

@@ -1,5 +1,6 @@
 //! Tables of objects: the facts of valid ones, and the findings about invalid ones.
 
+use mcdns_core::model::{Routing, unpack_endpoints};
 use serde_json::json;
 
 use super::*;
@@ -126,6 +127,21 @@ fn every_host_kind_becomes_its_fact() {
     ] {
         assert_eq!(fact(&host(&text)), expected, "{text}");
     }
+}
+
+#[test]
+fn routing_properties_of_an_endpoint_are_kept() {
+    let content = host(&format!(
+        "{DNS}kind: DNSEndpoint\n{META}spec:\n  endpoints:\n  - {{dnsName: plain.example}}\n  - dnsName: a.example\n    \
+         setIdentifier: blue\n    providerSpecific: [{{name: aws/weight, value: '0'}}, {{name: aws/weight, value: '9'}}]\n"
+    ));
+    let Fact::ForeignRrsets(packed) = &content.objects[0].1.fact else { panic!("{content:#?}") };
+    let routing: Vec<Routing> = unpack_endpoints(packed).map(|(_, routing)| routing).collect();
+    let blue = Routing { set_identifier: "blue".into(), properties: [("aws/weight".into(), "0".into())].into() };
+    assert_eq!(routing, [Routing::default(), blue]);
+    let expected = "f:1: warning[wrong-object]: DNSEndpoint shop/web: spec.endpoints[1].providerSpecific[1]: `aws/weight` \
+                    is set twice; the first value is used\n  help: keep one of them";
+    assert_eq!(complaints(&content), [expected]);
 }
 
 #[test]

@@ -264,6 +264,15 @@ pub(super) struct EndpointItem {
     pub(super) targets: Option<Vec<String>>,
     #[serde(rename = "recordTTL")]
     pub(super) record_ttl: Option<i64>,
+    pub(super) set_identifier: Option<String>,
+    pub(super) provider_specific: Option<Vec<Property>>,
+}
+
+/// One item of `providerSpecific`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Property {
+    pub(super) name: Option<String>,
+    pub(super) value: Option<String>,
 }
 
 /// `spec` of a federated object.
