@@ -13,7 +13,7 @@ mod serial;
 pub mod master;
 
 pub(crate) use name::is_ldh_label;
-pub use name::{HostNameError, MAX_NAME, NameError, OwnerName};
+pub use name::{HostNameError, MAX_NAME, NameError, OwnerName, to_ascii};
 pub use name_ref::NameRef;
 pub(crate) use rdata::folded_rdata;
 pub use rdata::{RdataError, display_rdata, parse_rdata, parse_rdata_text, parse_txt, rdata_target, write_rdata};

@@ -1,6 +1,6 @@
 //! Domain names, absolute and in normal form.
 
-use std::{cmp::Ordering, fmt, str::FromStr};
+use std::{borrow::Cow, cmp::Ordering, fmt, str::FromStr};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
@@ -95,7 +95,9 @@ impl OwnerName {
 
     /// Reads a host name: letters, digits and inner hyphens in every label (RFC 1123 section 2.1), and no
     /// IP address. With `wildcard`, the first label may be `*` (RFC 4592 section 2.1.1) if another follows.
+    /// Unicode labels become punycode.
     pub fn parse_host(text: &str, wildcard: bool) -> Result<Self, HostNameError> {
+        let text = &*to_ascii(text);
         let plain = text.strip_suffix('.').unwrap_or(text);
         if plain.parse::<std::net::IpAddr>().is_ok() {
             return Err(HostNameError::IsAddress(text.to_owned()));
@@ -228,6 +230,12 @@ impl OwnerName {
     }
 }
 
+/// Converts the Unicode labels of a name to punycode (UTS 46). Text that is not a valid internationalised name is
+/// returned unchanged, so the result is not ASCII.
+pub fn to_ascii(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() { text.into() } else { idna::domain_to_ascii(text).map_or(text.into(), Cow::Owned) }
+}
+
 /// Iterator of [`OwnerName::labels`].
 #[derive(Debug, Clone)]
 pub struct Labels<'a> {
@@ -283,8 +291,9 @@ impl PartialOrd for OwnerName {
 impl FromStr for OwnerName {
     type Err = NameError;
 
+    /// Reads a name that a person typed: like [`OwnerName::parse`], but Unicode labels become punycode.
     fn from_str(text: &str) -> Result<Self, NameError> {
-        Self::parse(text)
+        Self::parse(&to_ascii(text))
     }
 }
 
@@ -353,6 +362,13 @@ mod tests {
         assert_eq!(name("WWW.Example.COM."), name("www.example.com"));
         assert_eq!(name("WWW.Example.COM").to_string(), "www.example.com");
         assert_eq!(name(".").fqdn(), ".");
+    }
+
+    #[test]
+    fn typed_unicode_names_become_punycode() {
+        assert_eq!("_sip.B\u{fc}cher.example.".parse(), Ok(name("_sip.xn--bcher-kva.example")));
+        assert_eq!(OwnerName::parse_host("*.bu\u{308}cher.example", true), Ok(name("*.xn--bcher-kva.example")));
+        assert!(OwnerName::parse_host("a\u{fffd}.example", true).is_err());
     }
 
     #[test]
