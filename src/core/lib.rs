@@ -19,6 +19,7 @@ pub mod dns;
 pub mod health;
 pub mod model;
 pub mod plan;
+pub mod proxy;
 pub mod records;
 pub mod steering;
 pub mod text;
