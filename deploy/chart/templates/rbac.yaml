@@ -6,6 +6,7 @@
 {{- $external := "externaldns.k8s.io" }}
 {{- $groups := dig "dnsEndpoints" "groups" (list $own) $settings }}
 {{- $system := dig "sources" "kubernetes" "systemNamespace" .Values.systemNamespace $settings }}
+{{- $lease := dig "sources" "kubernetes" "lease" "name" "mcdns" $settings }}
 {{- if and .Values.rbac.create (include "mcdns.inHost" .) }}
 {{- if $writes }}
 # What the host has in every namespace: records and what is made of them.
@@ -79,8 +80,16 @@ rules:
     verbs: [create]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [{{ dig "sources" "kubernetes" "lease" "name" "mcdns" $settings | quote }}]
+    resourceNames: [{{ $lease | quote }}]
     verbs: [get, update]
+  # Replicas share held deletions through one ConfigMap.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ printf "%s-holds" $lease | quote }}]
+    verbs: [list, watch, update]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -117,6 +126,10 @@ rules:
   - apiGroups: [types.kubefed.io]
     resources: [federatedservices, federatedingresses]
     verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ printf "%s-holds" $lease | quote }}]
+    verbs: [list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
