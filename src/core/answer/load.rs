@@ -9,7 +9,7 @@ use crate::{
 use super::{
     node::{CUT, DNAME, Head, RRSETS, encode_head, encode_record, encoded_record_length},
     overlay::CutDepths,
-    snapshot::{MAX_RRSET, PatchError},
+    snapshot::{PatchError, max_rrset_octets},
     table::{MANY_GROUPS, SMALL_ZONE, ShardBuilder, Table, good_shard_count, group_of, shard_of},
 };
 
@@ -90,11 +90,10 @@ impl Loader<'_> {
         let data = |&number: &u32| self.records.at(number as usize).rdata;
         let first = self.records.at(set[0] as usize);
         let octets: usize = set.iter().map(|number| encoded_record_length(data(number))).sum();
-        let (Some(length), Ok(count)) =
-            (u16::try_from(octets).ok().filter(|_| octets <= MAX_RRSET), u16::try_from(set.len()))
-        else {
-            let name = self.tree.name(self.records, node).into();
-            return Err(PatchError::RrsetTooLarge { name, record_type: first.record_type, octets });
+        let name = self.tree.name(self.records, node);
+        let fits = octets <= max_rrset_octets(name.as_wire());
+        let (true, Ok(length), Ok(count)) = (fits, u16::try_from(octets), u16::try_from(set.len())) else {
+            return Err(PatchError::RrsetTooLarge { name: name.into(), record_type: first.record_type, octets });
         };
         out.extend_from_slice(&count.to_le_bytes());
         out.extend_from_slice(&length.to_le_bytes());

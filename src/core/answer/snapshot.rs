@@ -18,8 +18,7 @@ use super::{
     zone::AuthoritativeZone,
 };
 
-/// Octets of records that one RRset may have: a DNS message has 65,535 (RFC 1035 section 4.2.2), less its header,
-/// the longest question and an OPT record.
+/// The [`max_rrset_octets`] of the longest name.
 pub(crate) const MAX_RRSET: usize = 65_535 - 12 - 259 - 11;
 /// Longest label, in octets (RFC 1035 section 2.3.4).
 const MAX_LABEL: usize = 63;
@@ -78,7 +77,7 @@ pub enum PatchError {
         record_type: RecordType,
     },
     /// No message could carry the RRset.
-    #[error("the {record_type} RRset of {name} takes {octets} octets; at most {MAX_RRSET} fit into a message")]
+    #[error("the {record_type} RRset of {name} takes {octets} octets; at most {} fit into a message", max_rrset_octets(name.as_wire()))]
     RrsetTooLarge {
         /// The name.
         name: OwnerName,
@@ -445,10 +444,21 @@ fn check_entry(name: &OwnerName, entry: &Entry) -> Result<(), PatchError> {
         if entry.rrsets[..index].iter().any(|other| other.record_type == record_type) {
             return Err(PatchError::DuplicateRrset { name: name.clone(), record_type });
         }
-        let octets = encoded_length(rrset);
-        if octets > MAX_RRSET {
-            return Err(PatchError::RrsetTooLarge { name: name.clone(), record_type, octets });
+        if !rrset_fits(name, rrset) {
+            return Err(PatchError::RrsetTooLarge { name: name.clone(), record_type, octets: encoded_length(rrset) });
         }
     }
     Ok(())
+}
+
+/// The size limit of an RRset whose owner is given in wire format. Each record counts 12 octets and its RDATA.
+///
+/// A message has 65,535 octets (RFC 1035 section 4.2.2), less its header, the question and an OPT record.
+pub(crate) fn max_rrset_octets(owner: &[u8]) -> usize {
+    65_535 - 12 - (owner.len() + 4) - 11
+}
+
+/// Whether one message can carry the whole RRset.
+pub(crate) fn rrset_fits(owner: &OwnerName, rrset: &Rrset) -> bool {
+    encoded_length(rrset) <= max_rrset_octets(owner.as_wire())
 }
