@@ -73,6 +73,8 @@ formats! {
     Switch: bool = json_schema!({"type": ["boolean", "string"]}), parse::switch, display;
 
     Count: usize = number(), parse::count, display;
+    SmallCount: u32 = number(), |text| parse::small(parse::count(text)?), display;
+    Percent: u32 = number(), parse::percent, display;
     Positive: usize = number(), parse::positive, display;
     Threshold: u32 = number(), |text| parse::small(parse::positive(text)?), display;
     Sample: NonZeroU32 = number(), server::sample, display;
@@ -87,6 +89,8 @@ formats! {
     Interval: Duration = duration(), kubernetes::some_time, Time::show;
     LeaseTime: Duration = duration(), kubernetes::lease_duration, Time::show;
     IdleTime: Duration = duration(), listeners::idle_time, Time::show;
+    SettleTime: Duration = duration(), |text| parse::duration_up_to(text, Duration::from_mins(1)), Time::show;
+    WindowTime: Duration = duration(), |text| parse::duration_up_to(text, Duration::from_mins(10)), Time::show;
     Seconds: u32 = seconds(), parse::seconds, display;
     MinTtl: u32 = seconds(), |text| skydns::ttl(text, LeaseLimits::default().least), MaxTtl::show;
     MaxTtl: u32 = seconds(), |text| skydns::ttl(text, LeaseLimits::default().greatest),

@@ -8,6 +8,7 @@
 //! remedy. Unknown keys are refused with the nearest known one: a setting that nothing acts on is worse than none.
 //! Relative paths are below the working directory, like those of flags.
 
+mod deletion_guard;
 mod field;
 mod formats;
 mod keys;
@@ -65,6 +66,7 @@ use parse::Misfit;
 use schema::Document;
 use tree::Node;
 
+pub use deletion_guard::DeletionGuardSettings;
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
@@ -121,6 +123,8 @@ pub struct Settings {
     pub empty_levels: Setting<EmptyLevels>,
     /// `statusEntries`.
     pub status_entries: Setting<StatusEntries>,
+    /// `deletionGuard`.
+    pub deletion_guard: DeletionGuardSettings,
     /// `dnsEndpoints.groups`: API groups that DNSEndpoints are written in.
     pub dns_endpoint_groups: Setting<Vec<String>>,
     /// `dnsEndpoints.read`: further API groups that DNSEndpoints of others are read from.
@@ -352,6 +356,7 @@ impl Settings {
         keep!(self.server, running.server, document.serve => query_log, dnstap, user, handover, workers);
         keep!(self, running, document => member_selector);
         keep!(self, running, document.dns_endpoints => dns_endpoint_groups = groups, dns_endpoint_reads = read);
+        keep!(self.deletion_guard, running.deletion_guard, document.deletion_guard => min_objects, percent, settle, window);
         keep!(self, running, document => publish);
         keep!(self, running, document.admin => admin = listen);
         keep!(self, running, document => history);
@@ -406,6 +411,7 @@ impl Settings {
             member_selector: selector::read(layers, &document.member_selector),
             empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),
             status_entries: layers.value(&document.status_entries, StatusEntries::All),
+            deletion_guard: deletion_guard::read(layers, &document.deletion_guard),
             dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             admin: layers.value_or_flag(

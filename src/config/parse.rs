@@ -73,6 +73,12 @@ pub fn duration(text: &str) -> Result<Duration, Misfit> {
     }
 }
 
+/// A [`duration`] of at most `longest`.
+pub(crate) fn duration_up_to(text: &str, longest: Duration) -> Result<Duration, Misfit> {
+    let too_long = || Misfit::new(format!("`{text}` is too long"), format!("write {} or less", show_duration(longest)));
+    Some(duration(text)?).filter(|time| *time <= longest).ok_or_else(too_long)
+}
+
 /// The shortest text that [`duration`] reads as this duration.
 pub fn show_duration(time: Duration) -> String {
     TimeSpan(time).to_string()
@@ -116,6 +122,13 @@ pub fn positive(text: &str) -> Result<usize, Misfit> {
         .ok()
         .filter(|count| *count > 0)
         .ok_or_else(|| Misfit::new(format!("`{text}` is not a whole number above 0"), "write a number such as 100"))
+}
+
+/// A whole number from 1 to 100.
+pub(crate) fn percent(text: &str) -> Result<u32, Misfit> {
+    let percent = text.parse().ok().filter(|percent| (1..=100).contains(percent));
+    percent
+        .ok_or_else(|| Misfit::new(format!("`{text}` is not a valid percentage"), "write 1 to 100, without a % sign"))
 }
 
 /// Narrows a number to 32 bits.

@@ -50,6 +50,7 @@ sections! {
         member_selector: Selector, "Label selector for objects in member clusters.";
         empty_levels: Fallback, "Whether a level without targets falls back by CNAME or is omitted.";
         status_entries: StatusFilter, "Which clusters appear in record status.";
+        deletion_guard: DeletionGuard, "When mass deletions are held.";
         dns_endpoints: DnsEndpoints, "API groups of DNSEndpoints.";
         publish: Publish, "Publishing to other DNS systems.";
         webhook: Webhook, "The webhook that external-dns writes to.";
@@ -215,6 +216,12 @@ sections! {
         key: Text, "Label name.";
         operator: Operator, "How the label is compared.";
         values: Values<AnyText>, "List of label values.";
+    }
+    DeletionGuard {
+        min_objects: SmallCount, "Fewest deleted or dependent objects that are held; 0 turns the guard off.";
+        percent: Percent, "Share of a kind in one cluster that must be deleted.";
+        settle: SettleTime, "How long a deletion in the host waits for more to follow, up to 1m.";
+        window: WindowTime, "Deletions in the host that are at most this far apart count together, up to 10m.";
     }
     DnsEndpoints {
         groups: Values<Group>, "Groups to write in.";

@@ -143,6 +143,10 @@ webhook.emptying                            hold                        default
 memberSelector                              kubefed.io/managed=true     default
 emptyLevels                                 climb                       default
 statusEntries                               all                         default
+deletionGuard.minObjects                    10                          default
+deletionGuard.percent                       80                          default
+deletionGuard.settle                        1s                          default
+deletionGuard.window                        10s                         default
 dnsEndpoints.groups                         multiclusterdns.kubefed.io  default
 dnsEndpoints.read                           -                           default
 admin.listen                                127.0.0.1:8080              default
