@@ -2,7 +2,7 @@
 
 use mcdns_core::{
     answer::{PatchError, Soa},
-    dns::Serial,
+    dns::{OwnerName, Serial},
     model::Timestamp,
     records::{Engine, Update},
 };
@@ -24,6 +24,17 @@ impl Catalog {
                 self.gone.insert(apex.clone());
             }
         }
+        // One write reserves the serials of all new zones.
+        let is_new = |apex: &&OwnerName| {
+            let is_known = self.started.contains(*apex) || self.gone.contains(*apex);
+            !is_known && engine.static_serial(apex).is_none() && !self.is_replicated(engine, apex)
+        };
+        let unix = unix_seconds(now);
+        let new_zones = zones.iter().filter(is_new).filter_map(|apex| engine.snapshot().zone(apex));
+        let new_zones = new_zones
+            .filter(|zone| follow(zone.soa().serial, unix).0 == unix)
+            .map(|zone| (zone.apex().clone(), self.digests.of(zone.apex(), engine.snapshot()).unwrap_or_default()));
+        self.serials.serials_at_start(new_zones, unix);
         for apex in zones.iter().cloned() {
             let changed = changed.contains(&apex);
             let new = !self.started.contains(&apex);

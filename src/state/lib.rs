@@ -5,6 +5,7 @@
 //!          │
 //!          ├── record_observations, record_note ──┐
 //!          │             History::record ─────────┴─► queue ──► writer thread ──► journal ──► checkpoint
+//!          ├── commit_observations ──► the same way, but the caller waits, and a failure leaves nothing behind
 //!          └── Serials::advance ──► synced before a serial beyond the reservation is handed out
 //! ```
 //!
@@ -12,23 +13,25 @@
 //! |---|---|
 //! | `lock` | one program per directory; holds its process id |
 //! | `observations.checkpoint`, `.journal`, `.journal-old` | last observations of every source, and notes |
-//! | `serials` | SOA serials |
+//! | `serials`, `serials-copy` | SOA serials, twice |
 //! | `history-00000001` … | change history |
 //! | `differences-00000001` … | differences of zones, for incremental transfers |
 //! | `zone-example.com` … | copies of zones whose master file may change while the program is down |
-//! | `*.damaged-1` … | files that could not be used, set aside for a person |
+//! | `*.damaged-1` … | damaged files as they were found, kept for a person |
 //!
 //! Invariants:
 //!
-//! * The caller never waits for the disk, except in [`Serials`] once in a thousand changes and for
-//!   [copies of zones](StateDirectory::write_zone).
+//! * The caller never waits for the disk, except in [`Serials`] once in a thousand changes, for
+//!   [copies of zones](StateDirectory::write_zone), and where it [asks to](StateDirectory::commit_observations).
 //! * What was recorded is on disk within a second, at a cost that follows the change, not the size of the whole.
 //! * Damage costs only the damaged lines. It is reported and never keeps the program from starting.
+//! * A file of a newer format is reported, and is never changed, moved or deleted.
 //! * A disk that fails is reported once, tried again, and never keeps the program from serving.
 //! * No credentials are stored here: facts have none.
 
 mod differences;
 mod digits;
+mod files;
 mod history;
 mod lines;
 mod lock;
@@ -150,16 +153,28 @@ pub struct StateDirectory {
 impl StateDirectory {
     /// Locks the directory (created if missing, accessible to this user only) and reads what is in it.
     pub fn open(path: &Path, limits: HistoryLimits) -> Result<(Self, Recovered, Vec<StateWarning>), StateError> {
-        lines::create_directory(path).map_err(|source| StateError::Create { path: path.to_owned(), source })?;
+        files::create_directory(path).map_err(|source| StateError::Create { path: path.to_owned(), source })?;
         let lock = Arc::new(Mutex::new(Some(lock::acquire(path)?)));
         let mut warnings = Vec::new();
-        let (files, known) = ObservationFiles::recover(path, &mut warnings);
+        let (mut files, known) = ObservationFiles::recover(path, &mut warnings);
+        if !files.is_newer {
+            // Before any other file, whose existence would make the journal look lost. The writer reports a failure.
+            let _ = files.prepare();
+        }
         let (segments, changes) = Segments::recover(history::KIND, path, limits.disk, limits.changes, &mut warnings);
-        let (differences, published) =
-            Segments::recover(differences::KIND, path, differences::MAX_DISK, differences::MAX_READ, &mut warnings);
+        let (differences, published) = Segments::<Published>::recover(
+            differences::KIND,
+            path,
+            differences::MAX_DISK,
+            differences::MAX_READ,
+            &mut warnings,
+        );
         let status = Arc::new(StatusBoard::default());
-        let serials = Arc::new(Serials::recover(path, status.clone(), &mut warnings));
-        let queue = Arc::new(Queue::new(status));
+        let last_serials = published.iter().map(|one| (one.difference.apex.clone(), one.difference.to.serial));
+        let serials = Arc::new(Serials::recover(path, last_serials, status.clone(), &mut warnings));
+        zones::verify_all(path, &mut warnings);
+        status.add_warnings(&warnings);
+        let queue = Arc::new(Queue::new(status, files.is_newer));
         let history = Arc::new(History::recovered(limits, changes, queue.clone()));
         let writer = Writer {
             queue: queue.clone(),
@@ -168,6 +183,7 @@ impl StateDirectory {
             segments,
             differences,
             lock: lock.clone(),
+            append_failed: false,
             checkpointing: None,
             checkpoint_retry: None,
         };
@@ -186,6 +202,17 @@ impl StateDirectory {
     /// Stores these observations; a later one with the same key replaces the earlier. Does not wait for the disk.
     pub fn record_observations(&self, observations: &[Observation]) {
         self.queue.push_observations(observations);
+    }
+
+    /// Stores these observations and waits until they are durable. After an error, none of them is or will be stored.
+    pub fn commit_observations(&self, observations: &[Observation]) -> Result<(), StateError> {
+        let failed = |reason| StateError::NotWritten { path: self.path.clone(), reason };
+        let mut lines = Vec::new();
+        for Observation { key, object } in observations {
+            observations::push_observation(&mut lines, key, object.as_deref())
+                .map_err(|why| failed(why.to_string()))?;
+        }
+        self.queue.commit(lines).map_err(failed)
     }
 
     /// Stores a small value under a key; null removes it. Does not wait for the disk.
@@ -226,7 +253,15 @@ impl StateDirectory {
         apex: &OwnerName,
         warnings: &mut Vec<StateWarning>,
     ) -> Option<(Arc<AuthoritativeZone>, u128)> {
-        zones::read(&zones::path(&self.path, apex), apex, warnings)
+        let known = warnings.len();
+        let copy = zones::read(&zones::path(&self.path, apex), apex, warnings);
+        self.queue.status.add_warnings(&warnings[known..]);
+        copy
+    }
+
+    /// Everything that could not be read since the directory was opened.
+    pub fn warnings(&self) -> Vec<StateWarning> {
+        self.queue.status.warnings().into_iter().map(|(warning, _)| warning).collect()
     }
 
     /// State of writing, for readiness and metrics.
@@ -241,6 +276,9 @@ impl StateDirectory {
 
     /// Waits until all that was recorded is on disk; fails as soon as an attempt does.
     pub fn flush(&self, timeout: Duration) -> Result<(), StateError> {
+        if let Some(reason) = self.queue.refusal() {
+            return Err(StateError::NotWritten { path: self.path.clone(), reason: reason.to_owned() });
+        }
         if self.queue.flush(timeout) { Ok(()) } else { Err(self.not_written("it took too long")) }
     }
 

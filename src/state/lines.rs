@@ -1,16 +1,17 @@
 //! The format of every file here except the copies of zones: lines of `crc32-hex SPACE json`, the first one a header.
 //!
 //! A checksum per line keeps damage small: whatever happened to a line, those around it are still used. Text keeps the
-//! files readable with `less` in an emergency.
+//! files readable with `less` in an emergency. The header states how long the file is at least, which reveals the loss of
+//! whole lines at its end.
 
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions},
+    fs::File,
     io::{self, BufRead, BufReader, Read},
-    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
-    path::{Path, PathBuf},
+    os::unix::fs::FileExt,
+    path::Path,
 };
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::StateWarning;
 
@@ -19,18 +20,20 @@ use crate::StateWarning;
 const MAX_LINE: usize = 16 << 20;
 /// Damaged lines of one file that are reported one by one; the rest is counted.
 const MAX_REPORTS: usize = 5;
-/// How many set-aside copies of one file are kept.
-const MAX_SET_ASIDE: u32 = 4;
 /// Octets in front of the JSON: eight hexadecimal digits and a space.
 const PREFIX: usize = 9;
 
 /// First line of a file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Header {
+#[derive(Debug, Serialize, Deserialize)]
+struct Header {
     /// Which kind of file.
-    pub(crate) format: String,
+    format: String,
     /// Which version of that kind.
-    pub(crate) version: u32,
+    version: u32,
+    /// Octets that were durable at some time, as a string of fixed width so that it can be updated in place. Earlier
+    /// releases neither write nor read it.
+    #[serde(default)]
+    length: serde_json::Value,
 }
 
 /// Kind and version of a file, as this program writes it.
@@ -41,25 +44,37 @@ pub(crate) struct Format {
 }
 
 impl Format {
-    /// The header line.
-    pub(crate) fn header(self) -> Vec<u8> {
+    /// The header line of a file of at least `length` octets. Its own length is constant.
+    pub(crate) fn header(self, length: u64) -> Vec<u8> {
+        let header =
+            Header { format: self.name.to_owned(), version: self.version, length: format!("{length:020}").into() };
         let mut line = Vec::new();
-        // A header is two plain fields; serialising it cannot fail.
-        let _ = push_line(&mut line, &Header { format: self.name.to_owned(), version: self.version });
+        // A header has only plain fields; serialising it cannot fail.
+        let _ = push_line(&mut line, &header);
         line
     }
 
-    /// Why a file with this first line is not for us.
-    fn refusal(self, json: &[u8]) -> Option<String> {
-        let Ok(header) = serde_json::from_slice::<Header>(json) else {
-            return Some(format!("the first line is not a header of `{}`", self.name));
-        };
-        if header.format != self.name {
-            return Some(format!("the file is a `{}`, not a `{}`", header.format, self.name));
+    /// Records in the header that `length` octets are durable, unless the header is damaged or has no room for that.
+    /// An outdated length is still a lower bound, so this needs no sync and may fail.
+    pub(crate) fn note_length(self, file: &File, length: u64) {
+        let header = self.header(length);
+        let mut old = vec![0; header.len()];
+        if file.read_exact_at(&mut old, 0).is_ok()
+            && json_of(&old).is_some_and(|json| serde_json::from_slice::<Header>(json).is_ok())
+        {
+            let _ = file.write_all_at(&header, 0);
         }
-        (header.version != self.version).then(|| {
-            format!("version {} of the format is not supported, only version {}", header.version, self.version)
-        })
+    }
+
+    /// The length that a header states, if the file is one for this release.
+    fn accept(self, header: &Header) -> Result<u64, Refusal> {
+        if header.format != self.name {
+            Err(Refusal::Unusable(format!("the file is a `{}`, not a `{}`", header.format, self.name)))
+        } else if header.version > self.version {
+            Err(Refusal::Newer(header.version))
+        } else {
+            Ok(header.length.as_str().and_then(|digits| digits.parse().ok()).unwrap_or_default())
+        }
     }
 }
 
@@ -86,12 +101,21 @@ pub(crate) struct Line<'a> {
     pub(crate) json: &'a [u8],
 }
 
+impl Line<'_> {
+    /// Its length in octets, without the line end.
+    pub(crate) fn length(&self) -> usize {
+        PREFIX + self.json.len()
+    }
+}
+
 /// How a pass over a file ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Pass {
-    /// Octets up to the end of the last whole line; what follows may be cut off.
-    pub(crate) whole: u64,
-    /// True if every line was good, and the last one whole.
+    /// Octets of the file.
+    pub(crate) length: u64,
+    /// True if the file ends with a line end.
+    pub(crate) ended: bool,
+    /// True if every line was good, and none is missing.
     pub(crate) undamaged: bool,
 }
 
@@ -100,8 +124,10 @@ pub(crate) struct Pass {
 pub(crate) enum Refusal {
     /// It could not be read at all.
     Unreadable(io::Error),
-    /// Its header is not ours.
-    Header(String),
+    /// Nothing in it is of use.
+    Unusable(String),
+    /// It has this version of the format, which only a newer release knows.
+    Newer(u32),
 }
 
 impl From<io::Error> for Refusal {
@@ -110,7 +136,7 @@ impl From<io::Error> for Refusal {
     }
 }
 
-/// Calls `use_line` for each good line behind the header, in order; bad ones become warnings about `path`.
+/// Calls `use_line` for each intact line except the header, in order; damage becomes warnings about `path`.
 ///
 /// `use_line` returns an error for a line that has a correct checksum but still makes no sense.
 pub(crate) fn read_lines(
@@ -121,79 +147,80 @@ pub(crate) fn read_lines(
     mut use_line: impl FnMut(Line<'_>) -> Result<(), String>,
 ) -> Result<Pass, Refusal> {
     let mut input = BufReader::with_capacity(256 << 10, ReadAt { file, offset: 0 });
-    let mut pass = Pass { whole: 0, undamaged: true };
     let mut damage = Damage { path, count: 0, warnings };
     let mut raw = Vec::new();
-    let mut number = 0;
-    let mut offset = 0;
+    let (mut number, mut length, mut stated, mut ended) = (0, 0, 0, true);
     loop {
         raw.clear();
-        let length = (&mut input).take(MAX_LINE as u64).read_until(b'\n', &mut raw)?;
-        if length == 0 {
+        let start = length;
+        if (&mut input).take(MAX_LINE as u64).read_until(b'\n', &mut raw)? == 0 {
             break;
         }
         number += 1;
-        let start = offset;
-        offset += length as u64;
-        let ended = raw.last() == Some(&b'\n');
-        if !ended && length == MAX_LINE {
-            offset += skip_line(&mut input)?;
+        length += raw.len() as u64;
+        ended = raw.last() == Some(&b'\n');
+        if !ended && raw.len() == MAX_LINE {
+            length += input.skip_until(b'\n')? as u64;
         }
-        let content = if ended { &raw[..raw.len() - 1] } else { &raw[..] };
-        // A line without its end may lack more than the end: it is ignored, whatever its checksum says.
-        let json = if ended { checked(content) } else { Err("the file ends in the middle of the line") };
-        if number == 1 {
-            match json {
-                Ok(json) => {
-                    if let Some(refusal) = format.refusal(json) {
-                        return Err(Refusal::Header(refusal));
-                    }
+        let whole = raw.strip_suffix(b"\n").ok_or("the line is cut off").and_then(checked);
+        let salvaged = whole.err().map(|reason| {
+            damage.report(number, reason.to_owned());
+            salvage(&raw)
+        });
+        for (at, json) in whole.ok().map(|json| (0, json)).into_iter().chain(salvaged.into_iter().flatten()) {
+            let line = Line { offset: start + at as u64, json };
+            if line.offset == 0 {
+                if let Ok(header) = serde_json::from_slice(json) {
+                    stated = format.accept(&header)?;
+                    continue;
                 }
-                Err(reason) => return Err(Refusal::Header(format!("the first line is not a header: {reason}"))),
+                damage.report(number, "the header is missing".to_owned());
             }
-        } else {
-            let used = json.map_err(ToOwned::to_owned).and_then(|json| use_line(Line { offset: start, json }));
-            if let Err(reason) = used {
+            if let Err(reason) = use_line(line) {
                 damage.report(number, reason);
-                pass.undamaged = false;
             }
-        }
-        if ended {
-            pass.whole = offset;
-        } else {
-            pass.undamaged = false;
         }
     }
+    if length == 0 {
+        return Err(Refusal::Unusable("the file is empty".to_owned()));
+    }
+    if length < stated && damage.count == 0 {
+        damage.report(0, format!("lines are missing: the file had {stated} octets and has {length}"));
+    }
+    let undamaged = damage.count == 0;
     damage.finish();
-    Ok(pass)
+    Ok(Pass { length, ended, undamaged })
 }
 
-/// Copies the lines that start at `offsets` (ascending) from `file`; `stop` ends it early.
+/// The intact lines within a damaged one, each with its position: the loss of a line end joins its neighbours.
+///
+/// Text in a JSON string cannot pose as a line, because its quotes are escaped.
+fn salvage(raw: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+    let starts = raw.windows(PREFIX + 2).enumerate().filter(|(_, start)| start.ends_with(b" {\""));
+    starts.filter_map(|(at, _)| {
+        let mut values = serde_json::Deserializer::from_slice(&raw[at + PREFIX..]).into_iter::<IgnoredAny>();
+        values.next()?.ok()?;
+        Some((at, checked(&raw[at..at + PREFIX + values.byte_offset()]).ok()?))
+    })
+}
+
+/// Calls `use_line` with the lines of `file` that have these offsets (ascending) and [lengths](Line::length), each with
+/// a line end.
 pub(crate) fn visit_lines(
     file: &File,
-    offsets: impl IntoIterator<Item = u64>,
+    places: impl IntoIterator<Item = (u64, usize)>,
     mut use_line: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut input = BufReader::with_capacity(256 << 10, ReadAt { file, offset: 0 });
     let mut at = 0;
     let mut raw = Vec::new();
-    for offset in offsets {
-        let mut gap = offset - at;
-        while gap > 0 {
-            let available = input.fill_buf()?.len() as u64;
-            if available == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            let step = gap.min(available);
-            input.consume(usize::try_from(step).unwrap_or(usize::MAX));
-            gap -= step;
-        }
-        raw.clear();
-        let length = (&mut input).take(MAX_LINE as u64).read_until(b'\n', &mut raw)?;
+    for (offset, length) in places {
+        let gap = offset.checked_sub(at).ok_or(io::ErrorKind::InvalidData)?;
+        io::copy(&mut (&mut input).take(gap), &mut io::sink())?;
+        raw.resize(length, 0);
+        input.read_exact(&mut raw)?;
+        raw.push(b'\n');
         at = offset + length as u64;
-        if raw.last() != Some(&b'\n') {
-            raw.push(b'\n');
-        }
         use_line(&raw)?;
     }
     Ok(())
@@ -202,52 +229,6 @@ pub(crate) fn visit_lines(
 /// The JSON of a line handed over by [`visit_lines`]; none if its checksum has become wrong.
 pub(crate) fn json_of(raw: &[u8]) -> Option<&[u8]> {
     checked(raw.strip_suffix(b"\n").unwrap_or(raw)).ok()
-}
-
-/// Opens a file for reading and, if possible, for writing; none if it does not exist.
-pub(crate) fn open_existing(path: &Path) -> io::Result<Option<File>> {
-    match OpenOptions::new().read(true).write(true).open(path) {
-        Ok(file) => Ok(Some(file)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(_) => File::open(path).map(Some),
-    }
-}
-
-/// Creates an empty file that only this user can access.
-pub(crate) fn create(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(true).mode(0o600).open(path)
-}
-
-/// Creates a directory, and missing ones above it, that only this user can access. One that exists stays as it is.
-pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path)
-}
-
-/// Makes renames and new files in a directory durable.
-pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
-}
-
-/// The path with `ending` appended.
-pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(ending);
-    PathBuf::from(name)
-}
-
-/// Renames a file that cannot be used, so that a person can examine it, and returns a warning.
-pub(crate) fn set_aside(path: &Path, refusal: &Refusal) -> StateWarning {
-    let free = (1..MAX_SET_ASIDE).find(|number| !with_ending(path, &format!(".damaged-{number}")).exists());
-    let aside = with_ending(path, &format!(".damaged-{}", free.unwrap_or(MAX_SET_ASIDE)));
-    let reason = match refusal {
-        Refusal::Unreadable(error) => format!("the file cannot be read: {error}"),
-        Refusal::Header(reason) => reason.clone(),
-    };
-    let outcome = match fs::rename(path, &aside) {
-        Ok(()) => format!("set aside as {}", aside.display()),
-        Err(error) => format!("ignored, and could not be set aside: {error}"),
-    };
-    StateWarning { file: path.to_owned(), line: 0, reason: format!("{reason}; {outcome}") }
 }
 
 /// Reads at its own offset, so that several passes can share one open file.
@@ -302,38 +283,19 @@ fn checked(content: &[u8]) -> Result<&[u8], &'static str> {
     if crc32fast::hash(json) == wanted { Ok(json) } else { Err("the checksum is wrong") }
 }
 
-/// Skips past the next line end; returns the number of octets skipped.
-fn skip_line(input: &mut impl BufRead) -> io::Result<u64> {
-    let mut skipped = 0;
-    loop {
-        let available = input.fill_buf()?;
-        if available.is_empty() {
-            return Ok(skipped);
-        }
-        let (step, found) = match available.iter().position(|octet| *octet == b'\n') {
-            Some(at) => (at + 1, true),
-            None => (available.len(), false),
-        };
-        input.consume(step);
-        skipped += step as u64;
-        if found {
-            return Ok(skipped);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
+    use std::{fs, path::PathBuf};
 
     use super::*;
+    use crate::files::refuse;
 
     const FORMAT: Format = Format { name: "mcdns-test", version: 1 };
 
     fn written(content: &[u8]) -> (tempfile::TempDir, PathBuf) {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("file");
-        create(&path).and_then(|mut file| file.write_all(content)).expect("written");
+        fs::write(&path, content).expect("written");
         (directory, path)
     }
 
@@ -349,7 +311,7 @@ mod tests {
     }
 
     fn three_lines() -> Vec<u8> {
-        let mut content = FORMAT.header();
+        let mut content = FORMAT.header(0);
         for number in 1..=3_u32 {
             push_line(&mut content, &number).expect("serialised");
         }
@@ -362,13 +324,13 @@ mod tests {
         let (pass, seen, warnings) = numbers(&path);
         assert_eq!(seen, [1, 2, 3]);
         assert!(warnings.is_empty());
-        assert!(pass.is_ok_and(|pass| pass.undamaged && pass.whole == three_lines().len() as u64));
+        assert!(pass.is_ok_and(|pass| pass.undamaged && pass.length == three_lines().len() as u64));
     }
 
     #[test]
     fn a_bad_line_costs_itself_alone() {
         let mut content = three_lines();
-        let at = FORMAT.header().len() + PREFIX + 2 + 3;
+        let at = FORMAT.header(0).len() + PREFIX + 2 + 3;
         content[at] ^= 1;
         let (_directory, path) = written(&content);
         let (_, seen, warnings) = numbers(&path);
@@ -380,8 +342,8 @@ mod tests {
     #[test]
     fn every_flipped_bit_costs_its_line_alone() {
         let whole = three_lines();
-        let length = (whole.len() - FORMAT.header().len()) / 3;
-        let second = FORMAT.header().len() + length;
+        let length = (whole.len() - FORMAT.header(0).len()) / 3;
+        let second = FORMAT.header(0).len() + length;
         let (_directory, path) = written(&whole);
         // Its line end belongs to the third line as well.
         for at in second..second + length - 1 {
@@ -402,14 +364,33 @@ mod tests {
         let (_directory, path) = written(&content[..content.len() - 2]);
         let (pass, seen, warnings) = numbers(&path);
         assert_eq!(seen, [1, 2]);
-        assert!(warnings[0].reason.contains("ends in the middle"), "{warnings:?}");
-        let whole = content.len() - FORMAT.header().len();
-        assert!(pass.is_ok_and(|pass| pass.whole == (content.len() - whole / 3) as u64));
+        assert!(warnings[0].reason.contains("cut off"), "{warnings:?}");
+        assert!(pass.is_ok_and(|pass| !pass.ended && !pass.undamaged));
+    }
+
+    #[test]
+    fn a_header_without_room_for_the_length_is_not_overwritten() {
+        let mut content = Vec::new();
+        push_line(&mut content, &serde_json::json!({"format": "mcdns-test", "version": 1})).expect("serialised");
+        (1..10).for_each(|number| push_line(&mut content, &number).expect("serialised"));
+        let (_directory, path) = written(&content);
+        FORMAT.note_length(&File::options().read(true).write(true).open(&path).expect("opened"), 1);
+        assert_eq!(fs::read(&path).expect("read"), content);
+        assert_eq!(numbers(&path).2, []);
+    }
+
+    #[test]
+    fn text_in_a_damaged_line_cannot_pose_as_a_line() {
+        let (mut inner, mut outer) = (Vec::new(), Vec::new());
+        push_line(&mut inner, &serde_json::json!({"note": ["a", 1]})).expect("serialised");
+        push_line(&mut outer, &serde_json::json!({"text": str::from_utf8(&inner).expect("text")})).expect("serialised");
+        outer[0] = b'x';
+        assert_eq!((salvage(&inner).count(), salvage(&outer).count()), (1, 0));
     }
 
     #[test]
     fn many_bad_lines_are_counted_instead_of_listed() {
-        let mut content = FORMAT.header();
+        let mut content = FORMAT.header(0);
         content.extend_from_slice(&b"rubbish\n".repeat(100));
         let (_directory, path) = written(&content);
         let (_, _, warnings) = numbers(&path);
@@ -419,7 +400,7 @@ mod tests {
 
     #[test]
     fn a_line_without_end_is_not_read_into_memory() {
-        let mut content = FORMAT.header();
+        let mut content = FORMAT.header(0);
         content.extend_from_slice(&vec![b'x'; MAX_LINE + 10]);
         content.push(b'\n');
         push_line(&mut content, &7).expect("serialised");
@@ -432,17 +413,17 @@ mod tests {
         let (directory, path) = written(b"");
         for _ in 0..10 {
             fs::write(&path, "garbage").expect("written");
-            let warning = set_aside(&path, &Refusal::Header("no header".to_owned()));
+            let warning = refuse(&path, &Refusal::Unusable("no header".to_owned()));
             assert!(warning.reason.contains("set aside as"), "{}", warning.reason);
         }
-        assert_eq!(fs::read_dir(directory.path()).expect("listed").count(), MAX_SET_ASIDE as usize);
+        assert_eq!(fs::read_dir(directory.path()).expect("listed").count(), 4);
     }
 
     #[test]
     fn a_newer_version_and_another_kind_are_refused() {
-        let (_directory, path) = written(&Format { name: "mcdns-test", version: 2 }.header());
-        assert!(matches!(numbers(&path).0, Err(Refusal::Header(reason)) if reason.contains("version 2")));
-        let (_directory, path) = written(&Format { name: "mcdns-other", version: 1 }.header());
-        assert!(matches!(numbers(&path).0, Err(Refusal::Header(reason)) if reason.contains("mcdns-other")));
+        let (_directory, path) = written(&Format { name: "mcdns-test", version: 2 }.header(0));
+        assert!(matches!(numbers(&path).0, Err(Refusal::Newer(2))));
+        let (_directory, path) = written(&Format { name: "mcdns-other", version: 1 }.header(0));
+        assert!(matches!(numbers(&path).0, Err(Refusal::Unusable(reason)) if reason.contains("mcdns-other")));
     }
 }

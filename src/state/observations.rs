@@ -8,13 +8,14 @@
 //!
 //! They are read in this order and the last line of a key wins, so a crash between any two steps of making a checkpoint
 //! is harmless: a line that is in two files is the same in both. Making a checkpoint never holds the objects in memory:
-//! one pass finds the last line of each key (16 octets of hash and 8 of offset), the next copies those lines.
+//! one pass finds the last line of each key (its hash and its position), the next copies those lines.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     fs::{self, File},
     hash::{DefaultHasher, Hash as _, Hasher as _},
     io::{self, BufWriter, Write as _},
+    os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -28,6 +29,7 @@ use serde_json::value::RawValue;
 
 use crate::{
     StateWarning,
+    files::{self, Found},
     lines::{self, Format, Line, Refusal},
 };
 
@@ -39,6 +41,8 @@ pub(crate) const CHECKPOINT: &str = "observations.checkpoint";
 pub(crate) const OLD_JOURNAL: &str = "observations.journal-old";
 pub(crate) const JOURNAL: &str = "observations.journal";
 const NEW_CHECKPOINT: &str = "observations.checkpoint-new";
+/// Key of the note with which a journal says that it continues a checkpoint, so that the loss of that file is noticed.
+const CONTINUES: &str = "continues-checkpoint";
 
 /// One line, as written.
 #[derive(Serialize)]
@@ -90,18 +94,23 @@ pub(crate) fn push_note(buffer: &mut Vec<u8>, key: &str, value: &serde_json::Val
 
 /// The three files, open. The handles keep what they hold even if somebody deletes the directory.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub(crate) struct ObservationFiles {
     directory: PathBuf,
     checkpoint: Option<Arc<File>>,
     checkpoint_length: u64,
     old_journal: Option<Arc<File>>,
     journal: Option<Arc<File>>,
-    /// Octets of the journal that are whole lines; what follows is cut off before more is written.
+    /// Octets of the journal that count; what follows is cut off before more is written.
     journal_length: u64,
     /// True if the journal may have something behind `journal_length`.
     journal_torn: bool,
+    /// True if the last line of the journal lacks its line end.
+    journal_unended: bool,
     /// True if a file has bad lines, which a new checkpoint gets rid of.
     damaged: bool,
+    /// True if a file has a newer format. The three belong together, so none may be written.
+    pub(crate) is_newer: bool,
 }
 
 /// What a thread needs to make a checkpoint while another one keeps writing.
@@ -113,7 +122,6 @@ pub(crate) struct CheckpointJob {
 impl ObservationFiles {
     /// Reads the files. Damaged lines become warnings and are left out.
     pub(crate) fn recover(directory: &Path, warnings: &mut Vec<StateWarning>) -> (Self, Known) {
-        let _ = fs::remove_file(directory.join(NEW_CHECKPOINT));
         let mut files = Self {
             directory: directory.to_owned(),
             checkpoint: None,
@@ -122,29 +130,51 @@ impl ObservationFiles {
             journal: None,
             journal_length: 0,
             journal_torn: false,
+            journal_unended: false,
             damaged: false,
+            is_newer: false,
         };
         let mut index = Index::default();
         let mut sources = Vec::new();
+        let exists = |name| directory.join(name).exists();
+        let (has_checkpoint, has_old_journal) = (exists(CHECKPOINT), exists(OLD_JOURNAL));
+        if !exists(JOURNAL) && !has_old_journal && (has_checkpoint || exists(crate::serials::SERIALS)) {
+            warnings.push(files::missing(&directory.join(JOURNAL)));
+        }
         for name in [CHECKPOINT, OLD_JOURNAL, JOURNAL] {
-            let path = directory.join(name);
-            let Some((file, pass)) = read_file(&path, sources.len(), &mut index, warnings) else { continue };
+            let (path, source) = (directory.join(name), sources.len());
+            let (file, pass) = match files::recover(&path, FORMAT, warnings, |line| index.note(source, line)) {
+                Found::Read(file, pass) => (Arc::new(file), pass),
+                found => {
+                    files.is_newer |= matches!(found, Found::Newer);
+                    // Lines that were read before the disk failed must not be used.
+                    index.last.retain(|_, last| last.source != source);
+                    continue;
+                }
+            };
             sources.push((path, file.clone()));
             files.damaged |= !pass.undamaged;
             match name {
                 CHECKPOINT => {
-                    files.checkpoint_length = pass.whole;
+                    files.checkpoint_length = pass.length;
                     files.checkpoint = Some(file);
                 }
                 OLD_JOURNAL => files.old_journal = Some(file),
                 _ => {
-                    files.journal_length = pass.whole;
-                    files.journal_torn = !pass.undamaged || pass.whole == 0;
+                    files.journal_length = pass.length;
+                    files.journal_unended = !pass.ended;
                     files.journal = Some(file);
                 }
             }
         }
-        let known = read_known(&sources, &index, warnings);
+        let mut known = read_known(&sources, &index, warnings);
+        if known.notes.remove(CONTINUES).is_some() && files.checkpoint.is_none() {
+            files.damaged = true;
+            warnings.extend((!has_checkpoint && !has_old_journal).then(|| files::missing(&directory.join(CHECKPOINT))));
+        }
+        if !files.is_newer {
+            let _ = fs::remove_file(directory.join(NEW_CHECKPOINT));
+        }
         (files, known)
     }
 
@@ -155,14 +185,13 @@ impl ObservationFiles {
 
     /// Makes the journal ready to be appended to. True if the directory had been deleted and was created again.
     pub(crate) fn prepare(&mut self) -> io::Result<bool> {
-        use std::os::unix::fs::MetadataExt as _;
         let path = self.directory.join(JOURNAL);
         let deleted = match &self.journal {
             Some(journal) => journal.metadata()?.nlink() == 0,
             None => false,
         };
         if deleted {
-            lines::create_directory(&self.directory)?;
+            files::create_directory(&self.directory)?;
             let job = self.checkpoint_job();
             let length = job.run(&AtomicBool::new(false))?;
             self.old_journal = None;
@@ -171,23 +200,24 @@ impl ObservationFiles {
             self.adopt_checkpoint(length)?;
         }
         if self.journal.is_none() {
-            lines::create_directory(&self.directory)?;
-            self.journal = Some(new_journal(&path)?);
-            self.journal_length = FORMAT.header().len() as u64;
-            self.journal_torn = false;
-            lines::sync_directory(&self.directory)?;
+            let mut first = Vec::new();
+            if self.checkpoint.is_some() || self.old_journal.is_some() {
+                push_note(&mut first, CONTINUES, &true.into())?;
+            }
+            let (journal, length) = files::replace(&path, FORMAT, &first)?;
+            (self.journal, self.journal_length) = (Some(Arc::new(journal)), length);
+            (self.journal_torn, self.journal_unended) = (false, false);
         }
         if self.journal_torn {
-            let journal = writable(&path)?;
-            if self.journal_length == 0 {
-                journal.set_len(0)?;
-                write_at_end(&journal, 0, &FORMAT.header())?;
-                self.journal_length = FORMAT.header().len() as u64;
-            } else {
-                journal.set_len(self.journal_length)?;
-            }
+            // The file may have been opened while the disk was read-only.
+            let journal = File::options().read(true).write(true).open(&path)?;
+            journal.set_len(self.journal_length)?;
             self.journal = Some(Arc::new(journal));
             self.journal_torn = false;
+        }
+        if self.journal_unended {
+            self.append(b"\n")?;
+            self.journal_unended = false;
         }
         Ok(deleted)
     }
@@ -196,7 +226,7 @@ impl ObservationFiles {
     pub(crate) fn append(&mut self, content: &[u8]) -> io::Result<()> {
         let journal = self.journal.as_ref().ok_or(io::ErrorKind::NotFound)?;
         self.journal_torn = true;
-        write_at_end(journal, self.journal_length, content)?;
+        journal.write_all_at(content, self.journal_length)?;
         self.journal_length += content.len() as u64;
         self.journal_torn = false;
         Ok(())
@@ -204,18 +234,24 @@ impl ObservationFiles {
 
     /// Makes appended lines durable.
     pub(crate) fn sync(&self) -> io::Result<()> {
-        self.journal.as_ref().map_or(Ok(()), |journal| journal.sync_data())
+        let Some(journal) = &self.journal else { return Ok(()) };
+        journal.sync_data()?;
+        FORMAT.note_length(journal, self.journal_length);
+        Ok(())
     }
 
     /// Removes what was appended after `length`, following a failure.
     pub(crate) fn roll_back(&mut self, length: u64) {
         self.journal_length = length;
         self.journal_torn = true;
+        // At once, so that a restart does not find a part of a refused write. `prepare` repeats it.
+        let _ = self.journal.as_ref().map(|journal| journal.set_len(length).and_then(|()| journal.sync_data()));
     }
 
     /// True if the journal has become too long for its checkpoint, or if an old one is left over.
     pub(crate) fn wants_checkpoint(&self) -> bool {
-        self.damaged || self.old_journal.is_some() || self.journal_length > self.checkpoint_length.max(MIN_JOURNAL)
+        let is_long = self.journal_length > self.checkpoint_length.max(MIN_JOURNAL);
+        !self.is_newer && (self.damaged || self.old_journal.is_some() || is_long)
     }
 
     /// Moves the journal out of the way, so that a checkpoint can be made of it while a new one grows.
@@ -224,6 +260,7 @@ impl ObservationFiles {
             let path = self.directory.join(JOURNAL);
             fs::rename(&path, self.directory.join(OLD_JOURNAL))?;
             self.old_journal = self.journal.take();
+            self.damaged = false;
             self.journal_length = 0;
             self.prepare()?;
         }
@@ -233,9 +270,8 @@ impl ObservationFiles {
 
     /// Adopts a finished checkpoint of `length` octets, and deletes the old journal, which is part of it.
     pub(crate) fn adopt_checkpoint(&mut self, length: u64) -> io::Result<()> {
-        self.checkpoint = lines::open_existing(&self.directory.join(CHECKPOINT))?.map(Arc::new);
+        self.checkpoint = files::open_existing(&self.directory.join(CHECKPOINT))?.map(Arc::new);
         self.checkpoint_length = length;
-        self.damaged = false;
         if self.old_journal.take().is_some() {
             match fs::remove_file(self.directory.join(OLD_JOURNAL)) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -261,7 +297,7 @@ impl CheckpointJob {
             let _ = fs::remove_file(&temporary);
         })?;
         fs::rename(&temporary, self.directory.join(CHECKPOINT))?;
-        lines::sync_directory(&self.directory)?;
+        files::sync_directory(&self.directory)?;
         Ok(length)
     }
 
@@ -274,12 +310,12 @@ impl CheckpointJob {
                 check_stop(stop).map_err(|error| error.to_string())?;
                 index.note(source, line)
             }) {
-                Ok(_) | Err(Refusal::Header(_)) => {}
+                Ok(_) | Err(Refusal::Unusable(_) | Refusal::Newer(_)) => {}
                 Err(Refusal::Unreadable(error)) => return Err(error),
             }
         }
-        let mut output = BufWriter::with_capacity(256 << 10, lines::create(temporary)?);
-        let header = FORMAT.header();
+        let mut output = BufWriter::with_capacity(256 << 10, files::create(temporary)?);
+        let header = FORMAT.header(0);
         output.write_all(&header)?;
         let mut length = header.len() as u64;
         for (file, offsets) in self.sources.iter().zip(index.kept(self.sources.len())) {
@@ -289,26 +325,25 @@ impl CheckpointJob {
                 output.write_all(raw)
             })?;
         }
-        output.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
+        let file = output.into_inner().map_err(io::IntoInnerError::into_error)?;
+        FORMAT.note_length(&file, length);
+        file.sync_all()?;
         check_stop(stop)?;
         Ok(length)
     }
 }
 
-/// The position of the last line of each key.
+/// The position of the last line of each key that is not deleted.
 #[derive(Default)]
 struct Index {
-    last: HashMap<u128, Last>,
+    last: HashMap<[u64; 2], Last>,
 }
 
-/// The last line of one key: the offset shifted left by three, the number of the file, and a bit for "gone".
-#[derive(Clone, Copy)]
-struct Last(u64);
-
-impl Last {
-    fn new(source: usize, offset: u64, gone: bool) -> Self {
-        Self(offset << 3 | (source as u64 & 3) << 1 | u64::from(gone))
-    }
+struct Last {
+    /// Number of the file.
+    source: usize,
+    /// Offset and length.
+    place: (u64, usize),
 }
 
 impl Index {
@@ -319,18 +354,19 @@ impl Index {
             Head::Object(key, object) => (hash_of(0, key.get()), object.is_none()),
             Head::Note(key, value) => (hash_of(1, key.get()), value.is_none()),
         };
-        self.last.insert(hash, Last::new(source, line.offset, gone));
+        if gone {
+            self.last.remove(&hash);
+        } else {
+            self.last.insert(hash, Last { source, place: (line.offset, line.length()) });
+        }
         Ok(())
     }
 
-    /// Offsets of the lines that count, ascending, for each of `count` files.
-    fn kept(&self, count: usize) -> Vec<Vec<u64>> {
+    /// Offsets and lengths of the lines that count, ascending, for each of `count` files.
+    fn kept(&self, count: usize) -> Vec<Vec<(u64, usize)>> {
         let mut kept = vec![Vec::new(); count];
-        for Last(packed) in self.last.values() {
-            let source = usize::try_from(packed >> 1 & 3).unwrap_or(usize::MAX);
-            if let Some(offsets) = kept.get_mut(source).filter(|_| packed & 1 == 0) {
-                offsets.push(packed >> 3);
-            }
+        for last in self.last.values() {
+            kept[last.source].push(last.place);
         }
         for offsets in &mut kept {
             offsets.sort_unstable();
@@ -350,31 +386,6 @@ impl Interner {
             None => {
                 self.0.insert(text.clone());
             }
-        }
-    }
-}
-
-/// Reads one file into the index; none if it is missing, empty or set aside.
-fn read_file(
-    path: &Path,
-    source: usize,
-    index: &mut Index,
-    warnings: &mut Vec<StateWarning>,
-) -> Option<(Arc<File>, lines::Pass)> {
-    let file = match lines::open_existing(path) {
-        Ok(file) => file?,
-        Err(error) => {
-            warnings.push(lines::set_aside(path, &Refusal::Unreadable(error)));
-            return None;
-        }
-    };
-    match lines::read_lines(&file, path, FORMAT, warnings, |line| index.note(source, line)) {
-        Ok(pass) => Some((Arc::new(file), pass)),
-        Err(refusal) => {
-            // Lines that were read before the disk failed must not be used.
-            index.last.retain(|_, Last(packed)| *packed >> 1 & 3 != source as u64);
-            warnings.push(lines::set_aside(path, &refusal));
-            None
         }
     }
 }
@@ -430,29 +441,13 @@ impl Known {
 }
 
 /// 128 bits, so that two of some million keys never meet (the chance is below 2^-80).
-fn hash_of(tag: u8, text: &str) -> u128 {
+fn hash_of(tag: u8, text: &str) -> [u64; 2] {
     let half = |seed: u8| {
         let mut hasher = DefaultHasher::new();
         (tag, seed, text).hash(&mut hasher);
         hasher.finish()
     };
-    u128::from(half(0)) << 64 | u128::from(half(1))
-}
-
-/// Creates a journal with only its header.
-fn new_journal(path: &Path) -> io::Result<Arc<File>> {
-    let file = lines::create(path)?;
-    write_at_end(&file, 0, &FORMAT.header())?;
-    file.sync_all()?;
-    Ok(Arc::new(file))
-}
-
-fn writable(path: &Path) -> io::Result<File> {
-    File::options().read(true).write(true).open(path)
-}
-
-fn write_at_end(file: &File, length: u64, content: &[u8]) -> io::Result<()> {
-    std::os::unix::fs::FileExt::write_all_at(file, content, length)
+    [half(0), half(1)]
 }
 
 fn check_stop(stop: &AtomicBool) -> io::Result<()> {

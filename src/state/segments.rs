@@ -3,7 +3,7 @@
 use std::{
     collections::VecDeque,
     fs::{self, File},
-    io,
+    io::{self, Write as _},
     marker::PhantomData,
     os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
@@ -14,7 +14,8 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     StateWarning,
-    lines::{self, Format, Refusal},
+    files::{self, Found},
+    lines::{self, Format},
 };
 
 /// Number of segments that the limit is divided into; one of them is deleted at a time.
@@ -36,7 +37,9 @@ pub(crate) struct Segments<T> {
     limit: u64,
     /// Number and length of each file, oldest first; the last one is written to.
     files: VecDeque<(u32, u64)>,
-    /// The last file; none if it is missing or damaged, so that a new one must be started.
+    /// The highest number in use, which may be that of a file of a newer format.
+    last_number: u32,
+    /// The last file; none if it is missing or cannot be appended to, so that a new one must be started.
     current: Option<File>,
     /// True if the last file may have something behind the length noted for it.
     torn: bool,
@@ -57,6 +60,7 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
             directory: directory.to_owned(),
             limit,
             files: VecDeque::new(),
+            last_number: 0,
             current: None,
             torn: false,
             items: PhantomData,
@@ -70,26 +74,27 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
         numbers.sort_unstable();
         for number in numbers {
             let path = segments.path(number);
-            let read = lines::open_existing(&path).map_err(Refusal::Unreadable).and_then(|file| {
-                let Some(file) = file else { return Ok((None, 0)) };
-                let pass = lines::read_lines(&file, &path, kind.format, warnings, |line| {
-                    let item = serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?;
-                    known.push_back(Arc::new(item));
-                    if known.len() > count {
-                        known.pop_front();
-                    }
-                    Ok(())
-                })?;
-                let length = file.metadata()?.len();
-                Ok(((pass.undamaged && pass.whole == length && length > 0).then_some(file), length))
-            });
-            match read {
-                Ok((file, length)) => {
-                    segments.files.push_back((number, length));
-                    segments.current = file;
+            let mut intact = Vec::new();
+            let found = files::recover(&path, kind.format, warnings, |line| {
+                let item = serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?;
+                known.push_back(Arc::new(item));
+                if known.len() > count {
+                    known.pop_front();
                 }
-                Err(refusal) => warnings.push(lines::set_aside(&path, &refusal)),
-            }
+                intact.push((line.offset, line.length()));
+                Ok(())
+            });
+            (segments.last_number, segments.current) = (number, None);
+            let Found::Read(file, pass) = found else { continue };
+            let usable = if pass.undamaged {
+                Ok((file, pass.length))
+            } else {
+                let mut content = Vec::new();
+                lines::visit_lines(&file, intact, |raw| content.write_all(raw))
+                    .and_then(|()| files::replace(&path, kind.format, &content))
+            };
+            segments.files.push_back((number, usable.as_ref().map_or(pass.length, |(_, length)| *length)));
+            segments.current = usable.ok().map(|(file, _)| file);
         }
         (segments, known)
     }
@@ -106,6 +111,10 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
         }
         let written = self.append_lines(&buffer);
         self.torn = written.is_err();
+        if let (true, Some(file), Some((_, length))) = (self.torn, &self.current, self.files.back()) {
+            // At once, so that a restart does not take the partial line for damage.
+            self.torn = file.set_len(*length).is_err();
+        }
         written
     }
 
@@ -127,19 +136,16 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
         file.write_all_at(content, *length)?;
         file.sync_data()?;
         *length += content.len() as u64;
+        self.kind.format.note_length(file, *length);
         self.delete_oldest();
         Ok(())
     }
 
     fn start_segment(&mut self) -> io::Result<()> {
-        lines::create_directory(&self.directory)?;
-        let number = self.files.back().map_or(1, |(number, _)| number.saturating_add(1));
-        let header = self.kind.format.header();
-        let file = lines::create(&self.path(number))?;
-        file.write_all_at(&header, 0)?;
-        file.sync_all()?;
-        lines::sync_directory(&self.directory)?;
-        self.files.push_back((number, header.len() as u64));
+        let number = self.last_number.saturating_add(1);
+        let (file, length) = files::replace(&self.path(number), self.kind.format, &[])?;
+        self.files.push_back((number, length));
+        self.last_number = number;
         self.current = Some(file);
         self.torn = false;
         self.delete_oldest();

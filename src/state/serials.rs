@@ -9,11 +9,14 @@
 //! | clean end, same content | the same serial: secondaries have nothing to fetch |
 //! | clean end, other content | one more |
 //! | any other end | one more than was reserved |
+//! | no file is intact | 100,000 more than Unix time and than any serial that is still known |
+//!
+//! A lost line could hide any reservation, so there are two files with the same content, and the higher serial counts.
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
-    io::{self, Write as _},
+    fs::File,
+    io,
     os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -24,18 +27,23 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     StateWarning, digits,
-    lines::{self, Format, Refusal},
+    files::{self, Found},
+    lines::{self, Format},
     status::{Area, StatusBoard},
 };
 
 const FORMAT: Format = Format { name: "mcdns-serials", version: 1 };
-const SERIALS: &str = "serials";
+pub(crate) const SERIALS: &str = "serials";
+/// Earlier releases do not write this file, so it may be missing or outdated.
+const COPY: &str = "serials-copy";
+/// How far serials skip ahead if reservations may be lost: a hundred reservations, or a little more than a day.
+const LOSS_MARGIN: u32 = 100_000;
 /// How many serials are reserved with one write.
 const RESERVATION: u16 = 1000;
 /// At the start, the file is rewritten if it is longer than this, in octets, and mostly outdated.
 const MIN_REWRITE: u64 = 64 << 10;
 
-/// One line of the file; the last one of an apex counts.
+/// One line of a file; the highest serial of an apex counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Entry {
     apex: OwnerName,
@@ -55,41 +63,70 @@ pub struct Serials {
 #[derive(Debug)]
 struct Inner {
     book: Book,
-    file: Option<SerialFile>,
+    files: Vec<SerialFile>,
+    status: Arc<StatusBoard>,
 }
 
 impl Serials {
     /// Serials without a state directory: every start begins at Unix time.
     pub fn in_memory() -> Self {
-        Self { inner: Mutex::new(Inner { book: Book::default(), file: None }) }
+        Self { inner: Mutex::new(Inner { book: Book::default(), files: Vec::new(), status: Arc::default() }) }
     }
 
-    /// Reads the file; damaged lines become warnings.
-    pub(crate) fn recover(directory: &Path, status: Arc<StatusBoard>, warnings: &mut Vec<StateWarning>) -> Self {
-        let path = directory.join(SERIALS);
-        let mut book = Book::default();
-        let mut file = SerialFile { path, file: None, length: 0, status };
-        let mut lines_read = 0_usize;
-        let read = lines::open_existing(&file.path).map_err(Refusal::Unreadable).and_then(|opened| {
-            let Some(opened) = opened else { return Ok(()) };
-            let pass = lines::read_lines(&opened, &file.path, FORMAT, warnings, |line| {
-                let entry: Entry =
-                    serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?;
-                lines_read += 1;
-                book.remember(entry);
+    /// Reads the files; damage becomes warnings and is repaired. `published` has serials that are known to have been
+    /// served, in case no file is intact.
+    pub(crate) fn recover(
+        directory: &Path,
+        published: impl IntoIterator<Item = (OwnerName, Serial)>,
+        status: Arc<StatusBoard>,
+        warnings: &mut Vec<StateWarning>,
+    ) -> Self {
+        let (mut book, mut files) = (Book::default(), Vec::new());
+        let (mut any_exists, mut any_intact, mut is_damaged) = (false, false, false);
+        let mut contents = Vec::new();
+        for name in [SERIALS, COPY] {
+            let (path, mut entries) = (directory.join(name), Vec::new());
+            let found = files::recover(&path, FORMAT, warnings, |line| {
+                entries.push(serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?);
                 Ok(())
-            })?;
-            let mostly_outdated = pass.whole > MIN_REWRITE && lines_read > 2 * book.zones.len();
-            if pass.undamaged && pass.whole > 0 && !mostly_outdated {
-                file.length = pass.whole;
-                file.file = Some(opened);
+            });
+            entries.iter().cloned().for_each(|entry| book.remember(entry));
+            any_exists |= !matches!(found, Found::Missing);
+            let mut file = SerialFile { path, file: None, length: 0 };
+            match found {
+                Found::Newer => continue,
+                Found::Read(opened, pass) if pass.undamaged => {
+                    any_intact = true;
+                    let mostly_outdated = pass.length > MIN_REWRITE && entries.len() > 2 * book.zones.len();
+                    (file.file, file.length) = ((!mostly_outdated).then_some(opened), pass.length);
+                }
+                Found::Missing if name == SERIALS && directory.join(COPY).exists() => {
+                    warnings.push(files::missing(&file.path));
+                }
+                Found::Missing => {}
+                Found::Read(..) | Found::SetAside => is_damaged = true,
             }
-            Ok(())
-        });
-        if let Err(refusal) = read {
-            warnings.push(lines::set_aside(&file.path, &refusal));
+            contents.push(entries);
+            files.push(file);
         }
-        Self { inner: Mutex::new(Inner { book, file: Some(file) }) }
+        if !any_intact {
+            let mut any_published = false;
+            for (apex, reserved) in published {
+                book.remember(Entry { apex, reserved, digest: None });
+                any_published = true;
+            }
+            book.has_lost = any_exists || any_published;
+            for zone in book.zones.values_mut() {
+                (zone.reserved, zone.digest) = (zone.reserved.map(skip), None);
+            }
+        }
+        let mut inner = Inner { book, files, status };
+        // After a loss, the files are rewritten only with the serials that skip ahead.
+        if any_intact && (is_damaged || contents.first() != contents.last()) {
+            inner.files.iter_mut().for_each(|file| file.file = None);
+            inner.write_files(&[]);
+        }
+        Self { inner: Mutex::new(inner) }
     }
 
     /// The serial of a zone that this program starts to serve, with content of this digest.
@@ -167,10 +204,7 @@ impl Serials {
     pub(crate) fn finish(&self) -> io::Result<()> {
         let mut inner = self.inner();
         let entries = inner.book.exact();
-        match &mut inner.file {
-            Some(file) => file.rewrite(&entries),
-            None => Ok(()),
-        }
+        inner.files.iter_mut().try_for_each(|file| file.rewrite(&entries))
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -182,19 +216,30 @@ impl Serials {
 impl Inner {
     /// Writes reservations durably; those that fail are tried again with the next change.
     fn write(&mut self, reservations: &[Entry]) {
-        let Some(file) = self.file.as_mut().filter(|_| !reservations.is_empty()) else { return };
-        // After a failure the file may lack anything, so all of it is written.
-        let written = if file.is_ready() { file.append(reservations) } else { file.rewrite(&self.book.entries()) };
-        match written {
-            Ok(()) => file.status.works(Area::Serials),
-            Err(error) => {
-                file.file = None;
-                file.status.fails(Area::Serials, &file.path, &error);
-                for entry in reservations {
-                    self.book.take_back(&entry.apex);
-                }
+        if !reservations.is_empty() && !self.write_files(reservations) {
+            for entry in reservations {
+                self.book.take_back(&entry.apex);
             }
         }
+    }
+
+    /// True if all files are up to date.
+    fn write_files(&mut self, reservations: &[Entry]) -> bool {
+        let mut good = true;
+        for file in &mut self.files {
+            // After a failure the file may lack anything, so all of it is written.
+            let written = if file.is_ready() { file.append(reservations) } else { file.rewrite(&self.book.entries()) };
+            if let Err(error) = written {
+                // A restart must not take a partial line for damage.
+                let _ = file.file.take().map(|opened| opened.set_len(file.length));
+                self.status.fails(Area::Serials, &file.path, &error);
+                good = false;
+            }
+        }
+        if good {
+            self.status.works(Area::Serials);
+        }
+        good
     }
 }
 
@@ -202,6 +247,8 @@ impl Inner {
 #[derive(Debug, Default)]
 struct Book {
     zones: BTreeMap<OwnerName, Zone>,
+    /// True if reservations of earlier runs may be missing.
+    has_lost: bool,
 }
 
 #[derive(Debug, Default)]
@@ -218,8 +265,12 @@ struct Zone {
 
 impl Book {
     fn remember(&mut self, entry: Entry) {
-        let zone = Zone { reserved: Some(entry.reserved), written: true, current: None, digest: entry.digest };
-        self.zones.insert(entry.apex, zone);
+        let zone = self.zones.entry(entry.apex).or_default();
+        match zone.reserved {
+            Some(known) if known > entry.reserved => {}
+            Some(known) if known == entry.reserved => zone.digest = zone.digest.filter(|_| zone.digest == entry.digest),
+            _ => *zone = Zone { reserved: Some(entry.reserved), written: true, current: None, digest: entry.digest },
+        }
     }
 
     fn start(&mut self, apex: &OwnerName, digest: u128, now_unix: u32) -> Serial {
@@ -228,6 +279,9 @@ impl Book {
             return current;
         }
         let serial = match zone.reserved {
+            known if self.has_lost && known.is_none_or(|known| known < skip(Serial(now_unix))) => {
+                skip(Serial(now_unix))
+            }
             None => Serial(now_unix),
             Some(last) if zone.digest == Some(digest) => last,
             Some(last) => last.next(),
@@ -292,7 +346,6 @@ struct SerialFile {
     /// None where the whole file must be written next.
     file: Option<File>,
     length: u64,
-    status: Arc<StatusBoard>,
 }
 
 impl SerialFile {
@@ -302,38 +355,38 @@ impl SerialFile {
     }
 
     fn append(&mut self, entries: &[Entry]) -> io::Result<()> {
-        let mut content = Vec::new();
-        for entry in entries {
-            lines::push_line(&mut content, entry)?;
-        }
+        let content = to_lines(entries)?;
         let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
         file.write_all_at(&content, self.length)?;
         file.sync_data()?;
         self.length += content.len() as u64;
+        FORMAT.note_length(file, self.length);
         Ok(())
     }
 
     fn rewrite(&mut self, entries: &[Entry]) -> io::Result<()> {
-        let mut content = FORMAT.header();
-        for entry in entries {
-            lines::push_line(&mut content, entry)?;
-        }
-        let temporary = lines::with_ending(&self.path, "-new");
-        let directory = self.path.parent().unwrap_or(Path::new("."));
-        lines::create_directory(directory)?;
-        let mut file = lines::create(&temporary)?;
-        file.write_all(&content)?;
-        file.sync_all()?;
-        fs::rename(&temporary, &self.path)?;
-        lines::sync_directory(directory)?;
-        self.length = content.len() as u64;
-        self.file = Some(file);
+        let (file, length) = files::replace(&self.path, FORMAT, &to_lines(entries)?)?;
+        (self.file, self.length) = (Some(file), length);
         Ok(())
     }
 }
 
+fn skip(serial: Serial) -> Serial {
+    Serial(serial.0.wrapping_add(LOSS_MARGIN))
+}
+
+fn to_lines(entries: &[Entry]) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    for entry in entries {
+        lines::push_line(&mut content, entry)?;
+    }
+    Ok(content)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     const NOW: u32 = 1_700_000_000;
@@ -344,7 +397,7 @@ mod tests {
 
     fn open(directory: &Path) -> Serials {
         let mut warnings = Vec::new();
-        let serials = Serials::recover(directory, Arc::new(StatusBoard::default()), &mut warnings);
+        let serials = Serials::recover(directory, [], Arc::new(StatusBoard::default()), &mut warnings);
         assert_eq!(warnings, []);
         serials
     }
@@ -462,10 +515,10 @@ mod tests {
     fn a_failing_disk_hands_serials_out_and_says_so() {
         let parent = tempfile::tempdir().expect("a directory");
         let directory = parent.path().join("state");
+        let status = Arc::new(StatusBoard::default());
+        let serials = Serials::recover(&directory, [], status.clone(), &mut Vec::new());
         // A file stands where the directory should be.
         fs::write(&directory, "").expect("written");
-        let status = Arc::new(StatusBoard::default());
-        let serials = Serials::recover(&directory, status.clone(), &mut Vec::new());
         assert_eq!(serials.serial_at_start(&apex(), 1, NOW), Serial(NOW));
         assert_eq!(serials.advance(&apex()), Some(Serial(NOW + 1)));
         assert_eq!(status.problems().len(), 1);
@@ -473,6 +526,28 @@ mod tests {
         assert_eq!(serials.advance(&apex()), Some(Serial(NOW + 2)));
         assert!(status.problems().is_empty());
         assert_eq!(open(&directory).serial_at_start(&apex(), 1, NOW), Serial(NOW + 1003));
+    }
+
+    #[test]
+    fn without_an_intact_file_serials_skip_past_the_last_published_one() {
+        let directory = tempfile::tempdir().expect("a directory");
+        // A date is far ahead of Unix time.
+        let published = Serial(2_026_010_100);
+        let serials = Serials::recover(directory.path(), [(apex(), published)], Arc::default(), &mut Vec::new());
+        assert!(serials.serial_at_start(&apex(), 1, NOW) > published.advance(RESERVATION));
+    }
+
+    #[test]
+    fn a_copy_that_an_earlier_release_left_outdated_is_brought_up_to_date() {
+        let directory = tempfile::tempdir().expect("a directory");
+        open(directory.path()).serial_at_start(&apex(), 1, NOW);
+        let outdated = fs::read(directory.path().join(COPY)).expect("read");
+        let served = open(directory.path()).serial_at_start(&apex(), 1, NOW).advance(RESERVATION);
+        fs::write(directory.path().join(COPY), outdated).expect("written");
+        drop(open(directory.path()));
+        fs::remove_file(directory.path().join(SERIALS)).expect("removed");
+        let serials = Serials::recover(directory.path(), [], Arc::default(), &mut Vec::new());
+        assert_eq!(serials.serial_at_start(&apex(), 1, NOW), served.next());
     }
 
     #[test]

@@ -10,6 +10,8 @@ use std::{
 use mcdns_core::model::Timestamp;
 use serde::Serialize;
 
+use crate::StateWarning;
+
 /// The parts of the state that are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -28,15 +30,28 @@ pub enum Area {
     Zones,
 }
 
-/// Something that cannot be written. It is tried again; serving goes on.
+impl Area {
+    fn of(file: &Path) -> Self {
+        match file.file_name().and_then(|name| name.to_str()?.split('-').next()) {
+            Some("observations.checkpoint") => Self::Checkpoint,
+            Some("history") => Self::History,
+            Some("serials") => Self::Serials,
+            Some("differences") => Self::Differences,
+            Some("zone") => Self::Zones,
+            _ => Self::Journal,
+        }
+    }
+}
+
+/// Something that cannot be written and is tried again, or a file that could not be read in full. Serving goes on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
-    /// What cannot be written.
+    /// What is affected.
     pub area: Area,
     /// Where.
     pub path: PathBuf,
-    /// Why, as the operating system says.
+    /// What is wrong.
     pub reason: String,
     /// Since when.
     pub since: Timestamp,
@@ -73,6 +88,8 @@ impl StateStatus {
 #[derive(Debug, Default)]
 pub(crate) struct StatusBoard {
     problems: Mutex<Vec<Problem>>,
+    /// What could not be read, with the time of the discovery. The loss outlasts the repair, so these are never removed.
+    warnings: Mutex<Vec<(StateWarning, Timestamp)>>,
 }
 
 impl StatusBoard {
@@ -102,6 +119,30 @@ impl StatusBoard {
     /// What fails now.
     pub(crate) fn problems(&self) -> Vec<Problem> {
         self.lock().clone()
+    }
+
+    /// Remembers what could not be read.
+    pub(crate) fn add_warnings(&self, warnings: &[StateWarning]) {
+        let mut known = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        for warning in warnings {
+            if !known.iter().any(|(known, _)| known == warning) {
+                known.push((warning.clone(), now()));
+            }
+        }
+    }
+
+    /// What could not be read, and when that was found.
+    pub(crate) fn warnings(&self) -> Vec<(StateWarning, Timestamp)> {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// One problem for each file that could not be read in full.
+    pub(crate) fn unread_files(&self) -> Vec<Problem> {
+        let mut warnings = self.warnings();
+        warnings.dedup_by(|(one, _), (other, _)| one.file == other.file);
+        let problem =
+            |(StateWarning { file, reason, .. }, since)| Problem { area: Area::of(&file), path: file, reason, since };
+        warnings.into_iter().map(problem).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Problem>> {

@@ -178,9 +178,7 @@ fn damage_at_any_octet_costs_a_part_and_never_the_start() {
                 let known = possible.iter().any(|seen| seen.key == *key && seen.object.as_ref() == Some(object));
                 assert!(known, "{key} was never so, at {at}");
             }
-            // A file that ends with a line could have been written so; anything else that is lost is reported.
-            let plain_prefix = content.starts_with(&damaged) && damaged.last().is_none_or(|last| *last == b'\n');
-            assert!(known.objects.len() == 4 || !warnings.is_empty() || plain_prefix, "at {at}");
+            assert!(!warnings.is_empty(), "at {at}");
             files.prepare().expect("goes on");
             let mut line = Vec::new();
             observations::push_observation(&mut line, &possible[0].key, None).expect("serialised");
@@ -193,29 +191,64 @@ fn damage_at_any_octet_costs_a_part_and_never_the_start() {
 }
 
 #[test]
-fn a_file_of_a_newer_version_is_set_aside() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let header = lines::Format { name: "mcdns-observations", version: 2 }.header();
-    fs::write(directory.path().join(CHECKPOINT), &header).expect("written");
-    fs::write(directory.path().join(JOURNAL), "rubbish\n").expect("written");
-    fs::write(directory.path().join("serials"), [0xff; 100]).expect("written");
-    fs::write(directory.path().join("history-00000001"), [0; 100]).expect("written");
-    let (state, recovered, warnings) = open(directory.path());
-    assert!(recovered.objects.is_empty());
-    let warnings: Vec<_> = warnings.iter().map(ToString::to_string).collect();
-    assert_eq!(warnings.len(), 4, "{warnings:#?}");
-    assert!(warnings[0].contains("version 2 of the format is not supported"), "{warnings:#?}");
-    assert_eq!(fs::read(directory.path().join("observations.checkpoint.damaged-1")).expect("kept"), header);
+fn a_file_of_a_newer_format_is_reported_and_left_intact() {
+    let apex = "example.com".parse().expect("a name");
+    let files = [
+        (CHECKPOINT, "mcdns-observations"),
+        (OLD_JOURNAL, "mcdns-observations"),
+        (JOURNAL, "mcdns-observations"),
+        ("serials", "mcdns-serials"),
+        ("history-00000001", "mcdns-history"),
+        ("differences-00000001", "mcdns-differences"),
+    ];
+    for (name, format) in files {
+        let directory = tempfile::tempdir().expect("a directory");
+        drop(open(directory.path()));
+        let mut content = Vec::new();
+        lines::push_line(&mut content, &serde_json::json!({"format": format, "version": 2, "length": 7, "more": []}))
+            .expect("serialised");
+        content.extend(b"anything\0");
+        fs::write(directory.path().join(name), &content).expect("written");
+        let (state, recovered, warnings) = open(directory.path());
+        assert!(matches!(&warnings[..], [one] if one.reason.contains("a newer release")), "{name}: {warnings:?}");
+        assert_eq!(state.status().problems.len(), 1, "{name}");
+        recovered.serials.serial_at_start(&apex, 1, 5000);
+        recovered.history.record(history::tests::change("a.example.com", 3));
+        state.record_observations(&[observation(0, Some(1))]);
+        let is_writable = format != "mcdns-observations";
+        assert_eq!(state.commit_observations(&[observation(1, Some(1))]).is_ok(), is_writable, "{name}");
+        assert_eq!(state.flush(LONG).is_ok(), is_writable, "{name}");
+        state.shutdown().expect("the newer release can take over");
+        assert_eq!(fs::read(directory.path().join(name)).expect("still there"), content, "{name}");
+    }
+}
+
+#[test]
+fn a_commit_is_on_disk_when_it_returns_and_a_failed_one_never_is() {
+    let parent = tempfile::tempdir().expect("a directory");
+    let path = parent.path().join("state");
+    let (state, ..) = open(&path);
+    let stored = || ObservationFiles::recover(&path, &mut Vec::new()).1.objects.into_iter().collect::<State>();
+    let mut expected = State::new();
+    apply(&mut expected, &[observation(0, Some(2))]);
     state.record_observations(&[observation(0, Some(1))]);
+    state.commit_observations(&[observation(0, Some(2))]).expect("stored");
+    assert_eq!(stored(), expected);
+
+    fs::remove_dir_all(&path).expect("removed");
+    fs::write(&path, "").expect("written");
+    state.commit_observations(&[observation(0, None), observation(1, Some(1))]).expect_err("no directory");
+    fs::remove_file(&path).expect("removed");
     state.shutdown().expect("a clean end");
-    let (_state, recovered, warnings) = open(directory.path());
-    assert_eq!((recovered.objects.len(), warnings.len()), (1, 0));
+    state.commit_observations(&[observation(2, Some(1))]).expect_err("closed");
+    state.flush(LONG).expect_err("closed");
+    assert_eq!(stored(), expected);
 }
 
 #[test]
 fn a_fact_that_does_not_fit_its_key_is_left_out() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut content = lines::Format { name: "mcdns-observations", version: 1 }.header();
+    let mut content = lines::Format { name: "mcdns-observations", version: 1 }.header(0);
     let object = Object::new(Fact::Member);
     let key = ObjectKey::host(Kind::Domain, "system", "example");
     observations::push_observation(&mut content, &key, Some(&object)).expect("serialised");

@@ -1,8 +1,9 @@
 //! The thread that writes, and the queue in front of it.
 //!
 //! The queue holds one state per key, so a burst of changes of one object is one line, and it can never hold more than
-//! there are objects. Callers never wait for the disk. A change is on disk (and synced) within a second while the disk
-//! works; while it does not, it stays in the queue and is tried again after 1, 2, 4 … 60 seconds.
+//! there are objects. A change is on disk (and synced) within a second while the disk
+//! works; while it does not, it stays in the queue and is tried again after 1, 2, 4 … 60 seconds. Only a
+//! [transaction](Queue::commit) makes its caller wait, and it is tried once.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -12,6 +13,7 @@ use std::{
     sync::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
+        mpsc,
     },
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -41,6 +43,14 @@ const CHUNK: usize = 256 << 10;
 /// Delays after failed writes and checkpoints.
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_mins(1) };
 
+/// Why nothing is journalled.
+const NEWER: &str = "a newer release wrote its observations, and they are left intact";
+/// Why nothing is written.
+const CLOSED: &str = "it is closed, because this process is stopping or handing over";
+
+/// Journal lines, and where to report whether they are durable.
+type Transaction = (Vec<u8>, mpsc::Sender<Result<(), String>>);
+
 /// What waits to be written.
 #[derive(Debug)]
 pub(crate) struct Queue {
@@ -51,6 +61,8 @@ pub(crate) struct Queue {
     tried: Condvar,
     /// Ends the making of a checkpoint early.
     stop: AtomicBool,
+    /// True if the journal must not be written; observations and notes are dropped.
+    is_newer: bool,
     pub(crate) status: Arc<StatusBoard>,
 }
 
@@ -60,6 +72,7 @@ struct Waiting {
     notes: BTreeMap<String, serde_json::Value>,
     changes: VecDeque<Arc<Change>>,
     differences: VecDeque<Arc<Published>>,
+    transactions: Vec<Transaction>,
     /// When the first of them was added.
     since: Option<Instant>,
     /// Number of changes ever added, and how many of them are written.
@@ -80,6 +93,7 @@ struct Batch {
     notes: BTreeMap<String, serde_json::Value>,
     changes: Vec<Arc<Change>>,
     differences: Vec<Arc<Published>>,
+    transactions: Vec<Transaction>,
     up_to: u64,
 }
 
@@ -91,17 +105,21 @@ enum Task {
 }
 
 impl Queue {
-    pub(crate) fn new(status: Arc<StatusBoard>) -> Self {
+    pub(crate) fn new(status: Arc<StatusBoard>, is_newer: bool) -> Self {
         Self {
             waiting: Mutex::default(),
             wake: Condvar::new(),
             tried: Condvar::new(),
             stop: AtomicBool::new(false),
+            is_newer,
             status,
         }
     }
 
     pub(crate) fn push_observations(&self, observations: &[Observation]) {
+        if self.is_newer {
+            return;
+        }
         self.push(observations.len(), |waiting| {
             for Observation { key, object } in observations {
                 if waiting.failing && waiting.objects.len() >= MAX_WAITING && !waiting.objects.contains_key(key) {
@@ -114,6 +132,9 @@ impl Queue {
     }
 
     pub(crate) fn push_note(&self, key: &str, value: serde_json::Value) {
+        if self.is_newer {
+            return;
+        }
         self.push(1, |waiting| {
             waiting.notes.insert(key.to_owned(), value);
         });
@@ -131,6 +152,26 @@ impl Queue {
             waiting.differences.push_back(published);
             waiting.bound_changes();
         });
+    }
+
+    /// Why observations and notes that are added now would be dropped.
+    pub(crate) fn refusal(&self) -> Option<&'static str> {
+        self.is_newer.then_some(NEWER).or_else(|| self.lock().stop.then_some(CLOSED))
+    }
+
+    /// Appends lines to the journal, behind everything added before, and waits until they are durable. After an error
+    /// they are neither on disk nor queued.
+    pub(crate) fn commit(&self, lines: Vec<u8>) -> Result<(), String> {
+        if let Some(refusal) = self.refusal() {
+            return Err(refusal.to_owned());
+        }
+        let (reply, outcome) = mpsc::channel();
+        self.push(1, |waiting| {
+            waiting.transactions.push((lines, reply));
+            waiting.hurry = true;
+        });
+        self.wake.notify_all();
+        outcome.recv().unwrap_or_else(|_| Err(CLOSED.to_owned()))
     }
 
     /// Waits until everything added before is on disk. False if an attempt fails or the time is up.
@@ -160,7 +201,7 @@ impl Queue {
             let count = waiting.objects.len() + waiting.notes.len() + waiting.changes.len() + waiting.differences.len();
             StateStatus { waiting: count, ..waiting.numbers.clone() }
         };
-        status.problems = self.status.problems();
+        status.problems = [self.status.problems(), self.status.unread_files()].concat();
         status
     }
 
@@ -216,6 +257,7 @@ impl Waiting {
             notes: mem::take(&mut self.notes),
             changes: mem::take(&mut self.changes).into(),
             differences: mem::take(&mut self.differences).into(),
+            transactions: mem::take(&mut self.transactions),
             up_to: self.put_in,
         }
     }
@@ -259,6 +301,8 @@ pub(crate) struct Writer {
     pub(crate) differences: Segments<Published>,
     /// Held as long as the state directory is in use.
     pub(crate) lock: Arc<Mutex<Option<File>>>,
+    /// True if the last append to the journal failed. Only another append shows that the disk works again.
+    pub(crate) append_failed: bool,
     pub(crate) checkpointing: Option<JoinHandle<()>>,
     pub(crate) checkpoint_retry: Option<(Instant, Duration)>,
 }
@@ -299,7 +343,12 @@ impl Writer {
     /// True if all of it is on disk; otherwise the rest is back in the queue.
     fn write(&mut self, mut batch: Batch) -> bool {
         let journal = self.write_journal(&batch);
-        self.report(Area::Journal, JOURNAL, journal.as_ref().err());
+        if journal.is_err() || !self.append_failed {
+            self.report(Area::Journal, JOURNAL, journal.as_ref().err());
+        }
+        for (_, reply) in batch.transactions.drain(..) {
+            let _ = reply.send(journal.as_ref().copied().map_err(ToString::to_string));
+        }
         if journal.is_ok() {
             batch.objects = HashMap::new();
             batch.notes = BTreeMap::new();
@@ -330,18 +379,22 @@ impl Writer {
     }
 
     fn write_journal(&mut self, batch: &Batch) -> io::Result<()> {
+        if self.files.is_newer {
+            return Ok(());
+        }
         if self.files.prepare()? {
             tracing::warn!(directory = %self.directory.display(), "the state directory was deleted and is written again");
             if let Ok(lock) = lock::acquire(&self.directory) {
                 *self.lock.lock().unwrap_or_else(PoisonError::into_inner) = Some(lock);
             }
         }
-        if batch.objects.is_empty() && batch.notes.is_empty() {
+        if batch.objects.is_empty() && batch.notes.is_empty() && batch.transactions.is_empty() {
             return Ok(());
         }
         let before = self.files.lengths().1;
         let written = self.append_all(batch).and_then(|()| self.files.sync());
-        if written.is_err() {
+        self.append_failed = written.is_err();
+        if self.append_failed {
             self.files.roll_back(before);
         }
         written
@@ -359,7 +412,8 @@ impl Writer {
         for (key, value) in &batch.notes {
             observations::push_note(&mut buffer, key, value)?;
         }
-        self.files.append(&buffer)
+        self.files.append(&buffer)?;
+        batch.transactions.iter().try_for_each(|(lines, _)| self.files.append(lines))
     }
 
     /// Starts making a checkpoint if one is due.

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //!   ; mcdns-zone 1 2026112101 0f3c…      version, serial, digest
+//!   ; 5d2c0a17                           CRC-32 of all other lines; earlier releases do not write it
 //!   example.com. 3600 IN SOA …           a master file
 //! ```
 //!
@@ -15,6 +16,7 @@ use std::{
     fmt,
     fs::{self, File},
     io::{self, BufRead as _, BufReader, BufWriter, Write},
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -26,13 +28,12 @@ use mcdns_core::{
     records::zone_digest,
 };
 
-use crate::{
-    StateWarning,
-    lines::{self, Refusal},
-};
+use crate::{StateWarning, files, lines::Refusal};
 
 /// How the first line begins, up to the serial.
 const HEADER: &str = "; mcdns-zone 1 ";
+/// The line with the checksum, before that is known.
+const NO_CHECKSUM: &str = "; 00000000\n";
 /// Limit for the first line, in octets: the above, a serial and a digest.
 const HEADER_OCTETS: u64 = 80;
 /// Longest file name made from the name of a zone: 255 octets, less the ending while it is written.
@@ -59,18 +60,26 @@ pub(crate) fn path(directory: &Path, apex: &OwnerName) -> PathBuf {
 
 /// Writes the copy; the old one stays until this is complete.
 pub(crate) fn write(path: &Path, zone: &AuthoritativeZone, digest: u128) -> io::Result<()> {
-    let beside = lines::with_ending(path, ".new");
-    let mut out = Text { out: BufWriter::with_capacity(256 << 10, lines::create(&beside)?), error: None };
-    if write_text(&mut out, zone, digest).is_err() {
+    if let Err(newer @ Refusal::Newer(_)) = read_head(path) {
+        return Err(io::Error::other(files::refuse(path, &newer).reason));
+    }
+    let beside = files::with_ending(path, ".new");
+    let first = format!("{HEADER}{} {digest:032x}\n", zone.soa().serial);
+    let out = BufWriter::with_capacity(256 << 10, files::create(&beside)?);
+    let mut out = Text { out, checksum: crc32fast::Hasher::new(), error: None };
+    out.checksum.update(first.as_bytes());
+    write!(out.out, "{first}{NO_CHECKSUM}")?;
+    if write_text(&mut out, zone).is_err() {
         return Err(out.error.unwrap_or_else(|| io::ErrorKind::InvalidData.into()));
     }
-    out.out.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
+    let file = out.out.into_inner().map_err(io::IntoInnerError::into_error)?;
+    file.write_all_at(checksum_line(out.checksum).as_bytes(), first.len() as u64)?;
+    file.sync_all()?;
     fs::rename(&beside, path)?;
-    path.parent().map_or(Ok(()), lines::sync_directory)
+    path.parent().map_or(Ok(()), files::sync_directory)
 }
 
-fn write_text(out: &mut impl fmt::Write, zone: &AuthoritativeZone, digest: u128) -> fmt::Result {
-    writeln!(out, "{HEADER}{} {digest:032x}", zone.soa().serial)?;
+fn write_text(out: &mut impl fmt::Write, zone: &AuthoritativeZone) -> fmt::Result {
     master::write(out, zone.soa(), zone.apex(), std::iter::empty())?;
     for (owner, entry) in zone.entries() {
         for rrset in &entry.rrsets {
@@ -82,12 +91,67 @@ fn write_text(out: &mut impl fmt::Write, zone: &AuthoritativeZone, digest: u128)
     Ok(())
 }
 
+fn checksum_line(checksum: crc32fast::Hasher) -> String {
+    format!("; {:08x}\n", checksum.finalize())
+}
+
+/// Checks all copies without parsing them. Otherwise damage would show only when a copy is needed, and too late to
+/// write it again.
+pub(crate) fn verify_all(directory: &Path, warnings: &mut Vec<StateWarning>) {
+    let is_copy = |name: &str| name.starts_with("zone-") && !name.contains(".damaged-");
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        // A leftover of an interrupted write cannot be told from the copy of a zone below `new.`, which `read` checks.
+        if entry.file_name().to_str().is_some_and(is_copy)
+            && path.extension().is_none_or(|ending| ending != "new")
+            && let Err(refusal) = verify(&path)
+        {
+            warnings.push(files::refuse(&path, &refusal));
+        }
+    }
+}
+
+fn verify(path: &Path) -> Result<(), Refusal> {
+    let (first, mut input) = read_head(path)?;
+    let mut second = Vec::new();
+    io::Read::take(&mut input, 4096).read_until(b'\n', &mut second)?;
+    if str::from_utf8(&second).is_ok_and(|line| !line.starts_with(';') && line.contains(" IN SOA ")) {
+        // An earlier release wrote it, and only its digest protects it.
+        return Ok(());
+    }
+    let mut checksum = crc32fast::Hasher::new();
+    checksum.update(first.as_bytes());
+    while let chunk @ [_, ..] = input.fill_buf()? {
+        checksum.update(chunk);
+        let length = chunk.len();
+        input.consume(length);
+    }
+    if second == checksum_line(checksum).as_bytes() { Ok(()) } else { Err(refusal("is damaged")) }
+}
+
+/// The first line, which is valid, and the rest of the file.
+fn read_head(path: &Path) -> Result<(String, BufReader<File>), Refusal> {
+    if !fs::metadata(path)?.is_file() {
+        return Err(refusal("is not a regular file"));
+    }
+    let (mut input, mut first) = (BufReader::new(File::open(path)?), Vec::new());
+    io::Read::take(&mut input, HEADER_OCTETS).read_until(b'\n', &mut first)?;
+    let first = String::from_utf8_lossy(&first).into_owned();
+    let version = first.strip_prefix("; mcdns-zone ").and_then(|rest| rest.split_whitespace().next()?.parse().ok());
+    match version {
+        Some(version @ 2..) => Err(Refusal::Newer(version)),
+        _ if parse_mark(&first).is_some() => Ok((first, input)),
+        _ => Err(refusal("has no valid first line")),
+    }
+}
+
+fn refusal(reason: &str) -> Refusal {
+    Refusal::Unusable(format!("the copy of the zone {reason}"))
+}
+
 /// Serial and digest in the first line.
 pub(crate) fn mark(path: &Path) -> Option<(Serial, u128)> {
-    let mut first = String::new();
-    let file = BufReader::new(File::open(path).ok()?);
-    io::Read::take(file, HEADER_OCTETS).read_line(&mut first).ok()?;
-    parse_mark(&first)
+    parse_mark(&read_head(path).ok()?.0)
 }
 
 fn parse_mark(line: &str) -> Option<(Serial, u128)> {
@@ -104,19 +168,18 @@ pub(crate) fn read(
     match read_whole(path, apex) {
         Ok(read) => read,
         Err(refusal) => {
-            warnings.push(lines::set_aside(path, &refusal));
+            warnings.push(files::refuse(path, &refusal));
             None
         }
     }
 }
 
 fn read_whole(path: &Path, apex: &OwnerName) -> Result<Option<(Arc<AuthoritativeZone>, u128)>, Refusal> {
-    let octets = match fs::read(path) {
-        Ok(octets) => octets,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error.into()),
-    };
-    let refusal = |reason: &str| Refusal::Header(format!("the copy of the zone {reason}"));
+    match read_head(path) {
+        Err(Refusal::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        head => drop(head?),
+    }
+    let octets = fs::read(path)?;
     let text = String::from_utf8(octets).map_err(|_| refusal("is not UTF-8 text"))?;
     let first = text.lines().next().unwrap_or_default();
     let (serial, digest) = parse_mark(first).ok_or_else(|| refusal("has no valid first line"))?;
@@ -134,11 +197,13 @@ fn read_whole(path: &Path, apex: &OwnerName) -> Result<Option<(Arc<Authoritative
 /// Writes text to a file, and keeps the I/O error, which `fmt` cannot return.
 struct Text<W> {
     out: W,
+    checksum: crc32fast::Hasher,
     error: Option<io::Error>,
 }
 
 impl<W: Write> fmt::Write for Text<W> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.checksum.update(text.as_bytes());
         self.out.write_all(text.as_bytes()).map_err(|error| {
             self.error = Some(error);
             fmt::Error
@@ -205,6 +270,37 @@ mod tests {
             assert!(warnings[0].reason.contains("set aside as"), "{number}: {warnings:?}");
             assert!(!path.exists(), "{number}");
         }
+    }
+
+    #[test]
+    fn damage_is_reported_at_the_start_although_no_copy_is_needed() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (zone, path) = (zone("example.com", RECORDS), folder.path().join("zone-example.com"));
+        write(&path, &zone, zone_digest(&zone)).expect("written");
+        let whole = fs::read(&path).expect("read");
+        let reports = |content: &[u8]| {
+            fs::write(&path, content).expect("written");
+            let mut warnings = Vec::new();
+            verify_all(folder.path(), &mut warnings);
+            warnings.len()
+        };
+        assert_eq!(reports(&whole), 0);
+        for at in 0..whole.len() {
+            let mut flipped = whole.clone();
+            flipped[at] ^= 1 << (at % 8);
+            assert_eq!((reports(&flipped), reports(&whole[..at])), (1, 1), "at {at}");
+        }
+    }
+
+    #[test]
+    fn a_copy_of_a_newer_format_is_neither_moved_nor_replaced() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (zone, path) = (zone("example.com", RECORDS), folder.path().join("zone-example.com"));
+        fs::write(&path, "; mcdns-zone 2\n").expect("written");
+        let state = state(folder.path());
+        assert!(state.read_zone(zone.apex(), &mut Vec::new()).is_none() && !state.write_zone(&zone, 1));
+        assert!(matches!(&state.warnings()[..], [one] if one.reason.contains("newer")), "{:?}", state.warnings());
+        assert_eq!(fs::read_to_string(&path).expect("read"), "; mcdns-zone 2\n");
     }
 
     #[test]

@@ -1,3 +1,4 @@
 //! Tests of the public API of the state directory.
 
+mod damage;
 mod fuzz;

@@ -1,11 +1,11 @@
 //! Fuzz target of the state directory: files that are damaged in any way cost what is damaged, and nothing else.
 //!
-//! What must be known afterwards is told by a model: a line counts if it stands, whole and as it was written, in a
-//! file that begins as it did.
+//! What must be known afterwards is told by a model: a line counts if it is anywhere in the file as it was written.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    ops::Bound,
     path::Path,
     sync::Arc,
     time::Duration,
@@ -97,10 +97,10 @@ fn damaged_files_cost_what_is_damaged_alone() {
         let serial = recovered.serials.serial_at_start(&apex(), 7, LATER);
         assert!(serial >= served, "{serial} after {served}");
 
-        // Damage is told; lines that go or come whole could have been so.
+        // Damage is reported; whole lines may have been appended.
         let is_sound = |(name, content): (&String, &Vec<u8>)| {
             let count = content.split_inclusive(|octet| *octet == b'\n').count();
-            content.is_empty() || undamaged(&whole[name], content).len() + 1 == count
+            content.len() >= whole[name].len() && undamaged(&whole[name], content).len() + 1 == count
         };
         assert!(!warnings.is_empty() || files.iter().all(is_sound), "damage that nobody is told of");
 
@@ -116,7 +116,7 @@ fn damaged_files_cost_what_is_damaged_alone() {
 }
 
 /// A new directory, in memory where there is one for that: what is tried here is no disk, and disks are slow.
-fn directory() -> tempfile::TempDir {
+pub(crate) fn directory() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     let made = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
     made.expect("a directory")
@@ -127,6 +127,8 @@ fn write_all() -> (Files, Serial) {
     let directory = directory();
     let path = directory.path();
     let mut served = Serial(0);
+    drop(StateDirectory::open(path, HistoryLimits::default()).expect("it opens"));
+    let empty_journal = fs::read(path.join(OBSERVATIONS[2])).expect("read");
     for (run, name) in (0_u16..).zip(OBSERVATIONS) {
         let (state, recovered, warnings) = StateDirectory::open(path, HistoryLimits::default()).expect("it opens");
         assert_eq!(warnings, []);
@@ -145,11 +147,11 @@ fn write_all() -> (Files, Serial) {
         recovered.serials.note_digest(&apex(), 7);
         state.shutdown().expect("a clean end");
         drop(state);
-        // The form of all three is one.
-        fs::rename(path.join(OBSERVATIONS[2]), path.join(name)).expect("renamed");
+        // All three have the same format. The next run starts with a journal that has only its header.
         if run < 2 {
-            let kept = path.join(format!("kept-{name}"));
-            fs::rename(path.join(name), kept).expect("renamed");
+            let (journal, kept) = (path.join(OBSERVATIONS[2]), path.join(format!("kept-{name}")));
+            fs::rename(&journal, kept).expect("renamed");
+            fs::write(journal, &empty_journal).expect("written");
         }
     }
     for name in &OBSERVATIONS[..2] {
@@ -195,15 +197,17 @@ fn apply(files: &mut Files, (file, kind, at, length, octet): Damage) {
     }
 }
 
-/// The lines that are in the file as they were written, if it begins as it did.
-fn undamaged<'f>(whole: &'f [u8], damaged: &'f [u8]) -> Vec<&'f [u8]> {
-    let split = |content| <[u8]>::split_inclusive(content, |octet: &u8| *octet == b'\n');
-    let written: BTreeSet<&[u8]> = split(whole).skip(1).collect();
-    let mut lines = split(damaged);
-    if lines.next() != split(whole).next() {
-        return Vec::new();
-    }
-    lines.filter(|line| written.contains(line)).collect()
+/// The lines that are in the file as they were written, in the order in which they are there.
+fn undamaged<'f>(whole: &'f [u8], damaged: &[u8]) -> Vec<&'f [u8]> {
+    let written: BTreeSet<&[u8]> = whole.split(|octet| *octet == b'\n').skip(1).filter(|line| line.len() > 9).collect();
+    let line_at = |at: usize| {
+        written
+            .range::<[u8], _>((Bound::Unbounded, Bound::Included(&damaged[at..])))
+            .next_back()
+            .filter(|line| damaged[at..].starts_with(line))
+            .copied()
+    };
+    (0..damaged.len()).filter_map(line_at).collect()
 }
 
 /// What a line says behind its checksum.
