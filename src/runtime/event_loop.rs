@@ -22,6 +22,7 @@ use crate::{
     State, Subscriber, error_chain, faults,
     handle::Request,
     handover::{HandoverRequest, HandoverSender},
+    journal::{STATE_DIRECTORY, damage_event},
     now, open_state,
     reload::Reload,
     sleep_until,
@@ -84,6 +85,7 @@ impl Runtime {
         inbox.store.transfers().set_limits(settings.transfer_limits);
         let mut reload = Reload::new(settings, inbox.store.transfers(), set_log_level);
         setup.events.push(settings_event(&reload));
+        setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));
         let (state, commit) = State::start(setup, inbox.store.clone(), now());
         if commit.failed {
             return Err(StartError::Internal);
@@ -208,6 +210,12 @@ impl Runtime {
 
     fn save_copies(&mut self) {
         self.save_at = (!self.state.catalog.save_copies()).then(|| Instant::now() + SAVE_PAUSE);
+        // Zone copies are read when they are needed, and a reopened directory has warnings of its own.
+        let event = self.inbox.status.borrow().state.as_deref().map(damage_event);
+        let known = self.state.findings_of(STATE_DIRECTORY);
+        if let Some(event) = event.filter(|event| event.status.as_ref().is_some_and(|new| new.findings != known)) {
+            self.step(Input::Source(event));
+        }
     }
 
     fn fan_out(&mut self, commit: &Commit) {
@@ -283,7 +291,9 @@ impl Runtime {
 }
 
 fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
-    let status = state.status(now());
+    let mut status = state.status(now());
+    // A released directory refuses writes, whereas none at all would let them be acknowledged.
+    status.state = status.state.or_else(|| inbox.status.borrow().state.clone());
     reload.set_condition(status.condition);
     inbox.status.send_replace(status);
 }

@@ -1,14 +1,22 @@
 //! Records observations and the history of names, in the state directory if there is one.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_config::Settings;
 use mcdns_core::{
+    check::{Finding, FindingCode},
     model::{Object, ObjectKey, Observation, Timestamp},
     records::{Engine, Update},
 };
-use mcdns_state::{Change, History, HistoryLimits, Recovered, StateDirectory, StateError};
+use mcdns_state::{Change, History, HistoryLimits, Recovered, StateDirectory, StateError, StateWarning};
 use serde_json::{Value, json};
+
+use crate::{RuntimeHandle, SourceEvent, SourceId, SourceStatus};
+
+/// Reports findings about the state directory.
+pub(crate) const STATE_DIRECTORY: SourceId = SourceId("state directory");
+/// How long [`RuntimeHandle::persist`] waits; less than the command line waits for the admin port.
+const PERSIST_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Key of the note with [`Engine::memory`].
 pub(crate) const MEMORY_NOTE: &str = "engine";
@@ -24,6 +32,30 @@ pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> 
     let (state, recovered, warnings) = StateDirectory::open(path, settings.history.value)?;
     warnings.iter().for_each(mcdns_catalog::log_ignored);
     Ok(Some((Arc::new(state), recovered)))
+}
+
+/// The findings about everything in the state directory that could not be read.
+pub(crate) fn damage_event(state: &StateDirectory) -> SourceEvent {
+    let finding = |StateWarning { file, line, reason }| {
+        Finding::new(FindingCode::Unreadable, format!("stored state is not fully readable: {reason}"))
+            .at(&file.to_string_lossy().into(), u32::try_from(line).unwrap_or_default(), 0)
+            .help("all readable state is in use; check the volume, repeat lost cordons, and restart to clear this finding")
+    };
+    SourceEvent::new(
+        STATE_DIRECTORY,
+        Vec::new(),
+        Some(SourceStatus::with_findings(state.warnings().into_iter().map(finding))),
+    )
+}
+
+impl RuntimeHandle {
+    /// Waits until the effects of all completed commands are durable; await it before acknowledging one. Without a
+    /// state directory there is nothing to wait for. After an error the effects stay, but a restart may undo them.
+    pub async fn persist(&self) -> Result<(), String> {
+        let Some(state) = self.status().state else { return Ok(()) };
+        let flushed = tokio::task::spawn_blocking(move || state.flush(PERSIST_TIMEOUT)).await;
+        flushed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    }
 }
 
 #[derive(Debug)]
