@@ -5,6 +5,7 @@ mod finding;
 mod words;
 
 pub mod delegation;
+pub(crate) mod mistakes;
 pub mod zone;
 
 pub use diagnostic::{Diagnostic, hints};

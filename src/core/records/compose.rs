@@ -1,14 +1,57 @@
 //! What an owner name holds, decided among all who claim it.
 //!
-//! In order of precedence: static records, what the zone itself holds (NS, addresses of its servers, delegations), the
-//! record that gets the name, RRsets of foreign DNSEndpoints. Only at the apex do two of these combine: a host there
-//! has its addresses beside the zone's NS.
+//! A name is shared by type, in [`Slot`]s. In order of precedence, these are filled by static records, the zone itself
+//! (NS, addresses of its servers, delegations), the record that gets the name, and foreign DNSEndpoints.
+
+use std::fmt;
 
 use super::{claims::Claimant, compute::Wanted, engine::Published, zones::ZoneInfo};
 use crate::{
     answer::Entry,
     dns::{OwnerName, RecordType, Rrset},
 };
+
+/// The part of a name that has one owner.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Slot {
+    /// All of it, for a CNAME or a delegation.
+    Name,
+    /// A and AAAA, which must lead to the same service.
+    Addresses,
+    /// Any other type.
+    Type(RecordType),
+}
+
+impl Slot {
+    pub(crate) fn of(record_type: RecordType) -> Self {
+        match record_type {
+            RecordType::CNAME => Self::Name,
+            RecordType::A | RecordType::AAAA => Self::Addresses,
+            other => Self::Type(other),
+        }
+    }
+
+    /// True if the two cannot have different owners.
+    pub(crate) fn excludes(self, other: Self) -> bool {
+        self == other || self == Self::Name || other == Self::Name
+    }
+}
+
+/// What occupies a slot ahead of DNSEndpoints.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Holder<'a> {
+    Zone,
+    Record(&'a Claimant),
+}
+
+impl fmt::Display for Holder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Zone => f.write_str("static records or the zone itself"),
+            Self::Record(claimant) => claimant.key().fmt(f),
+        }
+    }
+}
 
 /// Who a name goes to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,9 +70,9 @@ impl<'a> Winner<'a> {
     }
 }
 
-impl Published<'_> {
+impl<'a> Published<'a> {
     /// Who gets `name` among the records.
-    pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'_>> {
+    pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'a>> {
         let single = self.claims.single(name).next();
         let mut family = self.claims.first_family(name.as_wire());
         self.context.each_global_above(name.as_wire(), |global| {
@@ -43,67 +86,65 @@ impl Published<'_> {
         }
     }
 
-    /// True if static records or the zone itself hold `name`, so that no record can have it.
+    /// True if static records or the zone itself keep the record that claims `name` from having it. If no record
+    /// claims it, true if they have any data there other than the NS of an apex.
     pub(crate) fn is_reserved(&self, name: &OwnerName) -> bool {
         let Some(zone) = self.context.zones.zone_of(name) else { return false };
         let zone = &self.context.zones.list[zone];
-        let own = self.own(zone, name);
-        if *name == zone.apex { holds_more_than_infrastructure(&own) } else { !own.is_empty() }
+        let own = own_rrsets(zone, name);
+        let mut slots = own_slots(zone, name, &own);
+        match (!own.is_empty()).then(|| self.winner(name)).flatten() {
+            Some(winner) => slots.any(|slot| slot.excludes(self.slot(name, &winner))),
+            None => slots.any(|slot| slot != Slot::Type(RecordType::NS)),
+        }
+    }
+
+    /// The slots of `name` that DNSEndpoints cannot have.
+    pub(crate) fn taken(&self, name: &OwnerName) -> Vec<(Slot, Holder<'a>)> {
+        let Some(zone) = self.context.zones.zone_of(name) else { return Vec::new() };
+        let zone = &self.context.zones.list[zone];
+        let mut taken: Vec<_> =
+            own_slots(zone, name, &own_rrsets(zone, name)).map(|slot| (slot, Holder::Zone)).collect();
+        let winner = self.winner(name).filter(|_| !self.is_reserved(name));
+        taken.extend(winner.map(|winner| (self.slot(name, &winner), Holder::Record(winner.claimant()))));
+        taken
+    }
+
+    /// What the record that gets `name` needs of it, with or without targets. A level needs all of its name only while
+    /// it falls back.
+    fn slot(&self, name: &OwnerName, winner: &Winner<'_>) -> Slot {
+        let Some(state) = self.records.get(&winner.claimant().key()) else { return Slot::Addresses };
+        match state.wanted(name) {
+            Some(Wanted::Climb(_) | Wanted::Prefix(_)) => Slot::Name,
+            None if state.climb.is_some() && state.global.as_ref() != Some(name) => Slot::Name,
+            Some(Wanted::Addresses(_)) | None => Slot::Addresses,
+        }
     }
 
     /// The entry of `name` in `zone`; none if it has none there.
     pub(crate) fn compose(&self, zone: usize, name: &OwnerName) -> Option<Entry> {
         let zone_index = zone;
         let zone = &self.context.zones.list[zone];
-        let mut rrsets = self.own(zone, name);
+        let mut rrsets = own_rrsets(zone, name);
         if self.context.zones.zone_of(name) != Some(zone_index) {
             // Below the apex of a child zone the parent holds its delegation and glue, and nothing else.
             return (!rrsets.is_empty()).then(|| Entry::fixed(rrsets));
         }
         let family = self.claims.families(name).next();
         let climb = family.and_then(|claimant| self.records.get(&claimant.key())).and_then(|state| state.climb);
-        let open = if *name == zone.apex { !holds_more_than_infrastructure(&rrsets) } else { rrsets.is_empty() };
         let mut withheld = false;
-        if open {
-            match self.winner(name) {
-                Some(winner) => {
-                    let wanted = self.wanted(name, winner.claimant());
-                    withheld = wanted.is_empty() && self.would_climb(name, &winner);
-                    rrsets.extend(wanted);
-                }
-                None => rrsets.extend(self.foreign.get(name).into_iter().flatten().cloned()),
-            }
+        if let Some(winner) = self.winner(name).filter(|_| rrsets.is_empty() || !self.is_reserved(name)) {
+            let wanted = self.wanted(name, winner.claimant());
+            withheld = wanted.is_empty() && self.would_climb(name, &winner);
+            rrsets.extend(wanted);
         }
+        rrsets.extend(self.foreign_rrsets(name));
         let address = |rrset: &Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
         if *name == zone.apex && !rrsets.iter().any(address) {
             rrsets.extend(zone.apex_addresses.iter().cloned());
         }
         let entry = Entry { climb, ..Entry::fixed(rrsets) };
         (withheld || !entry.is_withheld()).then_some(entry)
-    }
-
-    /// What the zone itself holds at a name: static records first.
-    fn own(&self, zone: &ZoneInfo, name: &OwnerName) -> Vec<Rrset> {
-        let fixed = zone.static_zone.as_ref().and_then(|static_zone| static_zone.names.get(name));
-        let generated = zone.generated.get(name);
-        match (fixed, generated) {
-            (Some(fixed), Some(generated)) if *name == zone.apex => {
-                // Static records at the apex replace the generated NS only if they bring NS of their own, and
-                // settings that name the servers come before both.
-                let set =
-                    self.context.options.zones.iter().any(|one| one.apex == zone.apex && !one.name_servers.is_empty());
-                let has_servers = fixed.iter().any(|rrset| rrset.record_type == RecordType::NS);
-                let keep_fixed = |rrset: &&Rrset| !(set && rrset.record_type == RecordType::NS);
-                let mut rrsets: Vec<Rrset> = fixed.iter().filter(keep_fixed).cloned().collect();
-                if set || !has_servers {
-                    rrsets.extend(generated.iter().cloned());
-                }
-                rrsets
-            }
-            (Some(fixed), _) => fixed.clone(),
-            (None, Some(generated)) => generated.clone(),
-            (None, None) => Vec::new(),
-        }
     }
 
     /// What the record that gets the name wants there now.
@@ -143,7 +184,34 @@ impl Published<'_> {
     }
 }
 
-/// True if there is more than NS, which every apex has.
-fn holds_more_than_infrastructure(rrsets: &[Rrset]) -> bool {
-    rrsets.iter().any(|rrset| rrset.record_type != RecordType::NS)
+/// What the zone itself holds at a name: static records first.
+fn own_rrsets(zone: &ZoneInfo, name: &OwnerName) -> Vec<Rrset> {
+    let fixed = zone.static_zone.as_ref().and_then(|static_zone| static_zone.names.get(name));
+    let generated = zone.generated.get(name);
+    match (fixed, generated) {
+        (Some(fixed), Some(generated)) if *name == zone.apex => {
+            // Static records at the apex replace the generated NS only if they bring NS of their own, and
+            // settings that name the servers come before both.
+            let set = zone.has_configured_servers;
+            let has_servers = fixed.iter().any(|rrset| rrset.record_type == RecordType::NS);
+            let keep_fixed = |rrset: &&Rrset| !(set && rrset.record_type == RecordType::NS);
+            let mut rrsets: Vec<Rrset> = fixed.iter().filter(keep_fixed).cloned().collect();
+            if set || !has_servers {
+                rrsets.extend(generated.iter().cloned());
+            }
+            rrsets
+        }
+        (Some(fixed), _) => fixed.clone(),
+        (None, Some(generated)) => generated.clone(),
+        (None, None) => Vec::new(),
+    }
+}
+
+/// The slots that the RRsets of the zone itself occupy at `name`.
+fn own_slots<'r>(zone: &ZoneInfo, name: &OwnerName, own: &'r [Rrset]) -> impl Iterator<Item = Slot> + use<'r> {
+    let is_apex = *name == zone.apex;
+    own.iter().map(move |rrset| match rrset.record_type {
+        RecordType::NS if !is_apex => Slot::Name,
+        record_type => Slot::of(record_type),
+    })
 }

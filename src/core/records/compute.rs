@@ -25,7 +25,8 @@ use super::{
     zones::DomainInfo,
 };
 use crate::{
-    answer::Levels,
+    answer::{Levels, rrset_fits},
+    check::mistakes::{Mistake, too_large},
     dns::{OwnerName, Rrset, Ttl},
     model::{ClusterName, Fact, NameClaim, NameTemplate, Names, NamespacedName, RecordKey, Workload},
     steering::{Candidate, Chosen, Offer, choose},
@@ -96,6 +97,8 @@ pub(crate) struct Computed {
     /// Sorted by name.
     pub(crate) wanted: BTreeMap<OwnerName, Wanted>,
     pub(crate) left_out: Vec<LeftOut>,
+    /// RRsets that are omitted because no message can carry them.
+    pub(crate) too_large: Vec<Mistake>,
     pub(crate) chosen: Chosen,
 }
 
@@ -127,8 +130,6 @@ impl Context<'_> {
         let mut computed = Computed { has_levels: true, chosen, ..Computed::default() };
         let domain = self.zones.domain(template.domain_ref);
         computed.domain = domain.map(|domain| domain.apex.clone());
-        // Where several Domains share an apex, each must allow it.
-        let allows = |apex| self.zones.by_apex(apex).is_none_or(|zone| zone.allows(claim.namespace));
         match domain {
             None => {
                 let key = NamespacedName::new(&self.options.system_namespace, template.domain_ref);
@@ -138,10 +139,12 @@ impl Context<'_> {
                 });
                 computed.refusals.push(Refusal::DomainMissing { domain_ref: template.domain_ref.clone(), invalid });
             }
-            Some(domain) if !allows(&domain.apex) => {
-                computed.refusals.push(Refusal::NamespaceNotAllowed { name: None, apex: domain.apex.clone() });
+            Some(domain) => {
+                let refused = self.zones.admit(claim.namespace, &domain.apex).err();
+                computed
+                    .refusals
+                    .extend(refused.map(|apex| Refusal::NamespaceNotAllowed { name: None, apex: apex.clone() }));
             }
-            Some(_) => {}
         }
         computed.take_ttl(claim.ttl);
         if let (Some(domain), true) = (domain, computed.in_force()) {
@@ -198,8 +201,7 @@ impl Context<'_> {
         if let Some(alias) = template.alias {
             self.prefix_name(alias, domain, &global, computed);
         }
-        self.refuse_in_other_zones(claim.namespace, domain, computed);
-        self.leave_out_misplaced(field, computed);
+        self.admit_names(claim, computed);
         computed.global = Some(global);
     }
 
@@ -269,60 +271,41 @@ impl Context<'_> {
             if !seen.insert(name.clone()) {
                 continue;
             }
-            let zone = self.zones.zone_of(&name).map(|index| &self.zones.list[index]);
-            if let Some(zone) = zone.filter(|zone| !zone.allows(claim.namespace)) {
-                let apex = zone.apex.clone();
-                computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), apex });
-                continue;
-            }
             computed.claims.push(Claim { name: name.clone(), family: false });
             if !rrsets.is_empty() {
                 computed.wanted.insert(name, Wanted::Addresses(rrsets.clone()));
             }
         }
-        self.leave_out_misplaced(claim.names_field, &mut computed);
+        self.admit_names(claim, &mut computed);
         computed
     }
 
-    /// Refuses names of a service record that lie in the zone of another Domain (levels and the prefix below the cut of
-    /// a child) if that Domain does not let the namespace claim them.
-    fn refuse_in_other_zones(&self, namespace: &str, domain: &DomainInfo, computed: &mut Computed) {
-        if self.zones.list.iter().all(|zone| zone.allows(namespace)) {
-            return;
-        }
-        let mut refused = BTreeMap::new();
-        for name in computed.explicit_names() {
-            let zone = self.zones.zone_of(name).map(|index| &self.zones.list[index]);
-            if let Some(zone) = zone.filter(|zone| zone.apex != domain.apex && !zone.allows(namespace)) {
-                refused.insert(name.clone(), zone.apex.clone());
-            }
-        }
-        for (name, apex) in refused {
-            computed.claims.retain(|claim| claim.family || claim.name != name);
-            computed.wanted.remove(&name);
-            computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), apex });
-        }
-    }
-
-    /// Leaves out names where the zone does not allow them: a CNAME at an apex, anything at the name of a zone's own
-    /// server.
-    fn leave_out_misplaced(&self, field: &'static str, computed: &mut Computed) {
-        let mut refused = Vec::new();
+    /// Removes the names that the namespace may not claim or their zone cannot have, and RRsets that are too large.
+    fn admit_names(&self, claim: &NameClaim<'_>, computed: &mut Computed) {
+        let mut removed = BTreeMap::new();
         for name in computed.explicit_names() {
             let Some(zone) = self.zones.zone_of(name).map(|index| &self.zones.list[index]) else { continue };
             let alias = matches!(computed.wanted.get(name), Some(Wanted::Climb(_) | Wanted::Prefix(_)));
-            refused.extend(zone.refuses(name, alias).map(|why| (name.clone(), why)));
+            let verdict = self.zones.admit(claim.namespace, name).map(|()| zone.refuses(name, alias));
+            removed.extend(verdict.transpose().map(|why| (name.clone(), why)));
         }
-        refused.sort();
-        refused.dedup();
-        for (name, why) in refused {
-            computed.claims.retain(|claim| claim.family || claim.name != name);
-            let field = match computed.wanted.remove(&name) {
-                Some(Wanted::Prefix(_)) => "spec.dnsPrefix",
-                _ => field,
-            };
-            computed.left_out.push(LeftOut { name: name.to_string(), field, why });
+        computed.claims.retain(|claim| claim.family || !removed.contains_key(&claim.name));
+        for (name, why) in removed {
+            let is_prefix = matches!(computed.wanted.remove(&name), Some(Wanted::Prefix(_)));
+            let field = if is_prefix { "spec.dnsPrefix" } else { claim.names_field };
+            match why {
+                Ok(why) => computed.left_out.push(LeftOut { name: name.to_string(), field, why }),
+                Err(apex) => {
+                    computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), apex: apex.clone() });
+                }
+            }
         }
+        computed.wanted.retain(|name, wanted| {
+            let Wanted::Addresses(rrsets) = wanted else { return true };
+            let oversized = rrsets.extract_if(.., |rrset| !rrset_fits(name, rrset));
+            computed.too_large.extend(oversized.map(|rrset| too_large(name, rrset.record_type, rrset.data().len())));
+            !rrsets.is_empty()
+        });
     }
 
     /// Chooses the targets of a claim among the workload's backends.
@@ -408,7 +391,7 @@ impl Context<'_> {
 
 impl Computed {
     /// Names that the record claims one by one, or wants something at.
-    fn explicit_names(&self) -> impl Iterator<Item = &OwnerName> {
+    pub(crate) fn explicit_names(&self) -> impl Iterator<Item = &OwnerName> {
         let claimed = self.claims.iter().filter(|claim| !claim.family).map(|claim| &claim.name);
         claimed.chain(self.wanted.keys())
     }
@@ -426,12 +409,6 @@ impl Computed {
         if let Some(limit) = self.chosen.ttl_limit {
             self.ttl = self.ttl.min(limit);
         }
-    }
-}
-
-impl DomainInfo {
-    pub(crate) fn allows(&self, namespace: &str) -> bool {
-        self.allowed_namespaces.as_ref().is_none_or(|allowed| allowed.iter().any(|name| **name == *namespace))
     }
 }
 

@@ -21,7 +21,7 @@ use super::{
     accept::{Accepted, accept},
     claims::{Claimant, Claims},
     clusters::Clusters,
-    compute::Computed,
+    compute::{Claim, Computed},
     domains::keep_zones,
     foreign::Foreign,
     hold::{Counts, Holds},
@@ -29,16 +29,13 @@ use super::{
     record_state::RecordState,
     unsettled::{WaitingNames, Waits},
     update::{NameChange, Update},
-    wire::{NameMap, alias_rrset},
+    wire::alias_rrset,
     zones::Zones,
 };
 use crate::{
     answer::{Entry, Levels, Patch, PatchError, Snapshot, Soa, Zone, ZonePatch},
     dns::{OwnerName, Rrset, Serial},
-    model::{
-        ClusterName, HostWord, Kind, Model, NamespacedName, Object, Observation, RecordKey, Scope, Timestamp, Touched,
-        Workload,
-    },
+    model::{ClusterName, HostWord, Kind, Model, Object, Observation, RecordKey, Scope, Timestamp, Touched, Workload},
     steering::Target,
 };
 
@@ -55,7 +52,7 @@ pub struct Engine {
     pub(super) holds: Holds,
     pub(super) counts: Counts,
     pub(super) host_users: HostUsers,
-    /// Names that were unsettled when their record was recomputed, since the last update.
+    /// Names that may have changed for publishers in more than their RRsets, since the last update.
     resettled: BTreeSet<OwnerName>,
     /// Records that wait for a resolver, and their names, once somebody has asked for them.
     pub(super) waiting: BTreeSet<RecordKey>,
@@ -83,7 +80,7 @@ pub(crate) struct Published<'a> {
     pub(super) context: Context<'a>,
     pub(super) claims: &'a Claims,
     pub(super) records: &'a BTreeMap<RecordKey, RecordState>,
-    pub(super) foreign: &'a NameMap<Vec<Rrset>>,
+    pub(super) foreign: &'a Foreign,
 }
 
 /// Names to compose again, by zone. A name can be in two zones: at and below a delegation.
@@ -93,11 +90,12 @@ pub(super) enum Affected {
     Names(BTreeSet<OwnerName>),
 }
 
-/// What a record that is computed anew may change.
-struct AffectedSets<'a> {
-    names: &'a mut BTreeSet<OwnerName>,
-    /// Records that claim one of its names too.
-    rivals: &'a mut BTreeSet<RecordKey>,
+/// What recomputed records may change.
+#[derive(Default)]
+struct AffectedSets {
+    names: BTreeSet<OwnerName>,
+    /// Their claims that other records have too; true if a claim was made, withdrawn or reranked.
+    shared: BTreeMap<OwnerName, bool>,
 }
 
 impl Engine {
@@ -286,12 +284,7 @@ impl Engine {
     }
 
     pub(super) fn published(&self) -> Published<'_> {
-        Published {
-            context: self.context(),
-            claims: &self.claims,
-            records: &self.records,
-            foreign: self.foreign.by_name(),
-        }
+        Published { context: self.context(), claims: &self.claims, records: &self.records, foreign: &self.foreign }
     }
 
     fn recompute_everything(&mut self) {
@@ -312,11 +305,14 @@ impl Engine {
             self.recompute_record(key, None);
         }
         self.waits.retain(|key| self.records.contains_key(key));
-        let keys: BTreeSet<NamespacedName> =
-            self.foreign.keys().into_iter().chain(self.model.foreign.keys().cloned()).collect();
-        for key in &keys {
-            self.recompute_foreign(key);
+        let before = std::mem::take(&mut self.foreign);
+        self.resettled.extend(before.names().filter(|name| before.is_routed(name)).cloned());
+        let context =
+            Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
+        for (key, object) in self.model.foreign.iter().filter(|(key, _)| !self.model.is_output(key)) {
+            self.foreign.insert(context, key, object);
         }
+        self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
     }
 
     /// Recomputes what depends on `touched` and `clusters`; returns the names and the records that may have changed.
@@ -344,20 +340,25 @@ impl Engine {
         for cluster in clusters {
             self.records_of_cluster(cluster, &mut records);
         }
-        let mut names = BTreeSet::new();
-        let mut rivals = BTreeSet::new();
+        let mut affected = AffectedSets::default();
         for key in &records {
-            self.recompute_record(key, Some(&mut AffectedSets { names: &mut names, rivals: &mut rivals }));
+            self.recompute_record(key, Some(&mut affected));
         }
+        let mut rivals = self.take_rivals(&mut affected);
         // Those that were lost since they were computed, and are only held, stand back now.
         let held: Vec<RecordKey> = rivals.iter().filter(|key| self.is_held(key)).cloned().collect();
         for key in &held {
-            self.recompute_record(key, Some(&mut AffectedSets { names: &mut names, rivals: &mut rivals }));
+            self.recompute_record(key, Some(&mut affected));
         }
-        for key in &foreign {
-            names.extend(self.recompute_foreign(key));
-        }
+        rivals.append(&mut self.take_rivals(&mut affected));
         records.extend(rivals);
+        let mut names = affected.names;
+        let context =
+            Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
+        for key in &foreign {
+            self.foreign.update(context, key, &mut names, &mut self.resettled);
+        }
+        self.resettled.extend(names.iter().filter(|name| self.foreign.is_routed(name)).cloned());
         (names, records)
     }
 
@@ -368,7 +369,7 @@ impl Engine {
     }
 
     /// Recomputes one record, and notes in `affected` what may differ now.
-    fn recompute_record(&mut self, key: &RecordKey, affected: Option<&mut AffectedSets<'_>>) {
+    fn recompute_record(&mut self, key: &RecordKey, affected: Option<&mut AffectedSets>) {
         let (before, mut state) = (self.records.remove(key), self.compute_state(key));
         let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), self.now);
         let state = state.map(|state| RecordState { unsettled, ..state });
@@ -389,7 +390,7 @@ impl Engine {
             // What others can have is as before, so only names at which the record wants something else may differ.
             (Some(affected), Some(before), Some(state)) if keeps_claims => {
                 affected.names.extend(before.names_that_differ(state).cloned());
-                self.note_rivals(state, affected);
+                self.note_shared(state, false, affected);
             }
             (Some(affected), ..) => before.iter().chain(&state).for_each(|one| self.note_affected(one, affected)),
             (None, ..) => {}
@@ -467,43 +468,42 @@ impl Engine {
         }
     }
 
-    /// The names whose entry can depend on this state of a record: its own, and those of records that share a
-    /// claim with it.
-    fn note_affected(&self, state: &RecordState, affected: &mut AffectedSets<'_>) {
+    /// Notes the names whose entry can depend on this state of a record.
+    fn note_affected(&self, state: &RecordState, affected: &mut AffectedSets) {
         affected.names.extend(state.names().cloned());
         for claim in &state.claims {
             affected.names.insert(claim.name.clone());
             if claim.family {
-                affected.names.extend(self.claims.beneath(&claim.name).cloned());
+                let levels = self.claims.beneath(&claim.name).chain(self.foreign.beneath(&claim.name));
+                affected.names.extend(levels.cloned());
             }
         }
-        for rival in self.note_rivals(state, affected) {
-            affected.names.extend(rival.names().cloned());
+        self.note_shared(state, true, affected);
+    }
+
+    /// Notes the claims that this record shares with others.
+    fn note_shared(&self, state: &RecordState, has_changed: bool, affected: &mut AffectedSets) {
+        for Claim { name, .. } in &state.claims {
+            if self.claims.single(name).chain(self.claims.families(name)).any(|rival| *rival != state.claimant) {
+                *affected.shared.entry(name.clone()).or_default() |= has_changed;
+            }
         }
     }
 
-    /// Notes the records that share a claim with this one, and returns them.
-    fn note_rivals(&self, state: &RecordState, affected: &mut AffectedSets<'_>) -> Vec<&RecordState> {
-        let mut rivals = Vec::new();
-        for claim in &state.claims {
-            let claimants = self.claims.single(&claim.name).chain(self.claims.families(&claim.name));
-            for key in claimants.filter(|rival| **rival != state.claimant).map(Claimant::key) {
-                if let Some(rival) = self.records.get(&key) {
-                    rivals.push(rival);
-                    affected.rivals.insert(key);
-                }
+    /// Returns the records with the shared claims, and notes their names where a claim has changed. Each claim and
+    /// each record is visited once, however many recomputed records share it.
+    fn take_rivals(&self, affected: &mut AffectedSets) -> BTreeSet<RecordKey> {
+        let mut rivals: BTreeMap<RecordKey, bool> = BTreeMap::new();
+        for (name, has_changed) in std::mem::take(&mut affected.shared) {
+            for claimant in self.claims.single(&name).chain(self.claims.families(&name)) {
+                *rivals.entry(claimant.key()).or_default() |= has_changed;
             }
         }
-        rivals
-    }
-
-    fn recompute_foreign(&mut self, key: &NamespacedName) -> Vec<OwnerName> {
-        let context =
-            Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
-        let object = self.model.foreign.get(key).filter(|_| !self.model.is_output(key));
-        let now = object.map(|object| context.foreign_names(key, object));
-        let model = &self.model;
-        self.foreign.update(key, now, |key| model.foreign.get(key)?.created.map(|created| created.0))
+        let changed = rivals.iter().filter(|(_, has_changed)| **has_changed);
+        affected
+            .names
+            .extend(changed.filter_map(|(key, _)| self.records.get(key)).flat_map(RecordState::names).cloned());
+        rivals.into_keys().collect()
     }
 
     /// Composes the affected names and returns what differs from the snapshot.
@@ -576,7 +576,7 @@ impl Engine {
         }
         let wanted = self.records.values().flat_map(RecordState::names);
         let claimed = self.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));
-        for name in wanted.chain(claimed).chain(self.foreign.by_name().keys()) {
+        for name in wanted.chain(claimed).chain(self.foreign.names()) {
             if let Some(zone) = self.zones.zone_of(name) {
                 by_zone.entry(zone).or_default().push(name.clone());
             }

@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use super::{
     claims::Claimant,
     clusters::ClusterState,
-    compute::{Computed, Refusal},
-    engine::Engine,
-    foreign::Loser,
+    compose::Holder,
+    compute::{Computed, Refusal, Wanted},
+    engine::{Context, Engine},
     record_state::RecordState,
     status::{no_names, no_targets},
 };
 use crate::{
-    check::{Diagnostic, Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode, Severity, mistakes::host_correction},
     dns::{OwnerName, RecordType},
     health::Health,
     model::{
@@ -36,8 +36,7 @@ impl Engine {
         findings.extend(self.records.values().flat_map(|state| self.findings_of(state)));
         findings.extend(self.name_server_findings());
         findings.extend(self.conflict_findings());
-        findings.extend(self.foreign.findings().cloned());
-        findings.extend(self.foreign_conflict_findings());
+        findings.extend(self.foreign_findings());
         findings.extend(self.holds.findings(&self.options.system_namespace, &self.model));
         if self.model.clusters.is_empty() && self.records.is_empty() && self.zones.list.is_empty() {
             findings.push(
@@ -206,37 +205,6 @@ impl Engine {
         findings
     }
 
-    /// Names of foreign DNSEndpoints that belong to something with precedence.
-    fn foreign_conflict_findings(&self) -> Vec<Diagnostic> {
-        let mut findings = Vec::new();
-        let published = self.published();
-        let foreign = |key: &NamespacedName| ObjectKey::host(Kind::ForeignRrsets, &key.namespace, &key.name);
-        let mut tell = |giver: &NamespacedName, message: String, help: &str| {
-            let finding =
-                Finding::new(FindingCode::NameTaken, message).with_subject(foreign(giver)).field("spec.endpoints");
-            findings.push(finding.help(help).at_origin(origin_of(self.model.foreign.get(giver))));
-        };
-        for (name, givers, losers) in self.foreign.givers() {
-            let holder = if published.is_reserved(name) {
-                Some("static records or the zone itself".to_owned())
-            } else {
-                published.winner(name).map(|winner| winner.claimant().key().to_string())
-            };
-            if let Some(holder) = holder {
-                for giver in givers {
-                    let help = "static records come first, then names of records, then DNSEndpoints";
-                    tell(giver, format!("{name} belongs to {holder}"), help);
-                }
-                continue;
-            }
-            for Loser { giver, record_type, holder, why } in losers {
-                let message = format!("{name} {record_type} is overridden by {}: {why}", foreign(holder));
-                tell(giver, message, "the oldest DNSEndpoint wins; make both identical, or remove one");
-            }
-        }
-        findings
-    }
-
     fn placement_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         for placement in self.model.workloads().filter_map(Workload::placement) {
@@ -310,7 +278,7 @@ impl Engine {
     pub(super) fn taken_by(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
         let published = self.published();
         if published.is_reserved(name) {
-            return Some("static records or the zone itself".to_owned());
+            return Some(Holder::Zone.to_string());
         }
         let winner = published.winner(name)?.claimant().clone();
         (winner != *claimant).then(|| winner.key().to_string())
@@ -319,31 +287,16 @@ impl Engine {
     /// Findings about one record by itself.
     pub(super) fn record_findings(&self, key: &RecordKey, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Finding> {
         let about = |code, message: String| Finding::new(code, message).about(&claim.source).at_origin(claim.origin);
-        let mut findings = Vec::new();
-        for refusal in &computed.refusals {
-            let finding = about(refusal.code(), refusal.to_string());
-            findings.push(match refusal {
-                Refusal::DomainMissing { domain_ref, .. } if domain_ref.is_empty() => {
-                    finding.field("spec.domainRef").help("specify the name of a Domain")
-                }
-                Refusal::DomainMissing { domain_ref, invalid: Some(_) } => finding
-                    .field("spec.domainRef")
-                    .help(format!("set `domain` of Domain {domain_ref} to a DNS name such as example.com")),
-                Refusal::DomainMissing { domain_ref, invalid: None } => finding.field("spec.domainRef").help(format!(
-                    "create Domain {domain_ref} in {}, or refer to one that exists",
-                    self.options.system_namespace
-                )),
-                Refusal::TtlOutOfRange { .. } => {
-                    finding.field("spec.recordTTL").help("use 0 to 2147483647 seconds; 0 means 180")
-                }
-                Refusal::NamespaceNotAllowed { .. } => {
-                    finding.help(format!("add {} to allowedNamespaces of the Domain", key.name.namespace))
-                }
-            });
-        }
+        let locate = |finding: Finding| finding.about(&claim.source).at_origin(claim.origin);
+        let refusals = computed.refusals.iter().map(|refusal| refusal.finding(self.context(), claim.namespace));
+        let too_large =
+            computed.too_large.iter().map(|one| one.clone().finding(FindingCode::NameLeftOut, Severity::Error));
+        let mut findings: Vec<Finding> =
+            refusals.chain(too_large).chain(self.name_advice(claim, computed)).map(locate).collect();
         for left_out in &computed.left_out {
-            let help = "use a host name of letters, digits and inner hyphens, at most 253 characters long, that \
-                        the zone itself does not use";
+            let usual = "use a host name of letters, digits and inner hyphens, at most 253 characters long, that \
+                         the zone itself does not use";
+            let help = host_correction(&left_out.name).unwrap_or_else(|| usual.to_owned());
             findings.push(about(FindingCode::NameLeftOut, left_out.to_string()).field(left_out.field).help(help));
         }
         for contribution in &computed.chosen.contributions {
@@ -379,31 +332,60 @@ impl Engine {
                     .help("list the host names that the Ingress serves, such as www.example.com"),
             );
         }
-        let has_static = self.zones.list.iter().any(|zone| zone.static_zone.is_some());
-        for name in computed.wanted.keys().filter(|_| has_static) {
-            let zone = self.zones.zone_of(name).map(|index| &self.zones.list[index]);
-            if let Some(cut) = zone.and_then(|zone| zone.delegation_above(name)) {
-                let message = format!("{name} is below the delegation of {cut}: published, but not answered here");
-                findings.push(about(FindingCode::ZoneOccluded, message));
-            }
+        findings
+    }
+
+    /// Warnings about names of a record that are not answered here, or are probably not the intended ones.
+    fn name_advice(&self, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Finding> {
+        let advice = |name| {
+            let finding = self.zones.advice(name)?;
+            Some(match computed.wanted.get(name) {
+                Some(Wanted::Prefix(_)) if finding.code == FindingCode::WrongObject => {
+                    finding.field("spec.dnsPrefix").help("leave the zone out of dnsPrefix; it is appended")
+                }
+                _ => finding.field(claim.names_field),
+            })
+        };
+        let mut findings: Vec<Finding> = computed.explicit_names().filter_map(advice).collect();
+        if let (Some(template), Some(apex), Some(global)) = (claim.names.template(), &computed.domain, &computed.global)
+            && apex.label_count() > 1
+            && OwnerName::parse_host(template.service, false).is_ok_and(|name| name.is_at_or_below(apex))
+        {
+            let finding = Finding::new(FindingCode::WrongObject, format!("the zone {apex} appears twice in {global}"));
+            let help = "it replaces only the first label of the names; for a name directly in the zone, use dnsPrefix";
+            findings.push(Finding { severity: Severity::Warning, ..finding }.field(claim.names_field).help(help));
         }
-        if !computed.has_levels {
-            for host in computed.claims.iter().filter(|host| self.zones.zone_of(&host.name).is_none()) {
-                let message =
-                    format!("{} is not in any zone of this server: published, but not answered here", host.name);
-                findings.push(about(FindingCode::OutsideZones, message).field(claim.names_field));
-            }
-        }
+        findings.sort();
+        findings.dedup();
         findings
     }
 }
 
 impl Refusal {
-    fn code(&self) -> FindingCode {
+    /// The finding for an object in `namespace`.
+    pub(super) fn finding(&self, context: Context<'_>, namespace: &str) -> Finding {
+        let finding = |code| Finding::new(code, self.to_string());
         match self {
-            Self::DomainMissing { .. } => FindingCode::DomainMissing,
-            Self::TtlOutOfRange { .. } => FindingCode::TtlOutOfRange,
-            Self::NamespaceNotAllowed { .. } => FindingCode::NamespaceNotAllowed,
+            Self::DomainMissing { domain_ref, invalid } => {
+                let help = if domain_ref.is_empty() {
+                    "specify the name of a Domain".to_owned()
+                } else if invalid.is_some() {
+                    format!("set `domain` of Domain {domain_ref} to a DNS name such as example.com")
+                } else if let Some(intended) = context.zones.intended_domain(domain_ref) {
+                    format!("did you mean `{intended}`?")
+                } else {
+                    format!(
+                        "create Domain {domain_ref} in {}, or refer to one that exists",
+                        context.options.system_namespace
+                    )
+                };
+                finding(FindingCode::DomainMissing).field("spec.domainRef").help(help)
+            }
+            Self::TtlOutOfRange { .. } => finding(FindingCode::TtlOutOfRange)
+                .field("spec.recordTTL")
+                .help("use 0 to 2147483647 seconds; 0 means 180"),
+            Self::NamespaceNotAllowed { .. } => finding(FindingCode::NamespaceNotAllowed)
+                .help(format!("add {namespace} to allowedNamespaces of the Domain")),
         }
     }
 }

@@ -8,6 +8,7 @@ use super::{
     engine::Engine,
 };
 use crate::{
+    dns::OwnerName,
     health::Health,
     model::{ClusterName, Kind, LoadBalancerItem, RecordKey, Workload},
     steering::{Choice, TargetProblem},
@@ -79,7 +80,7 @@ impl Engine {
             .collect();
         let accepted = accepted(&computed);
         let conflict = self.conflict(key);
-        let degraded = self.degraded(&computed, workload);
+        let degraded = self.degraded(&computed, workload, [&accepted, &conflict]);
         let ready = self.ready(key, &computed);
         let conditions = vec![accepted, conflict, degraded, ready];
         Some(RecordStatus { domain: computed.domain.map(|apex| apex.to_string()), clusters, conditions })
@@ -96,7 +97,7 @@ impl Engine {
     }
 
     /// Names that the record claims but another one has, with the winner.
-    pub(super) fn conflicts(&self, key: &RecordKey) -> Vec<(crate::dns::OwnerName, String)> {
+    pub(super) fn conflicts(&self, key: &RecordKey) -> Vec<(OwnerName, String)> {
         let Some(state) = self.records.get(key) else { return Vec::new() };
         let mut taken = Vec::new();
         for claim in state.claims() {
@@ -110,11 +111,27 @@ impl Engine {
         taken
     }
 
-    fn degraded(&self, computed: &Computed, workload: Workload<'_>) -> RecordCondition {
-        let complaints: [Complaint; 8] = [
+    /// `kubectl get` shows the reason of this condition, so it repeats those of Accepted and Conflict.
+    fn degraded(
+        &self,
+        computed: &Computed,
+        workload: Workload<'_>,
+        [accepted, conflict]: [&RecordCondition; 2],
+    ) -> RecordCondition {
+        let repeat = |other: &RecordCondition, is_bad: bool| {
+            (other.reason, Vec::from_iter(is_bad.then(|| other.message.clone())))
+        };
+        let complaints: [Complaint; 12] = [
             // First what is wrong with the record itself: of the rest, its clusters tell.
-            ("HostNameUnresolved", unresolved(computed)),
+            repeat(accepted, !accepted.status),
+            ("HostNameUnresolved", target_problems(computed, true)),
             ("NameLeftOut", left_out(computed)),
+            (
+                "OutsideZones",
+                self.outside_zones(computed).map(|name| format!("{name} is not in any zone of this server")).collect(),
+            ),
+            repeat(conflict, conflict.status),
+            ("TargetLeftOut", target_problems(computed, false)),
             ("UnknownCluster", self.unknown(workload)),
             ("ClusterUnready", self.unready(computed)),
             ("ClusterCordoned", self.cordoned(computed)),
@@ -125,8 +142,18 @@ impl Engine {
         let messages: Vec<&str> = complaints.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
         match complaints.iter().find(|(_, messages)| !messages.is_empty()) {
             Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
+            None if !computed.chosen.contributions.iter().any(|one| one.choice.is_used())
+                || computed.claims.is_empty() =>
+            {
+                condition("Degraded", false, "NoTargets", "nothing is published; see the Ready condition".to_owned())
+            }
             None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
         }
+    }
+
+    /// The record's names for which queries are refused.
+    fn outside_zones<'a>(&'a self, computed: &'a Computed) -> impl Iterator<Item = &'a OwnerName> {
+        computed.claims.iter().map(|claim| &claim.name).filter(|name| self.zones.zone_of(name).is_none())
     }
 
     /// Messages about unready clusters that the record is placed in, with what happened to their targets.
@@ -185,12 +212,8 @@ impl Engine {
     fn ready(&self, key: &RecordKey, computed: &Computed) -> RecordCondition {
         let refused_all = computed.claims.is_empty() && !computed.refusals.is_empty();
         if !computed.in_force() || refused_all {
-            return condition(
-                "Ready",
-                false,
-                "NotAccepted",
-                "nothing is published; see the Accepted condition".to_owned(),
-            );
+            let cause = computed.refusals.first().map(ToString::to_string).unwrap_or_default();
+            return condition("Ready", false, "NotAccepted", format!("nothing is published: {cause}"));
         }
         let state = self.records.get(key);
         let held = computed.wanted.iter().filter(|(name, wanted)| {
@@ -207,6 +230,10 @@ impl Engine {
                 no_names(computed).unwrap_or("the record has no remaining DNS name with addresses").to_owned()
             };
             return condition("Ready", false, "NoTargets", message);
+        }
+        // Without any zone, the DNSEndpoints for external-dns are all that the installation is for.
+        if !self.zones.list.is_empty() && self.outside_zones(computed).count() == computed.claims.len() {
+            return condition("Ready", false, "OutsideZones", "no host is in a zone of this server".to_owned());
         }
         let message =
             format!("{} in {}", count(addresses.len(), "address", "addresses"), count(clusters, "cluster", "clusters"));
@@ -229,15 +256,17 @@ fn accepted(computed: &Computed) -> RecordCondition {
     }
 }
 
-fn unresolved(computed: &Computed) -> Vec<String> {
+/// Messages about host names that are unresolved, or about all other unusable targets.
+fn target_problems(computed: &Computed, unresolved: bool) -> Vec<String> {
     let problems =
         computed.chosen.contributions.iter().flat_map(|one| one.problems.iter().map(move |problem| (one, problem)));
-    let unresolved = problems.filter(|(_, problem)| matches!(problem, TargetProblem::Unresolved(_)));
-    unresolved.map(|(one, problem)| format!("cluster {}: {problem}", one.cluster)).collect()
+    let problems = problems.filter(|(_, problem)| matches!(problem, TargetProblem::Unresolved(_)) == unresolved);
+    problems.map(|(one, problem)| format!("cluster {}: {problem}", one.cluster)).collect()
 }
 
 fn left_out(computed: &Computed) -> Vec<String> {
-    computed.left_out.iter().map(ToString::to_string).collect()
+    let too_large = computed.too_large.iter().map(|one| one.message.clone());
+    computed.left_out.iter().map(ToString::to_string).chain(too_large).collect()
 }
 
 fn unobserved(computed: &Computed) -> Vec<String> {

@@ -163,7 +163,7 @@ impl Engine {
     pub fn waits_for_addresses(&self) -> bool {
         !self.waiting.is_empty()
             && !self.records.values().any(RecordState::has_address)
-            && self.foreign.by_name().is_empty()
+            && self.foreign.names().next().is_none()
             && self.options.zones.iter().all(|zone| zone.static_zone.is_none())
     }
 

@@ -27,7 +27,8 @@ pub struct Update {
     pub asked: Option<String>,
     /// Records that were recomputed or compete with one that was: their status and RRsets may differ now.
     pub records: BTreeSet<RecordKey>,
-    /// Names whose contents were not settled before, and perhaps are now.
+    /// Names that may have changed for publishers in more than their RRsets: they were not settled before, or have
+    /// routing properties.
     pub resettled: BTreeSet<OwnerName>,
     /// True if the status of every other record may differ too, because a cluster, a level or a Domain changed.
     pub all_records: bool,

@@ -49,7 +49,9 @@ impl Engine {
         if names.first().is_none_or(|(owner, _)| owner != apex) {
             names.insert(0, (apex.clone(), Vec::new()));
         }
-        let mut more: BTreeSet<&OwnerName> = self.records.values().flat_map(RecordState::unsettled_names).collect();
+        let waiting = self.waiting.iter().filter_map(|key| self.records.get(key));
+        let mut more: BTreeSet<&OwnerName> =
+            waiting.flat_map(RecordState::unsettled_names).filter(|name| name.is_at_or_below(apex)).collect();
         if !more.is_empty() {
             for (owner, _) in &names {
                 more.remove(owner);
@@ -186,15 +188,18 @@ impl Engine {
         if !in_zone {
             return (None, Vec::new(), format!("delegation to {owner} or glue of it"));
         }
+        let endpoints = self.endpoints_at(owner);
+        let with_endpoints =
+            |reason: String| endpoints.as_ref().map_or(reason.clone(), |more| format!("{reason}; {more}"));
         if published.is_reserved(owner) {
-            return (None, Vec::new(), "static record of the zone".to_owned());
+            return (None, Vec::new(), with_endpoints("static record of the zone".to_owned()));
         }
         if let Some(winner) = published.winner(owner) {
             let family = matches!(winner, Winner::Family(_));
             let key = winner.claimant().key();
             if !has_addresses {
                 let what = if family { "empty level" } else { "alias" };
-                let reason = format!("{key}: {what}");
+                let reason = endpoints.unwrap_or_else(|| format!("{key}: {what}"));
                 return (Some(key), Vec::new(), reason);
             }
             let by_name = givers.entry(key.clone()).or_insert_with(|| self.targets_by_name(&key));
@@ -202,13 +207,10 @@ impl Engine {
             // At the apex the addresses may be those of a name server.
             let mut clusters: Vec<&str> = targets.iter().map(|one| &*one.cluster).collect();
             clusters.dedup();
-            let reason = format!("{key}: {}", clusters.join(", "));
+            let reason = with_endpoints(format!("{key}: {}", clusters.join(", ")));
             return (Some(key), targets, reason);
         }
-        if let Some(givers) = self.foreign.owners(owner) {
-            return (None, Vec::new(), givers);
-        }
-        (None, Vec::new(), "the zone itself".to_owned())
+        (None, Vec::new(), endpoints.unwrap_or_else(|| "the zone itself".to_owned()))
     }
 
     fn targets_by_name(&self, key: &RecordKey) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {

@@ -4,7 +4,7 @@ use std::{fmt, net::IpAddr, sync::Arc};
 
 use serde::Serialize;
 
-use crate::{dns::OwnerName, model::LoadBalancerItem};
+use crate::{check::mistakes::ends_in_number, dns::OwnerName, model::LoadBalancerItem};
 
 /// What steering chooses: one thing that clients can be sent to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -88,8 +88,8 @@ fn read(text: &Arc<str>) -> Result<Target, TargetProblem> {
     }
     let unreadable = || TargetProblem::Unreadable(text.clone());
     let host = OwnerName::parse_host(text, false).map_err(|_| unreadable())?;
-    // No top-level domain is a number (RFC 3696 section 2): this was meant to be an address.
-    if host.labels().last().is_some_and(|label| label.iter().all(u8::is_ascii_digit)) {
+    // This was meant to be an address.
+    if ends_in_number(&host) {
         return Err(unreadable());
     }
     Ok(Target::HostName(host.to_string().into()))

@@ -184,7 +184,7 @@ fn a_domain_may_say_who_claims_names() {
     // The host outside the Domain is still published.
     assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.example.net 180 A 10.20.30.1"]);
     assert!(federation.conditions(RecordKind::Ingress).starts_with("!Accepted:NamespaceNotAllowed"));
-    assert!(federation.conditions(RecordKind::Ingress).ends_with("Ready:Published"));
+    assert!(federation.conditions(RecordKind::Ingress).ends_with("!Ready:OutsideZones"));
     federation.observe(vec![only(&["shop", "test"])]);
     assert!(federation.conditions(RecordKind::Service).starts_with("Accepted:Accepted"));
 }

@@ -1,15 +1,16 @@
 //! Federations in a line, for tables of cases.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_core::{
-    dns::display_rdata,
+    answer::Soa,
+    dns::{OwnerName, Rrset, Serial, display_rdata, parse_rdata_text},
     model::{
-        ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact,
+        ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact, ForeignRrset,
         HostAddressesFact, IngressRecordFact, Kind, LoadBalancerItem, NamespacedName, NodeFact, Object, ObjectKey,
-        Observation, PlacementFact, RecordKey, RecordKind, ServiceRecordFact, Timestamp,
+        Observation, PlacementFact, RecordKey, RecordKind, Routing, ServiceRecordFact, Timestamp, pack_endpoints,
     },
-    records::{Engine, Options, Update},
+    records::{Engine, Options, StaticZone, Update, ZoneOptions},
 };
 
 pub(crate) const SYSTEM: &str = "kube-federation-system";
@@ -111,6 +112,18 @@ impl Federation {
     /// Codes of all findings.
     pub(crate) fn findings(&self) -> Vec<String> {
         self.engine.findings().iter().map(|finding| finding.code.as_str().to_owned()).collect()
+    }
+
+    /// All findings as they are printed.
+    pub(crate) fn report(&self) -> String {
+        self.engine.findings().iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+    }
+
+    /// What is served at one name, as `TYPE data`, without NS.
+    pub(crate) fn at(&self, name: &str) -> Vec<String> {
+        let lines = self.served();
+        let rrsets = lines.iter().filter_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.split_once(' '));
+        rrsets.map(|(_, rrset)| rrset.to_owned()).filter(|rrset| !rrset.starts_with("NS ")).collect()
     }
 
     /// What is served, climbs expanded, a line each; names of the zone's own servers left out.
@@ -277,4 +290,48 @@ fn expand(line: &str) -> String {
         None => word.to_owned(),
     });
     words.collect::<Vec<_>>().join(" ")
+}
+
+/// A DNSEndpoint entry from `owner type ttl target / target | setIdentifier property=value...`.
+pub(crate) fn entry(line: &str) -> (ForeignRrset, Routing) {
+    let (rrset, routing) = line.split_once(" | ").unwrap_or((line, ""));
+    let words: Vec<&str> = rrset.splitn(4, ' ').collect();
+    let targets = words.get(3).into_iter().flat_map(|targets| targets.split(" / ")).map(str::to_owned).collect();
+    let ttl = words[2].parse().expect("a number");
+    let rrset = ForeignRrset { owner: words[0].to_owned(), record_type: words[1].to_owned(), targets, ttl };
+    let properties = routing.split(' ').filter_map(|word| word.split_once('='));
+    let routing = Routing {
+        set_identifier: routing.split(' ').find(|word| !word.contains('=')).unwrap_or_default().to_owned(),
+        properties: properties.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+    };
+    (rrset, routing)
+}
+
+/// A DNSEndpoint with one [`entry`] per line.
+pub(crate) fn dns_endpoint(namespace: &str, name: &str, lines: &[impl AsRef<str>]) -> Observation {
+    let fact = Fact::ForeignRrsets(pack_endpoints(lines.iter().map(|line| entry(line.as_ref()))));
+    host_object(Kind::ForeignRrsets, namespace, name, fact)
+}
+
+/// The Domain of [`Federation::of`], restricted to one namespace.
+pub(crate) fn domain_for(namespace: &str) -> Observation {
+    let allowed_namespaces = Some(vec![namespace.into()]);
+    let fact = DomainFact { domain: "example.com".to_owned(), allowed_namespaces, ..DomainFact::default() };
+    host_object(Kind::Domain, SYSTEM, "galactic", Fact::Domain(fact))
+}
+
+/// Options with static records for a zone, each written as `owner type data`.
+pub(crate) fn with_static(apex: &str, lines: &[&str]) -> Options {
+    let name = |text: &str| OwnerName::parse(text).expect("a name");
+    let mut names = BTreeMap::<_, Vec<_>>::new();
+    for line in lines {
+        let words: Vec<&str> = line.splitn(3, ' ').collect();
+        let record_type = words[1].parse().expect("a type");
+        let data = parse_rdata_text(record_type, words[2], &OwnerName::root()).expect("record data");
+        names.entry(name(words[0])).or_default().push(Rrset::new(record_type, 60, vec![data]));
+    }
+    let (primary, contact) = (name("ns.example.net"), name("admin.example.net"));
+    let soa = Soa { primary, contact, serial: Serial(1), refresh: 1, retry: 1, expire: 1, negative_ttl: 1, ttl: 1 };
+    let zone = ZoneOptions { static_zone: Some(Arc::new(StaticZone { soa, names })), ..ZoneOptions::new(name(apex)) };
+    Options { zones: vec![zone], ..Federation::default().engine.options().clone() }
 }

@@ -3,28 +3,14 @@
 
 use mcdns_core::{
     dns::OwnerName,
-    model::{Fact, ForeignRrset, Kind, ObjectKey, Observation, ServiceRecordFact},
+    model::{ObjectKey, Observation, ServiceRecordFact},
 };
 use rstest::rstest;
 
-use crate::records::federation::{Federation, created, host_object};
-
-/// `owner type ttl target / target`.
-fn rrset(line: &str) -> ForeignRrset {
-    let words: Vec<&str> = line.splitn(4, ' ').collect();
-    let (owner, record_type, ttl) = (words[0], words[1], words[2]);
-    let targets = words.get(3).map(|targets| targets.split(" / ").map(str::to_owned).collect());
-    let ttl = ttl.parse().expect("a number");
-    ForeignRrset {
-        owner: owner.to_owned(),
-        record_type: record_type.to_owned(),
-        targets: targets.unwrap_or_default(),
-        ttl,
-    }
-}
+use crate::records::federation::{Federation, created, dns_endpoint};
 
 fn object(name: &str, lines: &[&str]) -> Observation {
-    host_object(Kind::ForeignRrsets, "test", name, Fact::ForeignRrsets(lines.iter().map(|line| rrset(line)).collect()))
+    dns_endpoint("test", name, lines)
 }
 
 fn in_external_dns(observation: Observation) -> Observation {

@@ -7,15 +7,15 @@ use mcdns_core::{
     answer::Soa,
     dns::Rrset,
     model::{
-        ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact, ForeignRrset,
-        HostAddressesFact, IngressRecordFact, Kind, NodeFact, Object, ObjectKey, Observation, PlacementFact,
-        ServiceRecordFact, Timestamp,
+        ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact, HostAddressesFact,
+        IngressRecordFact, Kind, NodeFact, Object, ObjectKey, Observation, PlacementFact, ServiceRecordFact, Timestamp,
+        pack_endpoints,
     },
     records::{Engine, Options},
 };
 use proptest::prelude::*;
 
-use crate::records::federation::{SYSTEM, items};
+use crate::records::federation::{SYSTEM, entry, items};
 
 /// Few names, so that objects meet each other.
 fn label() -> impl Strategy<Value = String> {
@@ -52,6 +52,17 @@ fn host() -> impl Strategy<Value = String> {
         Just("no host"),
     ]
     .prop_map(str::to_owned)
+}
+
+fn endpoint() -> impl Strategy<Value = &'static str> {
+    prop_oneof![
+        Just("A 60 10.9.9.9"),
+        Just("A 60 10.9.9.8 | old aws/weight=0"),
+        Just("A 60 t.test | alias=true"),
+        Just("CNAME 60 t.test"),
+        Just("TXT 60 text"),
+        Just("TXT 30 other"),
+    ]
 }
 
 fn load_balancer() -> impl Strategy<Value = Vec<&'static str>> {
@@ -111,15 +122,11 @@ fn fact() -> impl Strategy<Value = (ObjectKey, Fact)> {
         (label(), cluster_name(), load_balancer()).prop_map(move |(name, cluster, targets)| {
             (host_key(Kind::ServiceStatus, &name), Fact::ServiceStatus(vec![(cluster.into(), items(&targets))]))
         }),
-        (host(), prop_oneof![Just("A"), Just("CNAME"), Just("TXT")], prop_oneof![Just("10.9.9.9"), Just("t.test")])
-            .prop_map(move |(owner, record_type, target)| {
-                let rrset = ForeignRrset {
-                    owner,
-                    record_type: record_type.to_owned(),
-                    targets: vec![target.to_owned()],
-                    ttl: 60,
-                };
-                (host_key(Kind::ForeignRrsets, "service-a"), Fact::ForeignRrsets(vec![rrset]))
+        (prop_oneof![Just("service-a"), Just("x"), Just("y")], proptest::collection::vec((host(), endpoint()), 1..3))
+            .prop_map(move |(name, entries)| {
+                let entries =
+                    entries.into_iter().map(|(host, rest)| entry(&format!("{} {rest}", host.replace(' ', "_"))));
+                (host_key(Kind::ForeignRrsets, name), Fact::ForeignRrsets(pack_endpoints(entries)))
             }),
         cluster_name().prop_map(|cluster| (ObjectKey::observed_member(&cluster.into()), Fact::Member)),
         (cluster_name(), label(), load_balancer(), any::<bool>()).prop_map(move |(cluster, name, targets, ingress)| {

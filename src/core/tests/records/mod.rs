@@ -5,6 +5,8 @@
 //! `D1` to `D20` what its algorithm gives for inputs that it had no test for. Cases whose result differs on
 //! purpose say so.
 
+mod accounting;
+mod admission;
 mod conflicts;
 mod cordons;
 mod endpoint_table;
@@ -12,7 +14,10 @@ mod federation;
 mod foreign;
 mod holds;
 mod laws;
+mod mistakes;
 mod next_steps;
+mod ownership;
+mod routing;
 mod status_table;
 mod wanted;
 mod zones_of_domains;

@@ -167,7 +167,7 @@ fn s13_a_missing_domain_is_said_and_published_names_go() {
     federation.observe(vec![gone(domain("galactic", "example.com").key)]);
     assert_eq!(federation.status(RecordKind::Service), status_lines("no domain", "c1 us/us1: 10.20.30.1"));
     let conditions = federation.conditions(RecordKind::Service);
-    assert_eq!(conditions, "!Accepted:DomainMissing !Conflict:NoConflict !Degraded:Complete !Ready:NotAccepted");
+    assert_eq!(conditions, "!Accepted:DomainMissing !Conflict:NoConflict Degraded:DomainMissing !Ready:NotAccepted");
     assert_eq!((federation.endpoints(RecordKind::Service).len(), federation.served().len()), (0, 0));
     assert_eq!(federation.findings(), ["domain-missing"]);
 }

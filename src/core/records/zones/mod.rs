@@ -3,21 +3,25 @@
 //! A Domain is a zone, and so is a zone of the settings. One below another is a child, and the parent holds
 //! its delegation with glue. Several Domains of one `domain` make one zone; the oldest names its servers.
 
+mod admission;
+mod advice;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::Arc,
 };
 
+use admission::Restriction;
+
 use super::{
     INFRASTRUCTURE_TTL, NameServer, Options, StaticZone,
-    foreign::add,
-    options::{SoaOptions, default_soa},
+    options::{SoaOptions, ZoneOptions, default_soa},
     wire::{NameMap, WireKey, address_rrsets},
 };
 use crate::{
     answer::{Levels, Soa},
-    check::{Diagnostic, Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode, mistakes::host_correction},
     dns::{OwnerName, RecordType, Rrset},
     model::{DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Timestamp},
     plan::Infrastructure,
@@ -28,7 +32,7 @@ use crate::{
 pub(crate) struct DomainInfo {
     pub(crate) apex: OwnerName,
     /// Namespaces that may claim names; all if absent.
-    pub(crate) allowed_namespaces: Option<Vec<Arc<str>>>,
+    allowed_namespaces: Option<Vec<Arc<str>>>,
     created: Option<Timestamp>,
     pub(crate) name: Arc<str>,
     name_server: Option<NameServer>,
@@ -54,6 +58,9 @@ pub(crate) struct ZoneInfo {
     /// entry of its own instead of an implied one.
     pub(crate) expanded: bool,
     pub(crate) name_servers: Vec<NameServer>,
+    /// True if the settings name its servers.
+    pub(crate) has_configured_servers: bool,
+    restriction: Option<Arc<Restriction>>,
 }
 
 /// All zones, and the index from names to zones.
@@ -61,6 +68,8 @@ pub(crate) struct ZoneInfo {
 pub(crate) struct Zones {
     pub(crate) list: Vec<ZoneInfo>,
     by_apex: NameMap<usize>,
+    /// How many zones each name server has.
+    server_uses: NameMap<usize>,
     domains: BTreeMap<Arc<str>, DomainInfo>,
     pub(crate) findings: Vec<Diagnostic>,
 }
@@ -69,19 +78,30 @@ impl Zones {
     pub(crate) fn build(model: &Model, options: &Options, levels: &Levels) -> Self {
         let mut findings = Vec::new();
         let domains = read_domains(model, options, &mut findings);
-        let mut apexes: BTreeSet<OwnerName> = domains.values().map(|domain| domain.apex.clone()).collect();
-        apexes.extend(options.zones.iter().filter(|zone| !zone.is_lost).map(|zone| zone.apex.clone()));
+        let configured = options.zones.iter().filter(|zone| !zone.is_lost);
+        let mut apexes: BTreeMap<OwnerName, Vec<DomainInfo>> =
+            configured.map(|zone| (zone.apex.clone(), Vec::new())).collect();
+        for domain in domains.values() {
+            apexes.entry(domain.apex.clone()).or_default().push(domain.clone());
+        }
+        let settings: BTreeMap<&OwnerName, &ZoneOptions> =
+            options.zones.iter().rev().map(|zone| (&zone.apex, zone)).collect();
         let mut list = Vec::new();
-        for apex in apexes {
-            let mut here: Vec<DomainInfo> = domains.values().filter(|domain| domain.apex == apex).cloned().collect();
+        for (apex, mut here) in apexes {
             here.sort_by_key(|domain| (domain.created.unwrap_or(Timestamp(i64::MAX)), domain.name.clone()));
             if let [first, others @ ..] = &here[..] {
                 findings.extend(others.iter().map(|other| shared_apex(first, other, model, options)));
             }
-            list.push(zone(apex, here, options));
+            let set = settings.get(&apex).copied();
+            list.push(zone(apex, here, set, options));
         }
         let by_apex = list.iter().enumerate().map(|(index, zone)| (zone.apex.clone(), index)).collect();
-        let mut zones = Self { list, by_apex, domains, findings };
+        let mut server_uses = NameMap::default();
+        for server in list.iter().flat_map(|zone| &zone.name_servers) {
+            *server_uses.entry(server.name.clone()).or_default() += 1;
+        }
+        let mut zones = Self { list, by_apex, server_uses, domains, findings };
+        zones.restrict();
         zones.settle_servers();
         zones.delegate();
         zones.expand_where_needed(levels);
@@ -122,9 +142,8 @@ impl Zones {
         if self.zone_of(name).is_some_and(|holder| self.list[holder].apex != *apex) {
             return Some(Infrastructure::Delegation);
         }
-        let serves = |other: &ZoneInfo| other.name_servers.iter().any(|server| server.name == *name);
-        let serves_others = || self.list.iter().any(|other| other.apex != *apex && serves(other));
-        (zone.advertised.contains(name) && !serves_others()).then_some(Infrastructure::Server)
+        let serves_others = self.server_uses.get(name).is_some_and(|zones| *zones > 1);
+        (zone.advertised.contains(name) && !serves_others).then_some(Infrastructure::Server)
     }
 
     /// Names in zones of Domains that static records or name servers hold, so that no record can have them.
@@ -198,31 +217,33 @@ impl Zones {
         let ambiguous = levels.regions.iter().any(|(region, availability_zones)| {
             &**region == "svc" || availability_zones.iter().any(|label| &**label == "svc")
         });
-        let apexes: Vec<OwnerName> = self.list.iter().map(|zone| zone.apex.clone()).collect();
+        let is_level = |label: &[u8]| {
+            label == b"svc" || str::from_utf8(label).is_ok_and(|label| levels.regions.contains_key(label))
+        };
+        let ancestors =
+            self.list.iter().flat_map(|zone| std::iter::successors(Some(zone.apex.clone()), OwnerName::parent));
+        let reached: BTreeSet<OwnerName> = ancestors
+            .filter(|name| name.labels().next().is_some_and(is_level))
+            .filter_map(|name| name.parent())
+            .collect();
         for zone in &mut self.list {
-            let count = zone.apex.label_count();
-            let reached = apexes.iter().filter(|other| other.is_below(&zone.apex)).any(|child| {
-                let above = child.label_count() - count - 1;
-                child.labels().nth(above).is_some_and(|label| {
-                    label == b"svc" || str::from_utf8(label).is_ok_and(|label| levels.regions.contains_key(label))
-                })
-            });
-            zone.expanded = ambiguous || reached;
+            zone.expanded = ambiguous || reached.contains(&zone.apex);
         }
     }
 }
 
 impl ZoneInfo {
-    /// True if all its Domains let the namespace claim names in it.
-    pub(crate) fn allows(&self, namespace: &str) -> bool {
-        self.domains.iter().all(|domain| domain.allows(namespace))
-    }
-
     /// Why a record may not have `name`, or no CNAME there; none if it may.
     pub(crate) fn refuses(&self, name: &OwnerName, alias: bool) -> Option<String> {
         if self.server_names.contains(name) {
-            Some(format!("the name belongs to a name server of {}", self.apex))
-        } else if alias && *name == self.apex {
+            return Some(format!("the name belongs to a name server of {}", self.apex));
+        }
+        self.forbids(name, alias)
+    }
+
+    /// Why DNS allows no data at `name`, or no CNAME there; none if it does.
+    pub(crate) fn forbids(&self, name: &OwnerName, alias: bool) -> Option<String> {
+        if alias && *name == self.apex {
             Some("a CNAME is not allowed at the apex of a zone (RFC 1912 section 2.4)".to_owned())
         } else if alias && self.name_servers.iter().any(|server| server.name == *name) {
             Some("an NS record must not point to a CNAME (RFC 2181 section 10.3)".to_owned())
@@ -273,8 +294,7 @@ impl ZoneInfo {
     }
 }
 
-fn zone(apex: OwnerName, domains: Vec<DomainInfo>, options: &Options) -> ZoneInfo {
-    let set = options.zones.iter().find(|zone| zone.apex == apex);
+fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, options: &Options) -> ZoneInfo {
     let static_zone = set.and_then(|zone| zone.static_zone.clone());
     let static_servers = static_zone.as_deref().map_or_else(Vec::new, |static_zone| servers_of(static_zone, &apex));
     // What a master file says about its servers stays as it is, even if an address is missing.
@@ -321,6 +341,8 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, options: &Options) -> ZoneInf
         advertised,
         expanded: false,
         name_servers,
+        has_configured_servers: set.is_some_and(|zone| !zone.name_servers.is_empty()),
+        restriction: None,
     };
     for NameServer { name, addresses } in zone.name_servers.clone() {
         if name.is_at_or_below(&zone.apex) {
@@ -331,6 +353,17 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, options: &Options) -> ZoneInf
         }
     }
     zone
+}
+
+/// Merges sets of one type; the first TTL stays.
+fn add(rrsets: &mut Vec<Rrset>, rrset: Rrset) {
+    match rrsets.iter_mut().find(|other| other.record_type == rrset.record_type) {
+        Some(other) => {
+            let data = other.data().iter().chain(rrset.data()).cloned().collect();
+            *other = Rrset::new(other.record_type, other.ttl, data);
+        }
+        None => rrsets.push(rrset),
+    }
 }
 
 fn default_server(apex: &OwnerName, addresses: Vec<IpAddr>) -> NameServer {
@@ -380,7 +413,7 @@ fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Diagnostic>
             && let Err(error) = OwnerName::parse_host(refused, false)
         {
             let message = format!("`{refused}` is not a valid zone name: {error}; the zone {} stays", fact.domain);
-            findings.push(bad_name(key, object, &message));
+            findings.push(bad_name(key, object, refused, &message));
         }
         match OwnerName::parse_host(&fact.domain, false) {
             Ok(apex) => {
@@ -398,15 +431,16 @@ fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Diagnostic>
             }
             Err(error) => {
                 let message = format!("`{}` is not a valid zone name: {error}", fact.domain);
-                findings.push(bad_name(key, object, &message));
+                findings.push(bad_name(key, object, &fact.domain, &message));
             }
         }
     }
     domains
 }
 
-fn bad_name(key: &NamespacedName, object: &Object, message: &str) -> Diagnostic {
-    about(FindingCode::DomainName, key, object, message).field("domain").help("use a host name such as example.com")
+fn bad_name(key: &NamespacedName, object: &Object, written: &str, message: &str) -> Diagnostic {
+    let help = host_correction(written).unwrap_or_else(|| "use a host name such as example.com".to_owned());
+    about(FindingCode::DomainName, key, object, message).field("domain").help(help)
 }
 
 /// Reads `nameServer`: a host name becomes the NS target, an IP address that of `ns1.<apex>`.

@@ -1,0 +1,224 @@
+//! Reads one entry of a DNSEndpoint.
+
+use std::net::IpAddr;
+
+use crate::{
+    answer::rrset_fits,
+    check::{
+        mistakes::{self, Mistake},
+        shorten,
+    },
+    dns::{OwnerName, RecordType, Rrset, Ttl, parse_rdata_text, parse_txt, rdata_target, to_ascii},
+    model::{ForeignRrset, Routing},
+    records::{DEFAULT_TTL, compose::Slot},
+};
+
+/// The property that asks a provider for the addresses of a host name instead of a CNAME.
+pub(super) const ALIAS: &str = "alias";
+
+/// A usable entry of a DNSEndpoint.
+#[derive(Debug, Clone)]
+pub(super) struct Entry {
+    /// The records. Those of an alias are a CNAME.
+    pub(super) rrset: Rrset,
+    pub(super) written_type: RecordType,
+    pub(super) routing: Routing,
+    pub(super) is_alias: bool,
+}
+
+/// An entry with what was noticed while reading it.
+pub(super) struct Reading {
+    pub(super) owner: OwnerName,
+    pub(super) entry: Entry,
+    /// Targets that are omitted.
+    pub(super) errors: Vec<Mistake>,
+    /// Names that are used although they are probably mistakes.
+    pub(super) warnings: Vec<Mistake>,
+}
+
+impl Entry {
+    pub(super) fn slot(&self) -> Slot {
+        if self.is_alias { Slot::Addresses } else { Slot::of(self.rrset.record_type) }
+    }
+
+    /// True if a plain RRset cannot express the entry.
+    pub(super) fn is_routed(&self) -> bool {
+        self.is_alias || !self.routing.is_empty()
+    }
+}
+
+/// Reads one RRset as external-dns writes it (its CRD and its webhook have the same form). `is_apex` says whether a
+/// name is the apex of a zone.
+///
+/// # Errors
+///
+/// Why the RRset cannot be served, as text for people.
+pub fn foreign_rrset(
+    written: &ForeignRrset,
+    is_apex: impl Fn(&OwnerName) -> bool,
+) -> Result<(OwnerName, Rrset), String> {
+    written.parse(&Routing::default(), is_apex)
+}
+
+impl ForeignRrset {
+    /// Like [`foreign_rrset`], for an entry with routing properties. An alias, which may be at the apex, is returned as
+    /// a CNAME.
+    pub fn parse(&self, routing: &Routing, is_apex: impl Fn(&OwnerName) -> bool) -> Result<(OwnerName, Rrset), String> {
+        let text = |Mistake { message, help }| help.map_or(message.clone(), |help| format!("{message}; {help}"));
+        let Reading { owner, entry, errors, .. } = read(self, routing.clone(), is_apex).map_err(text)?;
+        if entry.is_alias && !asks_for_alias(routing) {
+            return Err(text(cname_at_apex()));
+        }
+        if !errors.is_empty() {
+            return Err(errors.into_iter().map(text).collect::<Vec<_>>().join("; "));
+        }
+        Ok((owner, entry.rrset))
+    }
+}
+
+/// Reads an entry with those of its targets that are valid. A CNAME at an apex counts as an alias.
+pub(super) fn read(
+    written: &ForeignRrset,
+    routing: Routing,
+    is_apex: impl Fn(&OwnerName) -> bool,
+) -> Result<Reading, Mistake> {
+    let name = to_ascii(&written.owner);
+    let invalid = |why: String| Mistake {
+        message: format!("dnsName `{}`: {why}", shorten(&written.owner)),
+        help: mistakes::host_correction(&name),
+    };
+    if !name.is_ascii() {
+        return Err(invalid("it is not a valid internationalised name".to_owned()));
+    }
+    let plain = name.strip_suffix('.').unwrap_or(&name);
+    let owner = OwnerName::parse(plain).map_err(|error| invalid(error.to_string()))?;
+    let written_type = read_type(written)?;
+    // Not above 0 means unset.
+    let ttl = match Ttl::try_from(written.ttl.max(0)) {
+        Ok(0) => DEFAULT_TTL,
+        Ok(ttl) if ttl <= i32::MAX.cast_unsigned() => ttl,
+        _ => return Err(format!("recordTTL {} is above 2147483647", written.ttl).into()),
+    };
+    let is_alias = match written_type {
+        RecordType::CNAME if is_apex(&owner) && !asks_for_alias(&routing) && routing.properties.contains_key(ALIAS) => {
+            return Err(cname_at_apex());
+        }
+        RecordType::CNAME => is_apex(&owner) || asks_for_alias(&routing),
+        RecordType::A | RecordType::AAAA => {
+            asks_for_alias(&routing) && written.targets.iter().all(|target| target.parse::<IpAddr>().is_err())
+        }
+        _ => false,
+    };
+    let record_type = if is_alias { RecordType::CNAME } else { written_type };
+    let (mut data, mut errors, mut warnings) = (Vec::new(), Vec::new(), Vec::from_iter(mistakes::in_name(&name)));
+    for target in &written.targets {
+        match rdata(record_type, target) {
+            Ok(one) => {
+                warnings.extend(doubtful_target(&owner, record_type, target, &one));
+                data.push(one);
+            }
+            Err(mistake) => errors.push(mistake),
+        }
+    }
+    if data.is_empty() {
+        let help = errors.iter().find_map(|mistake| mistake.help.clone());
+        let messages: Vec<String> = errors.into_iter().map(|mistake| mistake.message).collect();
+        let why = if messages.is_empty() {
+            "has no targets".to_owned()
+        } else {
+            format!("is omitted: {}", messages.join("; "))
+        };
+        return Err(Mistake { message: format!("{owner} {written_type} {why}"), help });
+    }
+    let rrset = Rrset::new(record_type, ttl, data);
+    if record_type == RecordType::CNAME && rrset.data().len() > 1 {
+        return Err(format!("{owner} CNAME has several targets").into());
+    }
+    if !rrset_fits(&owner, &rrset) {
+        return Err(mistakes::too_large(&owner, record_type, rrset.data().len()));
+    }
+    Ok(Reading { owner, entry: Entry { rrset, written_type, routing, is_alias }, errors, warnings })
+}
+
+fn asks_for_alias(routing: &Routing) -> bool {
+    routing.properties.get(ALIAS).is_some_and(|value| matches!(value.as_str(), "true" | "A" | "AAAA"))
+}
+
+fn cname_at_apex() -> Mistake {
+    Mistake::new(
+        "CNAME cannot be set at the apex of a zone from a DNSEndpoint",
+        "use addresses, or set `alias` to true",
+    )
+}
+
+/// Reads `recordType`. Records at one name must not hide the names below it, which may belong to somebody else.
+fn read_type(written: &ForeignRrset) -> Result<RecordType, Mistake> {
+    let record_type: RecordType = written.record_type.parse().map_err(|error| Mistake {
+        message: format!("recordType {error}"),
+        help: written.targets.first().and_then(|target| mistakes::target_correction(target)),
+    })?;
+    let why = match record_type {
+        RecordType::NS | RecordType::DS => "delegate with a Domain or in static records",
+        RecordType::DNAME => "it would hide all names below it",
+        RecordType::SOA => "the zone has its own",
+        // SIG, KEY, NXT, RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS, CDNSKEY, ZONEMD.
+        RecordType(24 | 25 | 30 | 46..=48 | 50 | 51 | 59 | 60 | 63) => "the zone is not signed",
+        _ if record_type.is_meta() => "it is not a data type",
+        _ => return Ok(record_type),
+    };
+    Err(format!("recordType {record_type} cannot come from a DNSEndpoint: {why}").into())
+}
+
+fn rdata(record_type: RecordType, target: &str) -> Result<Box<[u8]>, Mistake> {
+    let invalid = |why: &str, help| Mistake { message: format!("target `{}`{why}", shorten(target)), help };
+    let root = OwnerName::root();
+    let data = match (record_type, target.parse()) {
+        (RecordType::A, Ok(IpAddr::V4(address))) => return Ok(Box::new(address.octets())),
+        (RecordType::AAAA, Ok(IpAddr::V6(address))) => return Ok(Box::new(address.octets())),
+        (RecordType::A | RecordType::AAAA, address) => {
+            let why = if address.is_ok() { " belongs to the other address family" } else { " is not an IP address" };
+            return Err(invalid(why, mistakes::target_correction(target)));
+        }
+        // external-dns writes the whole text as one target, in quotes or without any.
+        (RecordType::TXT, _) if !target.starts_with('"') => parse_txt(target),
+        _ => match target_name(record_type, target) {
+            Some((_, name)) if is_address(name) => {
+                let help = match record_type {
+                    RecordType::CNAME => mistakes::target_correction(name),
+                    _ => Some("use a host name that has an A or AAAA record".to_owned()),
+                };
+                return Err(invalid(&format!(": {record_type} needs a host name, not an IP address"), help));
+            }
+            Some((before, name)) => parse_rdata_text(record_type, &format!("{before}{}", to_ascii(name)), &root),
+            None => parse_rdata_text(record_type, target, &root),
+        },
+    };
+    data.map_err(|error| invalid(&format!(": {error}"), error.suggestion().map(str::to_owned)))
+}
+
+/// Splits a target into its leading fields and the name at its end; `None` for types without such a name.
+fn target_name(record_type: RecordType, target: &str) -> Option<(&str, &str)> {
+    let target = target.trim_end();
+    let has_name = matches!(record_type, RecordType::CNAME | RecordType::PTR | RecordType::MX | RecordType::SRV);
+    has_name.then(|| target.split_at(target.rfind([' ', '\t']).map_or(0, |space| space + 1)))
+}
+
+fn is_address(name: &str) -> bool {
+    mistakes::bare_host(name).trim_end_matches('.').parse::<IpAddr>().is_ok()
+}
+
+fn doubtful_target(owner: &OwnerName, record_type: RecordType, written: &str, data: &[u8]) -> Option<Mistake> {
+    let ((_, text), name) = (target_name(record_type, written)?, rdata_target(record_type, data)?);
+    if record_type == RecordType::CNAME && name == *owner {
+        return Some(Mistake::new(format!("{owner} is a CNAME to itself"), "name the host that should answer for it"));
+    }
+    let is_incomplete =
+        name.label_count() == 1 && !text.ends_with('.') || text == "@" || mistakes::ends_in_number(&name);
+    let incomplete = || {
+        Mistake::new(
+            format!("target `{}` is not a full host name", shorten(text)),
+            "targets are not relative to the zone; write the whole name",
+        )
+    };
+    if is_incomplete { Some(incomplete()) } else { mistakes::in_name(&to_ascii(text)) }
+}

@@ -1,0 +1,261 @@
+//! Foreign RRsets, which others want published: DNSEndpoints that mcdns did not write.
+//!
+//! Each object is read and admitted on its own and indexed by name. The entries of a name are merged when the name is
+//! composed, so a batch of objects that share a name merges it once.
+
+mod entry;
+mod merge;
+mod report;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+pub use entry::foreign_rrset;
+use entry::{Entry, Reading};
+use merge::Merged;
+
+use super::{
+    Engine,
+    compose::{Holder, Slot},
+    compute::Refusal,
+    engine::{Context, Published},
+    wire::NameMap,
+};
+use crate::{
+    check::{Diagnostic, Finding, FindingCode, Severity, mistakes::Mistake},
+    dns::{OwnerName, RecordType, Rrset},
+    model::{Fact, ForeignRrset, Kind, NamespacedName, Object, ObjectKey, RecordKey, Timestamp, unpack_endpoints},
+    plan::RoutedSet,
+};
+
+/// The admitted entries of all DNSEndpoints.
+#[derive(Debug, Default)]
+pub(super) struct Foreign {
+    objects: BTreeMap<NamespacedName, Indexed>,
+    by_name: NameMap<BTreeMap<Rank, Vec<Given>>>,
+    /// Names with entries, by the global name whose level they would be.
+    beneath: NameMap<BTreeSet<OwnerName>>,
+}
+
+/// Orders DNSEndpoints by precedence: oldest first.
+type Rank = (Timestamp, NamespacedName);
+
+/// What is kept of one DNSEndpoint beside its entries.
+#[derive(Debug)]
+struct Indexed {
+    created: Timestamp,
+    names: BTreeSet<OwnerName>,
+    /// Findings that do not depend on other objects, each with the name of its entry if that is valid.
+    findings: Vec<(Option<OwnerName>, Diagnostic)>,
+}
+
+/// An entry and where it is written.
+#[derive(Debug)]
+struct Given {
+    object: NamespacedName,
+    /// Position in `spec.endpoints`.
+    index: usize,
+    entry: Entry,
+}
+
+impl Foreign {
+    /// Reads the DNSEndpoint `key` again. Adds the names that it had or has to `names`, and those that had routed
+    /// entries to `routed`.
+    pub(super) fn update(
+        &mut self,
+        context: Context<'_>,
+        key: &NamespacedName,
+        names: &mut BTreeSet<OwnerName>,
+        routed: &mut BTreeSet<OwnerName>,
+    ) {
+        if let Some(before) = self.objects.remove(key) {
+            let rank = (before.created, key.clone());
+            for name in before.names {
+                if self.remove(context, &name, &rank).iter().any(|given| given.entry.is_routed()) {
+                    routed.insert(name.clone());
+                }
+                names.insert(name);
+            }
+        }
+        if let Some(object) = context.model.foreign.get(key).filter(|_| !context.model.is_output(key)) {
+            names.extend(self.insert(context, key, object).iter().cloned());
+        }
+    }
+
+    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: &Rank) -> Vec<Given> {
+        let Some(objects) = self.by_name.get_mut(name) else { return Vec::new() };
+        let entries = objects.remove(rank).unwrap_or_default();
+        if objects.is_empty() {
+            self.by_name.remove(name);
+            for global in context.globals_above(name) {
+                if self.beneath.get_mut(&global).is_some_and(|names| names.remove(name) && names.is_empty()) {
+                    self.beneath.remove(&global);
+                }
+            }
+        }
+        entries
+    }
+
+    /// Adds an object that is not in the index, and returns its names.
+    pub(super) fn insert(
+        &mut self,
+        context: Context<'_>,
+        key: &NamespacedName,
+        object: &Object,
+    ) -> &BTreeSet<OwnerName> {
+        let created = object.created.unwrap_or(Timestamp(i64::MAX));
+        let mut indexed = Indexed { created, names: BTreeSet::new(), findings: Vec::new() };
+        let packed = if let Fact::ForeignRrsets(packed) = &object.fact { &packed[..] } else { &[] };
+        let mut admitted = Vec::new();
+        for (index, (written, routing)) in unpack_endpoints(packed).enumerate() {
+            let mut findings = Vec::new();
+            match entry::read(written, routing, |owner| context.zones.by_apex(owner).is_some()) {
+                Ok(reading) => {
+                    admitted.extend(context.admit_entry(key, reading, &mut findings).map(|one| (index, one)));
+                }
+                Err(mistake) => findings.push(mistake.finding(FindingCode::ForeignRrset, Severity::Error)),
+            }
+            let located = |finding| (written.owner.parse().ok(), report::locate(finding, key, object, index));
+            indexed.findings.extend(findings.into_iter().map(located));
+        }
+        // Within one object, other types win against a CNAME.
+        admitted.sort_by_key(|(_, (_, entry))| entry.slot() == Slot::Name);
+        for (index, (name, entry)) in admitted {
+            for global in context.globals_above(&name) {
+                self.beneath.entry(global).or_default().insert(name.clone());
+            }
+            let entries = self.by_name.entry(name.clone()).or_default().entry((created, key.clone())).or_default();
+            entries.push(Given { object: key.clone(), index, entry });
+            indexed.names.insert(name);
+        }
+        &self.objects.entry(key.clone()).or_insert(indexed).names
+    }
+
+    /// All names with entries, in no particular order.
+    pub(super) fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.by_name.keys()
+    }
+
+    /// Names with entries that would be levels of this global name.
+    pub(super) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+        self.beneath.get(global).into_iter().flatten()
+    }
+
+    /// True if publishers may get more for the name than its RRsets.
+    pub(super) fn is_routed(&self, name: &OwnerName) -> bool {
+        self.entries(name).any(|given| given.entry.is_routed())
+    }
+
+    fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &Given> + use<'_> {
+        self.by_name.get(name).into_iter().flat_map(BTreeMap::values).flatten()
+    }
+
+    fn merge<'a>(&'a self, name: &OwnerName, taken: &[(Slot, Holder<'a>)]) -> Merged<'a> {
+        merge::merge(name, self.entries(name), taken)
+    }
+
+    /// Known DNSEndpoints that belong to the record of this name, in any API group: they stop being foreign when the
+    /// record appears.
+    pub(super) fn of_record(model: &BTreeMap<NamespacedName, Arc<Object>>, record: &RecordKey) -> Vec<NamespacedName> {
+        let (name, plain) = (&record.name, record.endpoint_name());
+        let marked = format!("{plain}@");
+        let named = |text: &str| NamespacedName::new(&name.namespace, text);
+        let in_groups = model.range(named(&marked)..).map(|(key, _)| key);
+        let in_groups = in_groups.take_while(|key| key.namespace == name.namespace && key.name.starts_with(&marked));
+        let first = model.get_key_value(&named(&plain)).map(|(key, _)| key);
+        first.into_iter().chain(in_groups).cloned().collect()
+    }
+}
+
+impl Context<'_> {
+    /// True for an object in which the webhook stores records, with or without Kubernetes.
+    fn is_webhook(&self, key: &NamespacedName) -> bool {
+        key.name.ends_with("@webhook")
+            || key.namespace == self.options.system_namespace && key.name.starts_with("webhook-")
+    }
+
+    /// True for what may be an ownership record of external-dns, about which its user can change nothing.
+    fn is_webhook_text(&self, key: &NamespacedName, entry: &Entry) -> bool {
+        entry.written_type == RecordType::TXT && self.is_webhook(key)
+    }
+
+    /// Returns the entry if its object may have it in one of the zones.
+    fn admit_entry(
+        &self,
+        key: &NamespacedName,
+        reading: Reading,
+        findings: &mut Vec<Finding>,
+    ) -> Option<(OwnerName, Entry)> {
+        let Reading { owner, entry, errors, warnings } = reading;
+        let is_tenant = key.namespace != self.options.system_namespace && !self.is_webhook(key);
+        if let Some(apex) = self.zones.admit(&key.namespace, &owner).err().filter(|_| is_tenant) {
+            let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), apex: apex.clone() };
+            findings.push(refusal.finding(*self, &key.namespace));
+            return None;
+        }
+        let omitted =
+            |Mistake { message, help }| Mistake { message: format!("{message}; it is omitted from {owner}"), help };
+        findings
+            .extend(errors.into_iter().map(|error| omitted(error).finding(FindingCode::ForeignRrset, Severity::Error)));
+        findings
+            .extend(warnings.into_iter().map(|warning| warning.finding(FindingCode::ForeignRrset, Severity::Warning)));
+        let zone = self.zones.zone_of(&owner).map(|index| &self.zones.list[index]);
+        // external-dns puts the ownership record of an apex beside the zone, at `a-example.com`.
+        let is_ownership = zone.is_none() && self.is_webhook_text(key, &entry);
+        findings.extend(self.zones.advice(&owner).filter(|_| !is_ownership));
+        if let Some(why) = zone?.forbids(&owner, entry.slot() == Slot::Name) {
+            findings.push(Finding::new(FindingCode::NameLeftOut, format!("{owner} is omitted: {why}")));
+            return None;
+        }
+        Some((owner, entry))
+    }
+}
+
+impl<'a> Published<'a> {
+    /// The RRsets that DNSEndpoints add to a name.
+    pub(super) fn foreign_rrsets(self, name: &OwnerName) -> Vec<Rrset> {
+        self.merge_foreign(name).served
+    }
+
+    fn merge_foreign(self, name: &OwnerName) -> Merged<'a> {
+        if self.foreign.by_name.contains_key(name) {
+            self.foreign.merge(name, &self.taken(name))
+        } else {
+            Merged::default()
+        }
+    }
+}
+
+impl Engine {
+    /// Foreign RRsets as observed, by object: those of [`ObjectKey::foreign`] and of DNSEndpoints. Read them with
+    /// [`unpack_endpoints`].
+    pub fn foreign_objects(&self) -> impl Iterator<Item = (&NamespacedName, &[ForeignRrset])> {
+        self.model.foreign.iter().filter_map(|(key, object)| match &object.fact {
+            Fact::ForeignRrsets(rrsets) => Some((key, &rrsets[..])),
+            _ => None,
+        })
+    }
+
+    /// The entries at `owner` that plain RRsets cannot express, oldest first. Plain entries of the same types are
+    /// included, with empty routing.
+    pub fn routed_sets(&self, owner: &OwnerName) -> Vec<RoutedSet> {
+        if !self.foreign.is_routed(owner) {
+            return Vec::new();
+        }
+        let accepted = self.published().merge_foreign(owner).accepted;
+        let entries = || accepted.iter().map(|given| &given.entry);
+        let routed: BTreeSet<_> = entries().filter(|entry| entry.is_routed()).map(|entry| entry.written_type).collect();
+        let set = |entry: &Entry| RoutedSet {
+            rrset: entry.rrset.clone(),
+            record_type: entry.written_type,
+            routing: entry.routing.clone(),
+        };
+        entries().filter(|entry| routed.contains(&entry.written_type)).map(set).collect()
+    }
+}
+
+fn subject(key: &NamespacedName) -> ObjectKey {
+    ObjectKey::host(Kind::ForeignRrsets, &key.namespace, &key.name)
+}
