@@ -40,6 +40,8 @@ pub(crate) enum Benchmark {
     Directory,
     /// From a written file to the changed answer.
     Follow,
+    /// How CPU time and memory grow with each dimension of the input.
+    Scale,
     /// From API servers to answers, and what that costs.
     Control,
     /// What publishers need, and how soon other systems answer.

@@ -18,6 +18,7 @@ mod program;
 mod publish;
 mod question;
 mod report;
+mod scale;
 mod statistics;
 
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
@@ -92,6 +93,8 @@ enum Benchmark {
     Directory,
     /// From a written file to the changed answer.
     Follow,
+    /// How CPU time and memory grow with each dimension of the input.
+    Scale,
     /// From API servers to answers, and what that costs.
     Control,
     /// What publishers need, and how soon other systems answer.
@@ -155,6 +158,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             Benchmark::Compute => compute::measure(&setup, &mut report),
             Benchmark::Directory => directory::measure(&setup, &mut report),
             Benchmark::Follow => follow::measure(&setup, &mut report),
+            Benchmark::Scale => scale::measure(&setup, &mut report),
             Benchmark::Control => {
                 control::measure(&setup, &mut report);
                 Ok(())

@@ -99,6 +99,12 @@ impl Server {
         Ok(times.iter().sum::<Duration>().as_secs_f64())
     }
 
+    /// The most resident memory that it has had, in MiB.
+    pub(crate) fn peak_memory(&self) -> anyhow::Result<f64> {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
+        field(&status, "VmHWM").and_then(|value| kibibytes(&value)).map(mebibytes).context("no peak memory")
+    }
+
     /// Memory of it and its children in MiB; what several share is divided among them.
     pub(crate) fn memory(&self) -> f64 {
         let of = |pid: u32| {
