@@ -98,7 +98,7 @@ finding_codes! {
     /// A file is not valid YAML or JSON; its last good state, if there is one, stays in use.
     Syntax = "syntax", Error;
     /// An object has a field of the wrong type or lacks a required one; its last valid version is used, if any. As a
-    /// warning: a field that has no effect, such as a misspelt one.
+    /// warning: a field that has no effect, such as a misspelt one, or a value that is probably a mistake.
     WrongObject = "wrong-object", Error;
     /// An object has an unsupported API version and is ignored.
     UnknownVersion = "unknown-version", Error;
@@ -151,9 +151,9 @@ finding_codes! {
     TtlOutOfRange = "ttl-out-of-range", Error;
     /// A Domain does not let this namespace claim names in it.
     NamespaceNotAllowed = "namespace-not-allowed", Error;
-    /// Another object already owns the DNS name.
+    /// Something with precedence owns this type at the DNS name, or one of the two is a CNAME.
     NameTaken = "name-taken", Error;
-    /// A name is not a host name, is too long, or is not allowed at that position in the zone.
+    /// A name is not a host name, is too long, is not allowed at that position in the zone, or has too many addresses.
     NameLeftOut = "name-left-out", Error;
     /// A host name among the targets has no addresses.
     HostNameUnresolved = "host-name-unresolved", Error;
@@ -161,11 +161,12 @@ finding_codes! {
     TargetLeftOut = "target-left-out", Error;
     /// Every cluster with targets is unready; the last known targets are served.
     AllDown = "all-down", Warning;
-    /// A host name is outside all served zones; it is published, but this server does not answer for it.
+    /// A name is outside all zones, so mcdns neither serves it nor publishes it to a provider.
     OutsideZones = "outside-zones", Warning;
     /// A record without any reachable target.
     NoTargets = "no-targets", Warning;
-    /// An RRset of another object's DNSEndpoint, or one of its targets, that cannot be served.
+    /// An entry of a third-party DNSEndpoint, or one of its targets, cannot be served. As a warning or info: a likely
+    /// mistake, or routing properties that the built-in server ignores or that keep the entry out of its answer.
     ForeignRrset = "foreign-rrset", Error;
 
     // Keys of SkyDNS.
