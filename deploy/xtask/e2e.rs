@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Args;
 use tools::{
-    COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KUBE_APISERVER, KUBECTL, LAST_RELEASE, MOTO, Tool,
+    COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, KUBECTL,
+    LAST_RELEASE, MOTO, Tool,
 };
 
 use crate::{
+    console::say,
     process::{self, cargo},
     suite::{self, Counts},
 };
@@ -22,7 +24,7 @@ pub(crate) struct Options {
     /// Number of tests that run at once, each with its own clusters [default: two per core, at most 8].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
     at_once: Option<u8>,
-    /// Another build of mcdns, from which the tests in `versions::` upgrade.
+    /// Another build of mcdns, from which the tests in `versions::` upgrade [default: the last release].
     #[arg(long, value_name = "FILE")]
     other_version: Option<PathBuf>,
     /// The kube-apiserver of another Kubernetes version.
@@ -42,10 +44,18 @@ impl Options {
         Ok(Self { other_version: Some(LAST_RELEASE.provide()?), long_outages: true, ..Self::default() })
     }
 
+    /// The upgrade tests need a build of the last release, so they run only on request.
+    fn skips_upgrades(&self) -> bool {
+        self.names.is_empty() && self.other_version.is_none()
+    }
+
     fn command(&self, top: &Path) -> anyhow::Result<std::process::Command> {
         let mut tests =
             suite::cargo_test(top, &["--test", "e2e"], self.at_once.map_or_else(suite::threads, usize::from));
         tests.arg("--").args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
+        if self.skips_upgrades() {
+            tests.args(["--skip", "versions::"]);
+        }
         for (variable, file) in
             [("MCDNS_E2E_OTHER_VERSION", &self.other_version), ("MCDNS_E2E_API_SERVER", &self.api_server)]
         {
@@ -66,10 +76,25 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
     tools::debian::provide(top)?;
     // A test installs the tools it needs. A full run needs all, and a Go build beside it would cause timeouts.
     if options.names.is_empty() {
-        let all = [KUBE_APISERVER, KUBECTL, HELM, HELM_4, MOTO, CURRENT_ETCD, COREDNS, EXTERNAL_DNS, COLLECTOR];
+        let all = [
+            KUBE_APISERVER,
+            KUBE_CONTROLLER_MANAGER,
+            KUBECTL,
+            HELM,
+            HELM_4,
+            MOTO,
+            CURRENT_ETCD,
+            COREDNS,
+            EXTERNAL_DNS,
+            COLLECTOR,
+        ];
         all.iter().map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
-    suite::count(&mut tests)
+    let counts = suite::count(&mut tests);
+    if options.skips_upgrades() {
+        say(format_args!("the upgrade from the last release was not tested; run `cargo xtask e2e versions::`"));
+    }
+    counts
 }
 
 /// Compares mcdns with CoreDNS on many more random queries than the end-to-end tier sends.
@@ -88,6 +113,6 @@ mod tests {
         let command = options.command(Path::new("/")).unwrap();
         assert_eq!(command.get_args().last().unwrap(), "outages::");
         assert!(command.get_envs().any(|(name, value)| name == "RUST_TEST_THREADS" && value.unwrap() == "3"));
-        assert_eq!(Options::default().command(Path::new("/")).unwrap().get_args().last().unwrap(), "--");
+        assert_eq!(Options::default().command(Path::new("/")).unwrap().get_args().last().unwrap(), "versions::");
     }
 }

@@ -29,6 +29,12 @@ pub const KUBE_APISERVER: Tool = Tool {
     recipe: Recipe::GoModule { module: "kube-apiserver", package: "k8s.io/kubernetes/cmd/kube-apiserver" },
     conda: Some(("kubernetes-server", "1.34.3")),
 };
+/// The Kubernetes controller manager, for its token controller.
+pub const KUBE_CONTROLLER_MANAGER: Tool = Tool {
+    name: "kube-controller-manager",
+    recipe: Recipe::GoModule { module: "kube-apiserver", package: "k8s.io/kubernetes/cmd/kube-controller-manager" },
+    ..KUBE_APISERVER
+};
 /// The Kubernetes CLI, which includes Kustomize.
 pub const KUBECTL: Tool = Tool {
     name: "kubectl",
