@@ -120,15 +120,13 @@ pub(super) fn read(
             Err(mistake) => errors.push(mistake),
         }
     }
+    if written.targets.is_empty() {
+        return Err(format!("{owner} {written_type} has no targets").into());
+    }
     if data.is_empty() {
         let help = errors.iter().find_map(|mistake| mistake.help.clone());
         let messages: Vec<String> = errors.into_iter().map(|mistake| mistake.message).collect();
-        let why = if messages.is_empty() {
-            "has no targets".to_owned()
-        } else {
-            format!("is omitted: {}", messages.join("; "))
-        };
-        return Err(Mistake { message: format!("{owner} {written_type} {why}"), help });
+        return Err(Mistake { message: messages.join("; "), help });
     }
     let rrset = Rrset::new(record_type, ttl, data);
     if record_type == RecordType::CNAME && rrset.data().len() > 1 {

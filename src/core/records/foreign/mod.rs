@@ -133,6 +133,11 @@ impl Foreign {
         &self.objects.entry(key.clone()).or_insert(indexed).names
     }
 
+    /// True if the DNSEndpoint was read and none of its entries was admitted.
+    pub(super) fn has_no_names(&self, key: &NamespacedName) -> bool {
+        self.objects.get(key).is_some_and(|object| object.names.is_empty())
+    }
+
     /// All names with entries, in no particular order.
     pub(super) fn names(&self) -> impl Iterator<Item = &OwnerName> {
         self.by_name.keys()
