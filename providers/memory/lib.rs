@@ -18,7 +18,7 @@ use mcdns_core::{
 };
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, Unpublishable,
-    ownership::{KNOWN_TYPES, MarkStep, TxtRegistry},
+    ownership::{MarkStep, TxtRegistry, ownable_types},
 };
 
 pub use fault::Fault;
@@ -125,7 +125,7 @@ impl Memory {
 
     /// A publisher with this registry of ownership records.
     pub fn with_registry(name: &str, registry: TxtRegistry, store: Store) -> Self {
-        let capabilities = Capabilities { apex_ns: true, max_groups: 100, ..Capabilities::plain(KNOWN_TYPES) };
+        let capabilities = Capabilities { apex_ns: true, max_groups: 100, ..Capabilities::plain(ownable_types()) };
         Self { name: name.to_owned(), capabilities, registry, store }
     }
 

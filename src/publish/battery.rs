@@ -13,6 +13,7 @@
 
 mod cases;
 mod random;
+mod routed;
 mod world;
 
 use std::{fmt, sync::Arc};
@@ -27,6 +28,7 @@ use thiserror::Error;
 use crate::Publisher;
 
 pub use random::random_zone;
+pub use routed::RoutedRecords;
 pub use world::{Wishes, wish};
 
 /// One installation of the system under test with an empty zone.

@@ -15,7 +15,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{PublishError, Step, WantedSource, ZoneReport};
+use crate::{PublishError, RoutedName, Step, WantedSource, ZoneReport};
 
 /// The result of applying a reviewed plan.
 #[derive(Debug, Clone)]
@@ -137,6 +137,10 @@ impl WantedSource for Informed {
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
         self.source.wanted_of(apex, owners)
+    }
+
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.source.routed_names(apex, owners)
     }
 
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {

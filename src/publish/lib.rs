@@ -17,6 +17,7 @@ mod inbox;
 pub mod ownership;
 mod publisher;
 mod report;
+mod routed;
 mod section;
 mod together;
 mod zone;
@@ -29,6 +30,7 @@ pub use publisher::{
     ApplyReport, Batch, Capabilities, Drift, Leadership, Outcome, Publisher, ReadName, Unpublishable, ZoneStore,
 };
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
+pub use routed::{RoutedName, Translation};
 pub use section::{Overlap, read_section};
 pub use together::{Destination, EngineSource, EngineView, Publishing, ReportChanges, WithEngine};
 pub use zone::{Neighbour, PublishedZone, Quarantined, Scope, Step, WantedSource};

@@ -14,7 +14,7 @@ use mcdns_core::{
 use thiserror::Error;
 use tokio::sync::watch;
 
-use crate::PublishError;
+use crate::{PublishError, RoutedName, Translation};
 
 /// One system that records are published to.
 ///
@@ -48,6 +48,23 @@ pub trait Publisher: Send + Sync + 'static {
     fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
         let _ = (apex, wanted);
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Like [`translate`](Self::translate), for a name with its routed sets. The loop calls this; after an error it calls
+    /// it again with fewer types. By default, the plain RRsets are published and the routing is reported as ignored.
+    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        Ok(Translation { ignored: name.flattened()?, group: self.translate(&name.wanted)? })
+    }
+
+    /// Like [`prepare`](Self::prepare), for [`translate_routed`](Self::translate_routed).
+    fn prepare_routed<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        names: &'a [RoutedName],
+    ) -> BoxFuture<'a, Result<(), PublishError>> {
+        let plain = names.iter().map(|name| &name.wanted).filter(|wanted| !wanted.rrsets.is_empty());
+        let plain: Vec<WantedName> = plain.cloned().collect();
+        Box::pin(async move { self.prepare(apex, &plain).await })
     }
 
     /// Apexes of the zones that can be written there, as far as the system can tell; for `plan` and for findings.

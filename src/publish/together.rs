@@ -10,14 +10,14 @@ use std::{
 
 use mcdns_core::{
     dns::OwnerName,
-    plan::{GuardOptions, ManagerId, Plan, PlanOptions, WantedName},
+    plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName},
     records::{EmptyLevels, Engine, Update},
 };
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Leadership, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, Reviewed, Timing, WantedSource,
-    ZoneHandle, ZoneReport, start,
+    Leadership, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, Reviewed, RoutedName, Timing,
+    WantedSource, ZoneHandle, ZoneReport, start,
 };
 
 /// One entry of `publish.to`, with its publisher.
@@ -34,6 +34,14 @@ pub struct Destination {
     pub options: PlanOptions,
     /// How empty levels are published there.
     pub empty_levels: EmptyLevels,
+}
+
+impl Destination {
+    /// Every zone that is published to this system, for [`PublishedZone::beside`].
+    pub fn neighbours(&self) -> impl Iterator<Item = Neighbour> {
+        let own = self.zones.iter().map(|apex| Neighbour { apex: apex.clone(), publisher: self.publisher.clone() });
+        own.chain(self.beside.iter().cloned())
+    }
 }
 
 /// Access to a shared engine: calls the function with it.
@@ -103,6 +111,17 @@ impl EngineView<'_> {
         self.select(apex, || owners.iter().filter_map(|owner| self.0.wanted_name(apex, owner)).collect())
     }
 
+    /// The given names, or all, with their routed sets; `None` if there is no such zone.
+    pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let names = owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?;
+        let with_routing = |wanted: WantedName| {
+            // The routed sets at a delegation or its glue belong to the zone below.
+            let is_delegation = wanted.infrastructure == Some(Infrastructure::Delegation);
+            RoutedName { routed: if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) }, wanted }
+        };
+        Some(names.into_iter().map(with_routing).collect())
+    }
+
     fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
         let mut names = self.0.apexes().any(|known| known == apex).then(names)?;
         names.retain(|wanted| self.1 == EmptyLevels::Climb || !self.0.is_empty_level(wanted));
@@ -121,6 +140,10 @@ impl WantedSource for EngineSource {
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
         self.ask(|engine| EngineView(engine, self.empty_levels).some(apex, owners))?
+    }
+
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.ask(|engine| EngineView(engine, self.empty_levels).routed(apex, owners))?
     }
 }
 
@@ -149,15 +172,14 @@ impl Publishing {
         timing: Timing,
     ) -> Self {
         let mut started = Vec::new();
-        for Destination { publisher, zones, beside, options, empty_levels } in destinations {
+        for destination in destinations {
+            let Destination { ref publisher, ref zones, options, empty_levels, .. } = destination;
             let comparing = Arc::new(Semaphore::new(1));
             let source = source(empty_levels);
-            let own = zones.iter().map(|apex| Neighbour { apex: apex.clone(), publisher: publisher.clone() });
-            let neighbours: Vec<Neighbour> = own.chain(beside).collect();
-            for apex in &zones {
+            for apex in zones {
                 let (manager, leadership) = (manager.clone(), leadership.clone());
                 let zone = PublishedZone::new(publisher.clone(), manager, apex.clone(), options, guard, leadership)
-                    .beside(neighbours.iter().cloned());
+                    .beside(destination.neighbours());
                 let handle = start(zone, source.clone(), comparing.clone(), timing);
                 started.push((publisher.name().to_owned(), apex.clone(), handle));
             }

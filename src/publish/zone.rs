@@ -26,8 +26,8 @@ use mcdns_core::{
     dns::OwnerName,
     model::Timestamp,
     plan::{
-        Change, CurrentZone, Guard, GuardOptions, HeldWhy, ManagerId, Plan, PlanOptions, SkipReason, Skipped, World,
-        plan, plan_names,
+        Change, CurrentZone, Guard, GuardOptions, HeldWhy, ManagerId, Plan, PlanOptions, SkipReason, Skipped, Standing,
+        World,
     },
 };
 use tokio::time::Instant;
@@ -253,8 +253,11 @@ impl PublishedZone {
         source: &dyn WantedSource,
         now: Timestamp,
     ) -> Result<Plan, PublishError> {
-        let wishes = self.wishes_of_zone(source).await?;
-        let plan = plan(self.publisher.name(), &self.apex, current, &wishes.desired, self.options);
+        let (mut plan, wishes) = self.draft(source, None, current).await?;
+        if !wishes.zone_known {
+            let why = SkipReason::Unpublishable("no Domain defines this zone; add one, or correct `zones`".to_owned());
+            plan.skipped.push(Skipped { owner: self.apex.clone(), why });
+        }
         Ok(self.guarded(&mut self.guard.clone(), self.quarantined(plan, now), current, &wishes, now))
     }
 
@@ -296,8 +299,7 @@ impl PublishedZone {
             // Held changes count together with new ones; otherwise a large loss could pass in parts.
             let waiting: BTreeSet<OwnerName> = self.last.held_names().cloned().collect();
             let names = names | &waiting;
-            let wishes = self.wishes(source, &names).await?;
-            let plan = plan_names(self.publisher.name(), &self.apex, current, &wishes.desired, &names, self.options);
+            let (plan, wishes) = self.draft(source, Some(&names), current).await?;
             let mut guard = self.guard.clone();
             let plan = self.guarded(&mut guard, self.quarantined(plan, now), current, &wishes, now);
             if plan.held_names().all(|owner| waiting.contains(owner)) {
@@ -305,8 +307,7 @@ impl PublishedZone {
                 return Ok((plan, Scope::Names(names)));
             }
         }
-        let wishes = self.wishes_of_zone(source).await?;
-        let plan = plan(self.publisher.name(), &self.apex, current, &wishes.desired, self.options);
+        let (plan, wishes) = self.draft(source, None, current).await?;
         let mut guard = self.guard.clone();
         let plan = self.guarded(&mut guard, self.quarantined(plan, now), current, &wishes, now);
         self.guard = guard;
@@ -407,15 +408,10 @@ impl PublishedZone {
         for (owner, standing) in &applied.done {
             self.quarantine.remove(owner);
             self.causes.remove(owner);
-            let Some(current) = &mut self.current else { continue };
-            match standing {
-                Some(standing) => {
-                    current.names.insert(owner.clone(), standing.clone());
-                }
-                None => {
-                    current.names.remove(owner);
-                }
-            }
+            self.note_result(owner, standing.clone());
+        }
+        if applied.error.is_none() {
+            self.apply_by_type(&changes, &mut applied).await;
         }
         for owner in applied.unknown.keys() {
             self.doubt(owner.clone());
@@ -457,6 +453,38 @@ impl PublishedZone {
             error: applied.error,
             receipts: applied.receipts,
             calls: applied.calls,
+        }
+    }
+
+    fn note_result(&mut self, owner: &OwnerName, standing: Option<Standing>) {
+        let Some(current) = &mut self.current else { return };
+        match standing {
+            Some(standing) => current.names.insert(owner.clone(), standing),
+            None => current.names.remove(owner),
+        };
+    }
+
+    /// Repeats refused changes of several types one type at a time, so that a refused type blocks no other. The names
+    /// stay quarantined until nothing is left to change.
+    async fn apply_by_type(&mut self, changes: &BTreeMap<OwnerName, Change>, applied: &mut Applied) {
+        let refused = applied.refused.keys().filter_map(|owner| changes.get(owner));
+        let mut open: Vec<_> = refused.map(|change| (change, change.changed_families())).collect();
+        open.retain(|(_, families)| families.len() > 1);
+        while let (false, Some(current)) = (open.is_empty(), &self.current) {
+            let parts = open.iter_mut().filter_map(|(change, families)| {
+                change.part(families.pop_first()?, current.names.get(change.owner()), self.options)
+            });
+            let parts = parts.collect();
+            let round = apply_changes(&*self.publisher, &self.apex, &self.manager, &self.leadership, parts).await;
+            open.retain(|(change, families)| !families.is_empty() && !round.unknown.contains_key(change.owner()));
+            applied.calls += round.calls;
+            applied.receipts.extend(round.receipts);
+            round.done.into_iter().for_each(|(owner, standing)| self.note_result(&owner, standing));
+            round.unknown.into_keys().for_each(|owner| self.doubt(owner));
+            // Some systems report a refusal as an outage, so only the next call can tell whether the error persists.
+            if round.error.is_some_and(|error| !matches!(error, PublishError::Unavailable { .. })) {
+                break;
+            }
         }
     }
 

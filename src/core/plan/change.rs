@@ -3,7 +3,7 @@
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 
 use super::{Group, Ownership, Standing};
-use crate::dns::OwnerName;
+use crate::{check::FindingCode, dns::OwnerName};
 
 /// One step of a plan: one name, as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct Plan {
     pub checksum: String,
 }
 
-/// A name that is not changed.
+/// A name that is not changed, or only in part. A name can be listed with several reasons.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Skipped {
@@ -114,9 +114,9 @@ pub enum HeldWhy {
     },
     /// The NS or SOA of the apex would change.
     ApexChange,
-    /// Records of a former owner that nothing here wants: perhaps not all that it published is known here.
+    /// A takeover would delete records, or drop routing, that mcdns does not reproduce.
     FormerOwner {
-        /// The former owner.
+        /// The former owner; empty for adopted records.
         owner: String,
     },
 }
@@ -203,6 +203,21 @@ impl Plan {
     }
 }
 
+impl SkipReason {
+    /// The reason for a name at or below a delegation that exists in the publisher's zone.
+    pub fn occluded(delegation: &OwnerName) -> Self {
+        let code = FindingCode::ZoneOccluded.as_str();
+        Self::Unpublishable(format!(
+            "{code}: the NS records of {delegation} delegate the name to other servers; publish it there, or delete them"
+        ))
+    }
+
+    /// True for a reason from [`SkipReason::occluded`].
+    pub fn is_occluded(&self) -> bool {
+        matches!(self, Self::Unpublishable(why) if why.starts_with(FindingCode::ZoneOccluded.as_str()))
+    }
+}
+
 impl std::fmt::Display for SkipReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -224,11 +239,11 @@ impl std::fmt::Display for HeldWhy {
             }
             Self::TurnedEmpty { of } => write!(f, "all {of} names of the zone would vanish"),
             Self::ApexChange => f.write_str("the NS or SOA of the apex would change"),
+            Self::FormerOwner { owner } if owner.is_empty() => {
+                f.write_str("adoption would delete records, or drop routing, that mcdns does not reproduce")
+            }
             Self::FormerOwner { owner } => {
-                write!(
-                    f,
-                    "these names were published by the former owner {owner}, and are not among the desired records"
-                )
+                write!(f, "the former owner {owner} published records, or routing, that mcdns does not reproduce")
             }
         }
     }

@@ -2,13 +2,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
+    fmt, iter,
     str::FromStr,
 };
 
 use serde::{Deserialize, Serialize};
 
-use super::{Beside, Change, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
+use super::{
+    Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing, name::NamePlanner,
+};
 use crate::dns::{OwnerName, RecordType};
 
 /// What one name should hold, in the publisher's form.
@@ -21,7 +23,7 @@ pub enum Desired {
         /// Where it comes from, as text for people.
         reason: String,
     },
-    /// Perhaps only a part of what should be there. It is created if the name holds nothing; existing records stay.
+    /// Perhaps only a part of what should be there. Existing addresses stay, and nothing is deleted.
     Unsettled {
         /// What is known, in the form in which the publisher would read it back.
         group: Group,
@@ -34,6 +36,15 @@ pub enum Desired {
     Unpublishable(String),
 }
 
+/// A part of a name that the publisher leaves out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Omission {
+    /// The types that are left out; their existing sets stay. Empty if only a property is ignored.
+    pub types: Vec<RecordType>,
+    /// What is left out and why.
+    pub why: String,
+}
+
 /// Which changes are made.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -43,7 +54,7 @@ pub enum Policy {
     Sync,
     /// Nothing is deleted.
     UpsertOnly,
-    /// Names are created, but never changed or deleted.
+    /// Records are created, but never changed or deleted.
     CreateOnly,
 }
 
@@ -77,166 +88,77 @@ pub fn plan_names<'a>(
     names: impl IntoIterator<Item = &'a OwnerName>,
     options: PlanOptions,
 ) -> Plan {
+    plan_with_omissions(publisher, zone, current, desired, &BTreeMap::new(), names, options)
+}
+
+/// Like [`plan_names`], for names that the publisher can hold only in part.
+pub fn plan_with_omissions<'a>(
+    publisher: &str,
+    zone: &OwnerName,
+    current: &CurrentZone,
+    desired: &BTreeMap<OwnerName, Desired>,
+    omissions: &BTreeMap<OwnerName, Vec<Omission>>,
+    names: impl IntoIterator<Item = &'a OwnerName>,
+    options: PlanOptions,
+) -> Plan {
     let (mut changes, mut skipped) = (Vec::new(), Vec::new());
     for owner in names {
-        let step = match current.unreadable.get(owner) {
-            Some(words) if desired.contains_key(owner) => Err(SkipReason::Unreadable(words.clone())),
-            Some(_) => Ok(None),
-            None => step(current.names.get(owner), desired.get(owner), options.adopt),
+        let mut skip = |why| skipped.push(Skipped { owner: owner.clone(), why });
+        let nothing = Standing::new(Group::new(owner.clone(), []), Ownership::Unowned);
+        let (wanted, reason) = match (current.unreadable.get(owner), desired.get(owner)) {
+            (Some(_), None) => continue,
+            (Some(words), Some(_)) => {
+                skip(SkipReason::Unreadable(words.clone()));
+                continue;
+            }
+            (None, Some(Desired::Unpublishable(words))) => {
+                skip(SkipReason::Unpublishable(words.clone()));
+                continue;
+            }
+            (None, Some(Desired::Group { group, reason } | Desired::Unsettled { group, reason, .. })) => {
+                (group, reason.as_str())
+            }
+            (None, None) => (&nothing.group, ""),
         };
-        match step.and_then(|change| change.map(|change| options.policy.allow(change)).transpose()) {
-            Ok(change) => changes.extend(change),
-            Err(why) => skipped.push(Skipped { owner: owner.clone(), why }),
+        let mut planner = NamePlanner::new(current.names.get(owner).unwrap_or(&nothing), wanted, reason, options);
+        if let Some(Desired::Unsettled { why, .. }) = desired.get(owner) {
+            planner.unsettle(why);
         }
+        for omission in omissions.get(owner).into_iter().flatten() {
+            omission.types.iter().for_each(|&record_type| planner.omit(record_type));
+            planner.skip(SkipReason::Unpublishable(omission.why.clone()));
+        }
+        if let Some((cut, servers)) = foreign_delegation(zone, current, desired, owner) {
+            let is_glue = matches!(&servers.content, Content::Data(data) if data.contains(owner.as_wire()));
+            planner.refuse(&SkipReason::occluded(&cut), |family| match family {
+                RecordType::NS | RecordType::DS => cut != *owner,
+                RecordType::A => !is_glue,
+                _ => true,
+            });
+        }
+        changes.extend(planner.plan());
+        planner.skipped.into_iter().for_each(skip);
     }
     Plan::new(publisher, zone.clone(), changes, skipped)
 }
 
-/// The change of one name, if any.
-fn step(standing: Option<&Standing>, desired: Option<&Desired>, adopt: bool) -> Result<Option<Change>, SkipReason> {
-    let (after, reason) = match (standing, desired) {
-        (_, Some(Desired::Unpublishable(words))) => return Err(SkipReason::Unpublishable(words.clone())),
-        (Some(standing), Some(Desired::Unsettled { why, .. })) if !standing.group.is_empty() => {
-            return Err(SkipReason::Unsettled(why.clone()));
-        }
-        (_, Some(Desired::Unsettled { group, why, .. })) if group.is_empty() => {
-            return Err(SkipReason::Unsettled(why.clone()));
-        }
-        (_, Some(Desired::Group { group, reason } | Desired::Unsettled { group, reason, .. })) if !group.is_empty() => {
-            (group, reason)
-        }
-        (Some(standing), _) if standing.ownership == Ownership::Ours => {
-            let reason = if standing.group.is_empty() { "an orphaned ownership record" } else { "no longer wanted" };
-            return Ok(Some(Change::Delete { before: standing.clone(), reason: reason.to_owned() }));
-        }
-        _ => return Ok(None),
-    };
-    let create = || Change::Create { after: after.clone(), reason: reason.clone() };
-    let Some(standing) = standing else { return Ok(Some(create())) };
-    if is_delegated(standing, after) {
-        return Ok(None);
-    }
-    let standing = &claim(standing, after, adopt)?;
-    match standing.ownership {
-        Ownership::Ours => {
-            let why = match (standing.group == *after, &standing.legacy) {
-                (true, None) => return Ok(None),
-                (true, Some(legacy)) => format!("the ownership record is rewritten: {legacy}"),
-                (false, _) if standing.group.is_empty() => reason.clone(),
-                (false, _) => format!("{reason}; {}", difference(&standing.group, after)),
-            };
-            Ok(Some(Change::Replace { before: standing.clone(), after: after.clone(), reason: why }))
-        }
-        Ownership::Unowned if !standing.group.is_empty() => {
-            let reason = format!("{reason}; adopted, nobody owned it");
-            Ok(Some(Change::Replace { before: standing.clone(), after: after.clone(), reason }))
-        }
-        // There are records of others, which can stay.
-        _ => Ok(Some(create())),
-    }
-}
-
-/// True if an unowned delegation to the same name servers exists already: it is left alone.
-fn is_delegated(standing: &Standing, after: &Group) -> bool {
-    let servers = |group: &Group| group.sets_of(RecordType::NS).map(|set| set.content.clone()).collect::<Vec<_>>();
-    standing.ownership == Ownership::Unowned
-        && after.sets().iter().all(|set| set.record_type == RecordType::NS)
-        && servers(&standing.group) == servers(after)
-}
-
-/// Splits a standing: the group has the sets that `after` replaces (ours and adopted ones), and `beside` those that can
-/// stay. The error names the ownership of a set that is in the way and must not be touched.
-fn claim(standing: &Standing, after: &Group, adopt: bool) -> Result<Standing, SkipReason> {
-    let (mut group, mut beside) = (Vec::new(), Vec::new());
-    let mut ownership = Ownership::Unowned;
-    if standing.ownership == Ownership::Ours {
-        ownership = Ownership::Ours;
-    } else if standing.group.is_empty() {
-        // A mark of somebody else without records: they may be about to be written.
-        if let Ownership::Foreign(_) = &standing.ownership {
-            return Err(SkipReason::NotOurs(standing.ownership.clone()));
-        }
-    }
-    for (set, owned) in standing.all_sets() {
-        if *owned == Ownership::Ours {
-            group.push(set.clone());
-        } else if !in_the_way(set, after) {
-            beside.push(Beside { set: set.clone(), ownership: owned.clone() });
-        } else if *owned == Ownership::Unowned && adopt {
-            group.push(set.clone());
-        } else {
-            return Err(SkipReason::NotOurs(owned.clone()));
-        }
-    }
-    let group = Group::new(standing.group.owner().clone(), group);
-    Ok(Standing { group, ownership, beside, ..standing.clone() })
-}
-
-/// True if a set that is not ours cannot stay beside `after`.
-///
-/// Besides what DNS forbids (a CNAME next to anything, RFC 2181 section 10.1), addresses of one name have one owner:
-/// whoever gives A decides about AAAA too.
-fn in_the_way(set: &RecordSet, after: &Group) -> bool {
-    let addresses = |record_type| matches!(record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME);
-    after.sets().iter().any(|wanted| {
-        wanted.record_type == set.record_type
-            || wanted.record_type == RecordType::CNAME
-            || set.record_type == RecordType::CNAME
-            || addresses(wanted.record_type) && addresses(set.record_type)
+/// The delegation at or above a name that another writer made, with its NS set. Resolvers follow it, so they never ask
+/// this zone for the name.
+fn foreign_delegation<'a>(
+    zone: &OwnerName,
+    current: &'a CurrentZone,
+    desired: &BTreeMap<OwnerName, Desired>,
+    owner: &OwnerName,
+) -> Option<(OwnerName, &'a RecordSet)> {
+    let mut ancestors = iter::successors(Some(owner.clone()), OwnerName::parent).take_while(|name| name.is_below(zone));
+    ancestors.find_map(|name| {
+        let standing = current.names.get(&name)?;
+        let (set, ownership) = standing.all_sets().find(|(set, _)| set.record_type == RecordType::NS)?;
+        let is_ours = *ownership == Ownership::Ours && standing.former_owner(ownership).is_none();
+        let has_ns = |group: &Group| group.sets_of(RecordType::NS).next().is_some();
+        let is_wanted = matches!(desired.get(&name), Some(Desired::Group { group, .. }) if has_ns(group));
+        (!is_ours && !is_wanted).then_some((name, set))
     })
-}
-
-/// What differs, as text: `A 192.0.2.1 → 192.0.2.2`, `TTL of A 60 → 30`, `CNAME gone`.
-fn difference(before: &Group, after: &Group) -> String {
-    let key = |set: &RecordSet| (set.record_type, set.identifier.clone());
-    let keys: BTreeSet<_> = before.sets().iter().chain(after.sets()).map(key).collect();
-    let mut words = Vec::new();
-    for (record_type, identifier) in keys {
-        let name = match &identifier {
-            Some(identifier) => format!("{record_type} [{identifier}]"),
-            None => record_type.to_string(),
-        };
-        match (before.set(record_type, identifier.as_deref()), after.set(record_type, identifier.as_deref())) {
-            (Some(a), Some(b)) if a == b => {}
-            (Some(a), Some(b)) if a.content != b.content => {
-                words.push(format!("{name} {} → {}", short(a), short(b)));
-            }
-            (Some(a), Some(b)) if a.ttl != b.ttl => {
-                let ttl = |set: &RecordSet| set.ttl.map_or("unset".to_owned(), |ttl| ttl.to_string());
-                words.push(format!("TTL of {name} {} → {}", ttl(a), ttl(b)));
-            }
-            (Some(_), Some(_)) => words.push(format!("properties of {name}")),
-            (Some(_), None) => words.push(format!("{name} gone")),
-            (None, Some(b)) => words.push(format!("{name} {} new", short(b))),
-            (None, None) => {}
-        }
-    }
-    words.join(", ")
-}
-
-/// A few values, and how many more.
-fn short(set: &RecordSet) -> String {
-    /// Nobody reads more than this in a line.
-    const SHOWN: usize = 3;
-    let values = set.values();
-    match values.len().checked_sub(SHOWN).filter(|&more| more > 0) {
-        Some(more) => format!("{} and {more} more", values[..SHOWN].join(" ")),
-        None => values.join(" "),
-    }
-}
-
-impl Policy {
-    /// The change, if the policy allows it. A change of type is a replacement like any other.
-    fn allow(self, change: Change) -> Result<Change, SkipReason> {
-        let allowed = match (self, &change) {
-            (Self::Sync, _) | (_, Change::Create { .. }) => true,
-            (Self::UpsertOnly, change) => !matches!(change, Change::Delete { .. }),
-            // Only a mark is left there, so nothing is really replaced.
-            (Self::CreateOnly, Change::Replace { before, .. }) => before.group.is_empty(),
-            (Self::CreateOnly, Change::Delete { .. }) => false,
-        };
-        if allowed { Ok(change) } else { Err(SkipReason::Policy(format!("{} ({})", change.verb(), change.reason()))) }
-    }
 }
 
 impl FromStr for Policy {

@@ -40,6 +40,15 @@ pub enum Content {
     Alias(OwnerName),
 }
 
+impl Content {
+    /// The stand-in for existing records that cannot be parsed, so that they block no other type. None if they may hold
+    /// addresses or ownership records, which makes the whole name unreadable.
+    pub fn unparsed(record_type: RecordType) -> Option<Self> {
+        let is_needed = super::type_family(record_type) == RecordType::A || record_type == RecordType::TXT;
+        (!is_needed).then(|| Self::Data(BTreeSet::new()))
+    }
+}
+
 impl Group {
     /// A group of these sets, which are sorted here. Two with the same type and identifier are merged: the data is
     /// united, and the rest is that of the first.
@@ -132,6 +141,12 @@ impl RecordSet {
             content: Content::Data(data.into_iter().collect()),
             properties: BTreeMap::new(),
         }
+    }
+
+    /// The properties, without those that only describe an alias.
+    pub fn routing_properties(&self) -> impl Iterator<Item = (&String, &String)> {
+        let of_alias = ["alias", "aws/evaluate-target-health", "aws/target-hosted-zone"];
+        self.properties.iter().filter(move |(name, _)| !of_alias.contains(&name.as_str()))
     }
 
     /// The values in presentation format, sorted as text; an alias is `ALIAS target.`.

@@ -10,14 +10,14 @@
 //! climbs to a level that has some. Losses of one cause are counted together, so that a source that breaks slowly is
 //! noticed, and a few deletions by a person do not use up what a broken cluster may lose.
 //!
-//! Deletions of what a former owner published are always held: nobody here ever wanted these names.
+//! A takeover is always held if it would delete records, or drop routing, that mcdns does not reproduce.
 //!
 //! Only the losses are held; the rest of the plan is applied, and so are those of other zones. A person releases them
 //! with their checksum, which works once: if more is lost meanwhile, the checksum differs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Change, Content, CurrentZone, Group, HeldWhy, Ownership, Plan, RecordSet};
+use super::{Change, Content, CurrentZone, Group, HeldWhy, Ownership, Plan, RecordSet, takeover::discarded};
 use crate::{
     dns::{OwnerName, RecordType},
     model::Timestamp,
@@ -108,7 +108,8 @@ impl Guard {
         self.lost.retain(|loss| loss.at > window);
         let after = After::of(&plan, world.current);
         let mut losses = after.losses(&plan, world.current);
-        let mut why: BTreeMap<OwnerName, HeldWhy> = plan.changes.iter().filter_map(left_by_former_owner).collect();
+        let mut why: BTreeMap<OwnerName, HeldWhy> =
+            plan.changes.iter().filter_map(|change| left_by_former_owner(change, world.current)).collect();
         losses.retain(|(_, by)| !why.contains_key(*by));
         let back =
             |loss: &Loss| plan.changes.iter().any(|change| *change.owner() == loss.owner && after.answers(&loss.owner));
@@ -279,11 +280,10 @@ fn is_inside(owner: &OwnerName, zone: &CurrentZone) -> bool {
     zone.apex().is_some_and(|apex| owner.is_at_or_below(apex))
 }
 
-/// The name, if it would be deleted although only its former owner ever published it.
-fn left_by_former_owner(change: &Change) -> Option<(OwnerName, HeldWhy)> {
-    let Change::Delete { before, .. } = change else { return None };
-    let owner = before.former.clone().filter(|_| !before.group.is_empty())?;
-    Some((change.owner().clone(), HeldWhy::FormerOwner { owner }))
+/// The name, if the change would destroy records or routing of a previous writer.
+fn left_by_former_owner(change: &Change, current: &CurrentZone) -> Option<(OwnerName, HeldWhy)> {
+    let (_, owner) = discarded(current.names.get(change.owner())?, change).next()?;
+    Some((change.owner().clone(), HeldWhy::FormerOwner { owner: owner.to_owned() }))
 }
 
 /// True if existing NS or SOA records of the apex change; a change of the serial alone does not count.

@@ -6,8 +6,9 @@
 //!   publisher: read ──────────────────────────────► Standing ┘          Change { before, after, reason }
 //! ```
 //!
-//! A [`Group`] is one owner name with all its types and set identifiers: it changes as a whole or not at all, so a
-//! change of type is one [`Change::Replace`]. Ownership belongs to the [`Standing`], not to the group: the publisher
+//! A [`Group`] is one owner name with all its types and set identifiers: its change is atomic, so a change of
+//! type is one [`Change::Replace`]. A type that cannot be published or has another owner is skipped alone.
+//! Ownership belongs to the [`Standing`], not to the group: the publisher
 //! reads and writes the marks that say whose a name is, and the plan decides what may be touched.
 //!
 //! Laws that tests check:
@@ -21,14 +22,17 @@ mod change;
 mod compute;
 mod group;
 mod guard;
+mod name;
 mod render;
 mod standing;
+mod takeover;
 mod wanted;
 
 pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
-pub use compute::{Desired, PlanOptions, Policy, plan, plan_names};
+pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_names, plan_with_omissions};
 pub use group::{Content, Group, RecordSet};
 pub use guard::{Guard, GuardOptions, World};
-pub use render::{to_json, to_markdown, to_text};
+pub use name::type_family;
+pub use render::{PlanReport, to_json, to_markdown, to_text};
 pub use standing::{Beside, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership, Standing};
 pub use wanted::{ClusterTarget, Infrastructure, RoutedSet, WantedName};

@@ -174,6 +174,17 @@ impl Standing {
         Self { beside: beside.collect(), ..Self::new(ours, Ownership::Ours) }
     }
 
+    /// The former owner of the sets with this ownership, if they still have to be taken over.
+    ///
+    /// Until the first set of a name is taken over, they count as ours. Afterwards the remaining ones are `beside`, as
+    /// foreign sets of [`Standing::former`].
+    pub fn former_owner(&self, ownership: &Ownership) -> Option<&str> {
+        let former = self.former.as_deref()?;
+        let is_former = |ownership: &Ownership| matches!(ownership, Ownership::Foreign(owner) if owner == former);
+        let is_untouched = || !self.beside.iter().any(|beside| is_former(&beside.ownership));
+        (is_former(ownership) || *ownership == Ownership::Ours && is_untouched()).then_some(former)
+    }
+
     /// Every set at the name, whoever owns it.
     pub fn all_sets(&self) -> impl Iterator<Item = (&RecordSet, &Ownership)> {
         let group = self.group.sets().iter().map(|set| (set, &self.ownership));

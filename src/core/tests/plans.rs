@@ -1,7 +1,7 @@
 //! Plans against the rows of external-dns (`P1` to `P33` of its planner), as far as they mean something here.
 //!
 //! Differences on purpose: a name is one group, so that a change of type is one replacement; policies and ownership
-//! look at the whole name. Rows about two candidates for one name (`P1` to `P3`, `P9`, `P18`) have no place: who gets a
+//! treat A, AAAA and CNAME as one. Rows about two candidates for one name (`P1` to `P3`, `P9`, `P18`) have no place: who gets a
 //! name is decided before there is a plan.
 
 use std::collections::BTreeMap;
@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use mcdns_core::{
     dns::{OwnerName, RecordType, parse_rdata_text},
     plan::{
-        CurrentZone, Desired, Group, Ownership, Plan, PlanOptions, Policy, RecordSet, Standing, plan, to_json,
-        to_markdown, to_text,
+        Change, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, PlanOptions, Policy, RecordSet,
+        SkipReason, Standing, plan, plan_with_omissions, to_json, to_markdown, to_text,
     },
 };
 use rstest::rstest;
@@ -151,6 +151,85 @@ fn adoption_takes_what_nobody_owns(#[case] now: &str, #[case] expected: &str) {
 #[case::to_others("foo NS a.test.", "replace foo")]
 fn a_delegation_made_by_hand_is_left_alone_where_it_is_right(#[case] now: &str, #[case] expected: &str) {
     assert_eq!(steps(&planned(now, "foo NS b.test. a.test.", Policy::Sync, true)), expected);
+}
+
+/// The types that the only change leaves at its name, and the number of reasons for skipping.
+fn outcome(plan: &Plan) -> (String, usize) {
+    let sets = plan.changes.first().and_then(Change::after).map(Group::sets).unwrap_or_default();
+    let sets: Vec<String> = sets.iter().map(|set| format!("{} {}", set.record_type, set.values().join(" "))).collect();
+    (sets.join(", "), plan.skipped.len())
+}
+
+#[rstest]
+#[case::foreign_text("foo TXT a [other]", "foo A 1.1.1.1; foo TXT b", Policy::Sync, "A 1.1.1.1")]
+#[case::foreign_address("foo AAAA ::1 [other]", "foo A 1.1.1.1; foo TXT b", Policy::Sync, "TXT \"b\"")]
+#[case::blocked_cname("foo A 1.1.1.1 [ours]; foo PTR a.test. [ours]; foo TXT a", "foo CNAME b.test.", Policy::Sync, "")]
+#[case::upsert_keeps_a_type(
+    "foo A 1.1.1.1 [ours]; foo TXT a [ours]",
+    "foo A 2.2.2.2",
+    Policy::UpsertOnly,
+    "A 2.2.2.2, TXT \"a\""
+)]
+#[case::create_adds_a_type(
+    "foo A 1.1.1.1 [ours]",
+    "foo A 2.2.2.2; foo TXT a",
+    Policy::CreateOnly,
+    "A 1.1.1.1, TXT \"a\""
+)]
+fn ownership_and_policies_apply_per_type(
+    #[case] now: &str,
+    #[case] then: &str,
+    #[case] policy: Policy,
+    #[case] after: &str,
+) {
+    assert_eq!(outcome(&planned(now, then, policy, false)), (after.to_owned(), 1));
+}
+
+#[rstest]
+#[case::existing_set_stays("foo A 1.1.1.1 [ours]; foo TXT a [ours]", "foo A 2.2.2.2", "TXT", "A 2.2.2.2, TXT \"a\"")]
+#[case::one_address_family("foo AAAA ::1 [ours]", "foo A 2.2.2.2", "AAAA", "A 2.2.2.2, AAAA ::1")]
+#[case::cname_is_replaced("foo CNAME a.test. [ours]", "foo A 2.2.2.2", "CAA", "A 2.2.2.2")]
+#[case::addresses_stay_for_a_cname("foo A 1.1.1.1 [ours]", "foo TXT a", "CNAME", "A 1.1.1.1, TXT \"a\"")]
+fn an_omitted_type_stays_as_it_is(
+    #[case] now: &str,
+    #[case] then: &str,
+    #[case] omitted: RecordType,
+    #[case] after: &str,
+) {
+    let (zone, owner) = (OwnerName::parse("example.com").expect("a name"), name("foo"));
+    let omissions = [(owner.clone(), vec![Omission { types: vec![omitted], why: "unsupported".to_owned() }])].into();
+    let options = PlanOptions::default();
+    let plan = plan_with_omissions("memory", &zone, &current(now), &desired(then), &omissions, [&owner], options);
+    assert_eq!(outcome(&plan), (after.to_owned(), 1));
+}
+
+#[rstest]
+#[case::first_addresses("foo TXT old [ours]", "A 2.2.2.2, TXT \"new\"", 0)]
+#[case::existing_addresses("foo A 1.1.1.1 [ours]; foo TXT old [ours]", "A 1.1.1.1, TXT \"new\"", 1)]
+fn unsettled_addresses_delay_no_other_type(#[case] now: &str, #[case] after: &str, #[case] skipped: usize) {
+    let group = Group::new(name("foo"), [set("foo A 2.2.2.2").1, set("foo TXT new").1]);
+    let desired =
+        [(name("foo"), Desired::Unsettled { group, reason: String::new(), why: "timeout".to_owned() })].into();
+    let zone = OwnerName::parse("example.com").expect("a name");
+    let plan = plan("memory", &zone, &current(now), &desired, PlanOptions::default());
+    assert_eq!(outcome(&plan), (after.to_owned(), skipped));
+}
+
+#[test]
+fn text_from_users_cannot_become_markup_or_control_a_terminal() {
+    let text = "\u{1b}[2J<img>`|\r\n#[a](b)";
+    let mut plan =
+        planned("theirs A 1.1.1.1 [other]", &format!("new A/{text} 1.1.1.1; theirs A 2.2.2.2"), Policy::Sync, false);
+    let after = plan.changes[0].after().expect("a creation").clone();
+    plan.changes[0] = Change::Create { after, reason: text.to_owned() };
+    plan.skipped[0].why = SkipReason::NotOurs(Ownership::Foreign(text.to_owned()));
+    let plans =
+        [plan.clone().with_held(Vec::new(), vec![(HeldWhy::FormerOwner { owner: text.to_owned() }, plan.changes)])];
+    let markdown = to_markdown(&plans);
+    assert_eq!(markdown.matches(r"\\u{1b}\[2J&lt;img&gt;\`\|\\r\\n#\[a\](b)").count(), 4, "{markdown}");
+    for output in [markdown, to_text(&plans)] {
+        assert!(!output.contains(['\u{1b}', '\r']) && !output.contains("\n#["), "{output}");
+    }
 }
 
 #[test]

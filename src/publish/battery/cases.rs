@@ -38,6 +38,7 @@ cases![
     what_others_hold_is_left_alone,
     what_nobody_owns_is_adopted_only_when_asked_for,
     others_may_hold_other_types_beside_ours,
+    a_type_that_cannot_be_published_blocks_no_other,
     policies_leave_out_what_they_say,
     two_managers_never_touch_each_other,
     random_zones_converge,
@@ -215,6 +216,22 @@ async fn others_may_hold_other_types_beside_ours(subject: &dyn Subject) -> Verdi
     same(&writer.values(&www).await, &["A 192.0.2.2", "AAAA 2001:db8::1", "TXT \"not ours\""])?;
     writer.converge(&Wishes::default()).await?;
     same(&writer.values(&www).await, &["TXT \"not ours\""])
+}
+
+async fn a_type_that_cannot_be_published_blocks_no_other(subject: &dyn Subject) -> Verdict {
+    let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
+    let www = name(&apex, "www")?;
+    let mut others = vec!["www 60 HINFO pc linux"];
+    if subject.put_foreign(&www, set(&apex, "www 60 TXT \"not ours\"")?).await {
+        others.push("www 60 TXT ours");
+    }
+    for address in ["A 192.0.2.1", "A 192.0.2.2"] {
+        let line = format!("www 60 {address}");
+        let plan = writer.converge(&Wishes::of(&apex, &[&others[..], &[&line]].concat())?).await?;
+        same(&writer.published(&www).await?, &[address])?;
+        ensure(plan.skipped.len() == others.len(), || format!("skipped: {:?}", plan.skipped))?;
+    }
+    Ok(())
 }
 
 async fn policies_leave_out_what_they_say(subject: &dyn Subject) -> Verdict {

@@ -24,7 +24,7 @@ mod seal;
 mod settings;
 mod text;
 
-pub use naming::{KNOWN_TYPES, Naming, NamingError};
+pub use naming::{KNOWN_TYPES, Naming, NamingError, ownable_types};
 pub use registry::{MarkPlaces, MarkStep, TxtRegistry};
 pub use seal::{Seal, SealError};
 pub use settings::TxtSettings;

@@ -8,7 +8,7 @@ use thiserror::Error;
 /// Stands for the record type in an affix.
 const TEMPLATE: &str = "%{record_type}";
 
-/// The types that names of ownership records can contain, in the order in which they are tried.
+/// The types that names of the ownership records of external-dns can contain, in the order in which they are tried.
 pub const KNOWN_TYPES: [RecordType; 10] = [
     RecordType::A,
     RecordType::AAAA,
@@ -21,6 +21,11 @@ pub const KNOWN_TYPES: [RecordType; 10] = [
     RecordType::TXT,
     RecordType::DNAME,
 ];
+
+/// The types that mcdns writes ownership records for: [`KNOWN_TYPES`], then CAA, DS, SPF, SSHFP, TLSA, SVCB and HTTPS.
+pub fn ownable_types() -> impl Iterator<Item = RecordType> {
+    KNOWN_TYPES.into_iter().chain([257, 43, 99, 44, 52, 64, 65].map(RecordType))
+}
 
 /// How ownership records are named.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +87,7 @@ impl Naming {
 
     fn decode_prefix(&self, mark: &str) -> Option<(String, Option<RecordType>)> {
         if self.has_template() {
-            for record_type in KNOWN_TYPES {
+            for record_type in ownable_types() {
                 let prefix = self.prefix.replace(TEMPLATE, &record_type.to_string().to_lowercase());
                 if let Some(name) = mark.strip_prefix(&prefix).filter(|name| !name.is_empty()) {
                     return Some((name.to_owned(), Some(record_type)));
@@ -97,7 +102,7 @@ impl Naming {
         let end = mark.match_indices('.').map(|(at, _)| at).chain([mark.len()]).nth(labels - 1)?;
         let (head, rest) = mark.split_at(end);
         if self.has_template() {
-            for record_type in KNOWN_TYPES {
+            for record_type in ownable_types() {
                 let suffix = self.suffix.replace(TEMPLATE, &record_type.to_string().to_lowercase());
                 if let Some(first) = head.strip_suffix(&suffix).filter(|first| !first.is_empty()) {
                     return Some((format!("{first}{rest}"), Some(record_type)));

@@ -9,7 +9,7 @@ use mcdns_core::{
 use sha2::{Digest, Sha256};
 
 use super::{
-    naming::{KNOWN_TYPES, Naming},
+    naming::{Naming, ownable_types},
     seal::{Seal, looks_sealed},
     text::{labels_text, parse_labels},
 };
@@ -164,6 +164,14 @@ impl TxtRegistry {
                 _ => step.write.push(mark),
             }
         }
+        // Sets that are not taken over yet keep their marks.
+        let waiting = before.into_iter().flat_map(|before| {
+            let sets = before.beside.iter().filter(|beside| before.former_owner(&beside.ownership).is_some());
+            sets.flat_map(|beside| [false, true].map(|old| self.places(apex, before.group.owner(), &beside.set, old)))
+        });
+        let waiting: BTreeSet<MarkKey> = waiting.flatten().collect();
+        let is_waiting = |mark: &mut Mark| waiting.contains(&(mark.owner.clone(), mark.set.identifier.clone()));
+        step.keep.extend(stored.extract_if(.., is_waiting));
         step.remove = stored;
         Ok(step)
     }
@@ -185,10 +193,10 @@ impl TxtRegistry {
     /// The names of all marks that this version may have written for a name, whatever the types: for marks without a
     /// record.
     pub fn written_places(&self, apex: &OwnerName, owner: &OwnerName) -> BTreeSet<OwnerName> {
-        let of_type = |record_type: &RecordType| {
-            place(&self.writing, apex, owner, *record_type).or_else(|| hashed_place(apex, owner, *record_type))
+        let of_type = |record_type: RecordType| {
+            place(&self.writing, apex, owner, record_type).or_else(|| hashed_place(apex, owner, record_type))
         };
-        KNOWN_TYPES.iter().filter_map(of_type).collect()
+        ownable_types().filter_map(of_type).collect()
     }
 
     /// The marks of a group as they would be written now.
@@ -197,7 +205,7 @@ impl TxtRegistry {
     }
 
     fn mark(&self, apex: &OwnerName, owner: &OwnerName, set: &RecordSet) -> Result<Mark, Unpublishable> {
-        if !KNOWN_TYPES.contains(&set.record_type) {
+        if !ownable_types().any(|ownable| ownable == set.record_type) {
             let words = format!("type {} cannot have ownership records", set.record_type);
             return Err(Unpublishable(words));
         }
@@ -215,12 +223,13 @@ impl TxtRegistry {
         let mut mark = RecordSet::data(RecordType::TXT, MARK_TTL, [character_strings(&text)]);
         // If a system holds several sets for a name, the mark has the same routing properties as its set.
         mark.identifier.clone_from(&set.identifier);
-        mark.properties = set.properties.clone();
-        mark.properties.retain(|name, _| {
-            !matches!(name.as_str(), "alias" | "aws/evaluate-target-health" | "aws/target-hosted-zone")
-        });
-        if set.identifier.is_none() {
-            mark.properties.clear();
+        if set.identifier.is_some() {
+            mark.properties = set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect();
+        }
+        // Route 53 requires a health check for a primary TXT set, which the alias that it marks may not have.
+        if mark.properties.remove("aws/failover").is_some() {
+            mark.properties.remove("aws/health-check-id");
+            mark.properties.insert("aws/weight".to_owned(), "1".to_owned());
         }
         Ok(Mark { owner: place, set: mark })
     }
@@ -320,9 +329,20 @@ impl TxtRegistry {
             let keys: Vec<&[(MarkKey, bool)]> = (0..sets.len())
                 .map(|index| owned.get(&(owner.clone(), index)).map_or(&[][..], Vec::as_slice))
                 .collect();
-            let whose: Vec<Ownership> = keys.iter().map(|keys| self.ownership(keys, marks)).collect();
+            let mut whose: Vec<Ownership> = keys.iter().map(|keys| self.ownership(keys, marks)).collect();
             let ours: Vec<usize> = (0..sets.len()).filter(|&index| whose[index] == Ownership::Ours).collect();
-            let mut standing = Standing::of_sets(owner.clone(), sets.into_iter().zip(whose));
+            let former_of = |index: usize| {
+                let owner = marks.get(&keys[index].first()?.0)?.labels.as_ref()?.get("owner")?;
+                (owner != self.manager.as_str()).then(|| owner.clone())
+            };
+            let former = ours.iter().find_map(|&index| former_of(index));
+            // See `Standing::former_owner`.
+            if let Some(former) = former.as_ref().filter(|_| ours.iter().any(|&index| former_of(index).is_none())) {
+                for &index in ours.iter().filter(|&&index| former_of(index).is_some()) {
+                    whose[index] = Ownership::Foreign(former.clone());
+                }
+            }
+            let mut standing = Standing { former, ..Standing::of_sets(owner.clone(), sets.into_iter().zip(whose)) };
             let mut found: BTreeMap<&MarkKey, &Found> = BTreeMap::new();
             for &index in &ours {
                 // A foreign mark in the older form may exist beside ours, and must not be removed.
@@ -330,9 +350,6 @@ impl TxtRegistry {
                 found.extend(here.filter(|(_, found)| self.is_ours(found) && !found.shared));
             }
             standing.marks = found.values().map(|found| found.mark.clone()).collect();
-            let mut said =
-                ours.iter().filter_map(|&index| marks.get(&keys[index].first()?.0)?.labels.as_ref()?.get("owner"));
-            standing.former = said.find(|owner| *owner != self.manager.as_str()).cloned();
             standing.legacy = (!ours.is_empty()).then(|| self.legacy(apex, &standing)).flatten();
             zone.names.insert(owner, standing);
         }

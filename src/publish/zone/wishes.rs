@@ -7,14 +7,14 @@ use std::{
 
 use mcdns_core::{
     dns::{OwnerName, RecordType, Rrset, display_rdata},
-    plan::{Desired, Group, Infrastructure, WantedName},
+    plan::{CurrentZone, Desired, Group, Infrastructure, Omission, Plan, WantedName, plan_with_omissions},
 };
 
 use super::{
     Neighbour, PublishedZone,
     reading::{is_theirs, others},
 };
-use crate::{PublishError, Retry, Unpublishable, ownership::parse_labels};
+use crate::{PublishError, Retry, RoutedName, Translation, Unpublishable, ownership::parse_labels};
 
 /// The source of the records that a zone should hold; it is queried afresh each time.
 pub trait WantedSource: Send + Sync + 'static {
@@ -31,6 +31,13 @@ pub trait WantedSource: Send + Sync + 'static {
         Some(asked?.into_iter().flatten().collect())
     }
 
+    /// The given names, or all, with their routed sets; none if there is no such zone. The loop calls this. By default,
+    /// no name has routed sets.
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
+        Some(names.into_iter().map(RoutedName::from).collect())
+    }
+
     /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
     /// names: a comparison also finds changes made since it was requested, and the guard must count them under their
     /// cause.
@@ -41,19 +48,22 @@ pub trait WantedSource: Send + Sync + 'static {
 
 /// The name without ownership records of external-dns, which it keeps in mcdns through the webhook; none if it has nothing
 /// else. Elsewhere they would say that external-dns owns what mcdns publishes.
-fn without_marks(mut wanted: WantedName) -> Option<WantedName> {
+fn without_marks(mut name: RoutedName) -> Option<RoutedName> {
     let is_mark = |rrset: &Rrset| {
         let mut texts = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data));
         rrset.record_type == RecordType::TXT && texts.all(|text| parse_labels(&text).is_some())
     };
-    let had_some = !wanted.rrsets.is_empty();
-    wanted.rrsets.retain(|rrset| !is_mark(rrset));
-    (!had_some || !wanted.rrsets.is_empty()).then_some(wanted)
+    let had_some = !name.is_empty();
+    name.wanted.rrsets.retain(|rrset| !is_mark(rrset));
+    name.routed.retain(|set| !is_mark(&set.rrset));
+    (!had_some || !name.is_empty()).then_some(name)
 }
 
 /// The wanted records of a zone, in the form of a publisher.
+#[derive(Default)]
 pub(super) struct Wishes {
-    pub(super) desired: BTreeMap<OwnerName, Desired>,
+    desired: BTreeMap<OwnerName, Desired>,
+    omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
     pub(super) zone_known: bool,
     /// Causes of changed names that the zone does not have yet.
@@ -61,61 +71,73 @@ pub(super) struct Wishes {
 }
 
 impl PublishedZone {
-    pub(super) async fn wishes_of_zone(&self, source: &dyn WantedSource) -> Result<Wishes, PublishError> {
-        self.wishes_from(source.wanted_names(&self.apex), source).await
-    }
-
-    pub(super) async fn wishes(
+    /// The unguarded plan for these names, or for the whole zone.
+    pub(super) async fn draft(
         &self,
         source: &dyn WantedSource,
-        names: &BTreeSet<OwnerName>,
-    ) -> Result<Wishes, PublishError> {
-        self.wishes_from(source.wanted_of(&self.apex, names), source).await
-    }
-
-    /// Adds the causes of what `source` has just returned; none if it does not have the zone.
-    async fn wishes_from(
-        &self,
-        wanted: Option<Vec<WantedName>>,
-        source: &dyn WantedSource,
-    ) -> Result<Wishes, PublishError> {
-        let causes = source.untold_causes();
-        let zone_known = wanted.is_some();
-        Ok(Wishes { desired: self.translated(wanted.unwrap_or_default()).await?, zone_known, causes })
+        names: Option<&BTreeSet<OwnerName>>,
+        current: &CurrentZone,
+    ) -> Result<(Plan, Wishes), PublishError> {
+        let wanted = source.routed_names(&self.apex, names);
+        let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
+        self.translate(wanted.unwrap_or_default(), current, &mut wishes).await?;
+        let Wishes { desired, omissions, .. } = &wishes;
+        let names: BTreeSet<&OwnerName> = match names {
+            Some(names) => names.iter().collect(),
+            None => current.names.keys().chain(desired.keys()).collect(),
+        };
+        let publisher = self.publisher.name();
+        Ok((plan_with_omissions(publisher, &self.apex, current, desired, omissions, names, self.options), wishes))
     }
 
     /// Translates wanted names into the publisher's form.
-    async fn translated(&self, wanted: Vec<WantedName>) -> Result<BTreeMap<OwnerName, Desired>, PublishError> {
-        let (mut desired, mut fitting) = (BTreeMap::new(), Vec::with_capacity(wanted.len()));
+    async fn translate(
+        &self,
+        names: Vec<RoutedName>,
+        current: &CurrentZone,
+        wishes: &mut Wishes,
+    ) -> Result<(), PublishError> {
+        let mut fitting = Vec::with_capacity(names.len());
+        let mut omit = |owner: &OwnerName, omissions: Vec<Omission>| {
+            if !omissions.is_empty() {
+                wishes.omissions.entry(owner.clone()).or_default().extend(omissions);
+            }
+        };
         let others = others(&*self.publisher, &self.apex, &self.below).await?;
-        let ours = wanted.into_iter().filter(|wanted| !is_theirs(&others, &wanted.owner));
-        for wanted in ours.filter_map(without_marks) {
-            let (owner, unsettled) = (wanted.owner.clone(), wanted.unsettled.clone());
-            let wanted = self.delegated(wanted).await?;
-            match wanted.and_then(|wanted| self.publisher.capabilities().fit(wanted)) {
-                Ok(Some(fitted)) => fitting.push(fitted),
-                // The name has nothing that the publisher may change, so existing records stay.
-                Ok(None) => desired.extend(unsettled.map(|why| {
-                    let group = Group::new(owner.clone(), []);
-                    (owner, Desired::Unsettled { group, reason: String::new(), why })
-                })),
-                Err(why) => {
-                    desired.insert(owner, Desired::Unpublishable(why.0));
+        let ours = names.into_iter().filter(|name| !is_theirs(&others, &name.wanted.owner));
+        for RoutedName { wanted, routed } in ours.filter_map(without_marks) {
+            let owner = wanted.owner.clone();
+            match self.delegated(wanted).await? {
+                Ok(wanted) => {
+                    let name = RoutedName { wanted, routed };
+                    let fit = |part: &RoutedName| part.fit(self.publisher.capabilities());
+                    let (fitted, omissions) = name.largest_part(current.names.get(&owner), fit);
+                    let fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
+                    if !fitted.is_empty() || fitted.wanted.unsettled.is_some() || !omissions.is_empty() {
+                        fitting.push(fitted);
+                    }
+                    omit(&owner, omissions);
                 }
+                Err(why) => _ = wishes.desired.insert(owner, Desired::Unpublishable(why.0)),
             }
         }
-        self.publisher.prepare(&self.apex, &fitting).await?;
-        desired.extend(fitting.into_iter().map(|wanted| {
-            let translated = match self.publisher.translate(&wanted) {
-                Ok(group) => match wanted.unsettled {
-                    Some(why) => Desired::Unsettled { group, reason: wanted.reason, why },
-                    None => Desired::Group { group, reason: wanted.reason },
-                },
-                Err(why) => Desired::Unpublishable(why.0),
+        self.publisher.prepare_routed(&self.apex, &fitting).await?;
+        for name in fitting {
+            let translate = |part: &RoutedName| self.publisher.translate_routed(part);
+            let standing = current.names.get(&name.wanted.owner);
+            let (translation, mut omissions) =
+                if name.is_empty() { (None, Vec::new()) } else { name.largest_part(standing, translate) };
+            let WantedName { owner, reason, unsettled, .. } = name.wanted;
+            let Translation { group, ignored } = translation.unwrap_or_else(|| Group::new(owner.clone(), []).into());
+            omissions.extend(ignored.into_iter().map(|why| Omission { types: Vec::new(), why }));
+            omit(&owner, omissions);
+            let desired = match unsettled {
+                Some(why) => Desired::Unsettled { group, reason, why },
+                None => Desired::Group { group, reason },
             };
-            (wanted.owner, translated)
-        }));
-        Ok(desired)
+            wishes.desired.insert(owner, desired);
+        }
+        Ok(())
     }
 
     /// Replaces the delegation to our name servers by one to the system's own, if these serve the child zone. Our glue is
@@ -168,7 +190,17 @@ mod tests {
             let rrsets = texts.iter().map(rrset).collect();
             let (owner, apex, reason) = (apex.clone(), apex.clone(), String::new());
             let (targets, record, unsettled, infrastructure) = (Vec::new(), None, None, None);
-            WantedName { owner, apex, rrsets, targets, ttl: 60, record, reason, unsettled, infrastructure }
+            RoutedName::from(WantedName {
+                owner,
+                apex,
+                rrsets,
+                targets,
+                ttl: 60,
+                record,
+                reason,
+                unsettled,
+                infrastructure,
+            })
         };
         assert_eq!(without_marks(wanted(&["\"heritage=external-dns,external-dns/owner=default\""])), None);
         let ordinary = wanted(&["\"v=spf1 -all\""]);

@@ -1,0 +1,26 @@
+//! Finds the sets that a takeover would destroy: those of a former owner, or adopted ones, that mcdns does not reproduce.
+
+use super::{Change, Content, Group, Ownership, RecordSet, Standing, type_family};
+
+/// Returns each set that `change` would delete or strip of its routing, with its former owner (empty if it has none).
+pub(super) fn discarded<'a>(
+    standing: &'a Standing,
+    change: &'a Change,
+) -> impl Iterator<Item = (&'a RecordSet, &'a str)> {
+    standing.all_sets().filter_map(move |(set, ownership)| {
+        let owner = standing.former_owner(ownership).or((*ownership == Ownership::Unowned).then_some(""))?;
+        change.before()?.group.set(set.record_type, set.identifier.as_deref())?;
+        (!change.after().is_some_and(|after| reproduces(after, set))).then_some((set, owner))
+    })
+}
+
+/// True if `after` has a successor of the set with the same routing. Values and TTL may differ.
+fn reproduces(after: &Group, set: &RecordSet) -> bool {
+    let is_alias = |set: &RecordSet| matches!(set.content, Content::Alias(_));
+    after.sets().iter().any(|new| {
+        type_family(new.record_type) == type_family(set.record_type)
+            && set.identifier.as_ref().is_none_or(|_| new.identifier == set.identifier)
+            && (is_alias(new) || !is_alias(set))
+            && set.routing_properties().all(|(name, value)| new.properties.get(name) == Some(value))
+    })
+}

@@ -1,0 +1,174 @@
+//! Names with routed sets, and the part of a name that a provider can hold.
+
+use std::collections::BTreeSet;
+
+use mcdns_core::{
+    check::shorten,
+    dns::{RecordType, rdata_target},
+    plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, WantedName, type_family},
+};
+
+use crate::{Capabilities, Unpublishable};
+
+/// A wanted name with its routed sets.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RoutedName {
+    /// The name and its plain RRsets.
+    pub wanted: WantedName,
+    /// Providers with routing publish these instead of the RRsets of the same types.
+    pub routed: Vec<RoutedSet>,
+}
+
+/// A name in a provider's form.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Translation {
+    /// What the provider holds.
+    pub group: Group,
+    /// One message for each thing that the provider ignores.
+    pub ignored: Vec<String>,
+}
+
+impl From<WantedName> for RoutedName {
+    fn from(wanted: WantedName) -> Self {
+        Self { wanted, routed: Vec::new() }
+    }
+}
+
+impl From<Group> for Translation {
+    fn from(group: Group) -> Self {
+        Self { group, ignored: Vec::new() }
+    }
+}
+
+impl RoutedName {
+    /// True if the name has no records.
+    pub fn is_empty(&self) -> bool {
+        self.wanted.rrsets.is_empty() && self.routed.is_empty()
+    }
+
+    /// The name with only the RRsets that no routed set replaces.
+    pub fn unrouted(&self) -> WantedName {
+        let is_replaced = |record_type: RecordType| {
+            self.routed.iter().map(|set| set.rrset.record_type).any(|routed| {
+                let has_cname = [routed, record_type].contains(&RecordType::CNAME);
+                routed == record_type || has_cname && type_family(routed) == type_family(record_type)
+            })
+        };
+        let mut wanted = self.wanted.clone();
+        wanted.rrsets.retain(|rrset| !is_replaced(rrset.record_type));
+        wanted
+    }
+
+    /// The routed sets as they were written. Entries with the same type and set identifier are merged.
+    ///
+    /// # Errors
+    ///
+    /// The entries contradict each other.
+    pub fn routed_sets(&self) -> Result<Group, Unpublishable> {
+        let mut sets: Vec<RecordSet> = self.routed.iter().map(as_written).collect();
+        sets.sort();
+        for (one, other) in sets.iter().zip(sets.iter().skip(1)).filter(|(a, b)| a.record_type == b.record_type) {
+            let is_single = |set: &RecordSet| set.record_type == RecordType::CNAME || set.ttl.is_none();
+            let why = if one.identifier.is_some() != other.identifier.is_some() {
+                "some entries have a setIdentifier and others have none; give each one"
+            } else if one.identifier != other.identifier {
+                continue;
+            } else if one.properties != other.properties {
+                "entries with the same setIdentifier have different properties"
+            } else if (is_single(one) || is_single(other)) && one.content != other.content {
+                "entries with the same setIdentifier have different targets"
+            } else {
+                continue;
+            };
+            return Err(Unpublishable(why.to_owned()));
+        }
+        Ok(Group::new(self.wanted.owner.clone(), sets))
+    }
+
+    /// What a provider without routing ignores.
+    pub(crate) fn flattened(&self) -> Result<Vec<String>, Unpublishable> {
+        let mut ignored = BTreeSet::new();
+        for set in &self.routed {
+            let family = type_family(set.record_type);
+            if !self.wanted.rrsets.iter().any(|rrset| type_family(rrset.record_type) == family) {
+                return Err(Unpublishable("aliases are not supported there".to_owned()));
+            }
+            ignored.extend((!set.routing.set_identifier.is_empty()).then(|| "setIdentifier".to_owned()));
+            let properties = set.routing.properties.iter();
+            let effective = properties.filter(|(name, value)| *name != "alias" || *value != "false");
+            ignored.extend(effective.map(|(name, _)| shorten(name)));
+        }
+        let ignored = Vec::from_iter(ignored).join(", ");
+        Ok(Vec::from_iter((!ignored.is_empty()).then(|| format!("{ignored}; plain records are published instead"))))
+    }
+
+    /// Like [`Capabilities::fit`].
+    pub(crate) fn fit(&self, capabilities: &Capabilities) -> Result<Self, Unpublishable> {
+        if let Some(set) = self.routed.iter().find(|set| !capabilities.types.contains(&set.record_type)) {
+            return Err(Unpublishable(format!("type {} is not supported there", set.record_type)));
+        }
+        let wanted = capabilities.fit(self.wanted.clone())?.unwrap_or_else(|| self.filtered(|_| false).wanted);
+        Ok(Self { wanted, routed: self.routed.clone() })
+    }
+
+    pub(crate) fn filtered(&self, keep: impl Fn(RecordType) -> bool) -> Self {
+        let mut part = self.clone();
+        part.wanted.rrsets.retain(|rrset| keep(rrset.record_type));
+        part.routed.retain(|set| keep(set.record_type));
+        part
+    }
+
+    /// Converts as many types as `convert` accepts together, and lists the others. Where types exclude each other,
+    /// those that are published already come first, then addresses.
+    pub(crate) fn largest_part<T>(
+        &self,
+        standing: Option<&Standing>,
+        convert: impl Fn(&Self) -> Result<T, Unpublishable>,
+    ) -> (Option<T>, Vec<Omission>) {
+        if let Ok(whole) = convert(self) {
+            return (Some(whole), Vec::new());
+        }
+        // A routed set can replace the RRsets of its whole family.
+        let routed: BTreeSet<RecordType> = self.routed.iter().map(|set| type_family(set.record_type)).collect();
+        let unit = |one: RecordType| if routed.contains(&type_family(one)) { type_family(one) } else { one };
+        let types = self.wanted.rrsets.iter().map(|rrset| rrset.record_type);
+        let types: BTreeSet<RecordType> = types.chain(self.routed.iter().map(|set| set.record_type)).collect();
+        let mut units = Vec::from_iter(types.iter().map(|&one| unit(one)).collect::<BTreeSet<_>>());
+        let existing = standing.map(|standing| standing.group.sets()).unwrap_or_default();
+        units.sort_by_key(|&one| {
+            (!existing.iter().any(|set| type_family(set.record_type) == type_family(one)), type_family(one))
+        });
+        let (mut accepted, mut converted, mut omissions) = (BTreeSet::new(), None, Vec::new());
+        for next in units {
+            match convert(&self.filtered(|one| unit(one) == next || accepted.contains(&unit(one)))) {
+                Ok(part) => {
+                    accepted.insert(next);
+                    converted = Some(part);
+                }
+                Err(why) => {
+                    let types = types.iter().copied().filter(|&one| unit(one) == next).collect();
+                    omissions.push(Omission { types, why: why.0 });
+                }
+            }
+        }
+        if converted.is_some() {
+            for omission in &mut omissions {
+                let types: Vec<String> = omission.types.iter().map(ToString::to_string).collect();
+                omission.why = format!("{}: {}", types.join(", "), omission.why);
+            }
+        }
+        (converted, omissions)
+    }
+}
+
+/// An entry as a set. A host name in an A or AAAA entry becomes an alias, which has no TTL.
+fn as_written(set: &RoutedSet) -> RecordSet {
+    let RoutedSet { rrset, record_type, routing } = set;
+    let identifier = Some(routing.set_identifier.clone()).filter(|identifier| !identifier.is_empty());
+    let plain = RecordSet { identifier, properties: routing.properties.clone(), ..RecordSet::of_rrset(rrset) };
+    let first = rrset.data().first().filter(|_| *record_type != rrset.record_type);
+    match first.and_then(|data| rdata_target(rrset.record_type, data)) {
+        Some(host) => RecordSet { record_type: *record_type, ttl: None, content: Content::Alias(host), ..plain },
+        None => plain,
+    }
+}
