@@ -324,7 +324,10 @@ impl Webhook {
         let mut state = self.state();
         state.failures = None;
         for change in changes {
-            state.blamed.remove(change.owner());
+            // A part of a blamed change says nothing about the rest.
+            if state.blamed.get(change.owner()).is_some_and(|after| after.as_ref() == change.after()) {
+                state.blamed.remove(change.owner());
+            }
         }
     }
 
@@ -347,7 +350,9 @@ impl Webhook {
     fn refusal(answer: &Answer) -> Trouble {
         let words = answer.words();
         Trouble::Told(match answer.status {
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => PublishError::Denied { words },
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
+                PublishError::Denied { words }
+            }
             StatusCode::TOO_MANY_REQUESTS => PublishError::Throttled { after: answer.retry_after, words },
             StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED => PublishError::Conflict { words },
             StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {

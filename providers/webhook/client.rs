@@ -3,12 +3,18 @@
 //! A peer is nearby and calls are few, so a persistent connection would save little, and would have to be
 //! re-established when the peer restarts.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{Method, Request, StatusCode, Uri, body::Bytes, header};
-use hyper_util::rt::TokioIo;
-use mcdns_core::check::{causes, said};
+use hyper_util::{
+    client::proxy::matcher::{Intercept, Matcher},
+    rt::TokioIo,
+};
+use mcdns_core::{
+    check::{causes, said},
+    proxy,
+};
 use mcdns_publish::PublishError;
 use tokio::net::TcpStream;
 
@@ -27,6 +33,8 @@ pub(crate) struct Client {
     authority: String,
     /// Prefix for the paths of the protocol, without a final slash.
     prefix: String,
+    /// The proxy for the peer, or why the environment names no usable one.
+    proxy: Result<Option<Intercept>, String>,
     /// Time limit of one call, from connecting to the last octet.
     pub(crate) timeout: Duration,
     /// Largest body of an answer, in octets.
@@ -66,9 +74,10 @@ impl Client {
             return Err(format!("has a query; {HELP}"));
         }
         let port = authority.port_u16().unwrap_or(80);
+        let proxy = proxy_for(&uri, |name| std::env::var(name).ok());
         let authority = format!("{}:{port}", authority.host());
         let prefix = uri.path().trim_end_matches('/').to_owned();
-        Ok(Self { authority, prefix, timeout, max_body })
+        Ok(Self { authority, prefix, proxy, timeout, max_body })
     }
 
     pub(crate) async fn get(&self, path: &str) -> Result<Answer, PublishError> {
@@ -95,21 +104,29 @@ impl Client {
     }
 
     async fn exchange(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Answer, Trouble> {
-        let stream = TcpStream::connect(&self.authority).await;
-        let stream = match stream {
-            Ok(stream) => stream,
-            Err(error) => return Err(Trouble::Unavailable(error.to_string())),
+        let proxy = self.proxy.clone().map_err(Trouble::Unavailable)?;
+        // A proxy gets the absolute URL (RFC 9112 section 3.2.2).
+        let (server, base, via) = match proxy.as_ref().map(Intercept::uri) {
+            Some(uri) => {
+                let server = format!("{}:{}", uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
+                (server.clone(), self.place(), format!("proxy {server}: "))
+            }
+            None => (self.authority.clone(), self.prefix.clone(), String::new()),
         };
+        let stream = TcpStream::connect(server).await.map_err(|error| Trouble::Unavailable(format!("{via}{error}")))?;
         // The whole request is written at once.
         let _ = stream.set_nodelay(true);
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         let mut request = Request::builder()
             .method(method)
-            .uri(format!("{}{path}", self.prefix))
+            .uri(format!("{base}{path}"))
             .header(header::HOST, &self.authority)
             .header(header::USER_AGENT, concat!("mcdns/", env!("CARGO_PKG_VERSION")))
             .header(header::CONNECTION, "close")
             .header(header::ACCEPT, MEDIA_TYPE);
+        if let Some(credentials) = proxy.as_ref().and_then(Intercept::basic_auth) {
+            request = request.header(header::PROXY_AUTHORIZATION, credentials);
+        }
         if body.is_some() {
             request = request.header(header::CONTENT_TYPE, MEDIA_TYPE);
         }
@@ -153,6 +170,23 @@ impl Client {
     }
 }
 
+/// The proxy for a peer. As in external-dns, a sidecar on loopback has none.
+fn proxy_for(peer: &Uri, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Intercept>, String> {
+    let host = peer.host().unwrap_or_default();
+    let is_local = host.eq_ignore_ascii_case("localhost")
+        || host
+            .trim_matches(['[', ']'])
+            .parse()
+            .is_ok_and(|address: IpAddr| address.is_loopback() || address.is_unspecified());
+    let Some(proxy) = proxy::select("http", host, peer.port_u16(), variable).filter(|_| !is_local) else {
+        return Ok(None);
+    };
+    match Matcher::builder().http(&proxy.url).build().intercept(peer) {
+        Some(intercept) if intercept.uri().scheme_str() == Some("http") => Ok(Some(intercept)),
+        _ => Err(format!("{} is not an http:// URL; correct it, or add {host} to NO_PROXY", proxy.variable)),
+    }
+}
+
 /// Why there is no answer.
 enum Trouble {
     Unavailable(String),
@@ -181,7 +215,9 @@ impl Answer {
     pub(crate) fn trouble(&self, asked: &str) -> PublishError {
         let words = format!("{asked}: {}", self.words());
         match self.status {
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => PublishError::Denied { words },
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
+                PublishError::Denied { words }
+            }
             StatusCode::TOO_MANY_REQUESTS => PublishError::Throttled { after: self.retry_after, words },
             status if status.is_server_error() && self.retry_after.is_some() => {
                 PublishError::Throttled { after: self.retry_after, words }
@@ -189,5 +225,59 @@ impl Answer {
             status if status.is_server_error() => PublishError::Unavailable { words },
             _ => PublishError::Garbage { words },
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rstest::rstest;
+    use tokio::{
+        io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    fn choose(peer: &str, proxy: &str) -> Result<Option<Intercept>, String> {
+        proxy_for(&peer.parse().expect("a URL"), |name| match name {
+            "HTTP_PROXY" => Some(proxy.to_owned()),
+            "NO_PROXY" => Some(".svc,".to_owned()),
+            _ => None,
+        })
+    }
+
+    #[rstest]
+    #[case("http://provider.example:8888", true)]
+    #[case("http://provider.dns.svc:8888", false)]
+    #[case("http://127.0.0.1:8888", false)]
+    #[case("http://[::1]:8888", false)]
+    #[case("http://localhost:8888", false)]
+    fn a_proxy_is_used_except_for_sidecars_and_no_proxy(#[case] peer: &str, #[case] is_proxied: bool) {
+        assert_eq!(choose(peer, "proxy.example:3128").expect("a valid proxy").is_some(), is_proxied);
+    }
+
+    #[test]
+    fn an_unusable_proxy_is_an_error_without_its_password() {
+        let error = choose("http://provider.example", "socks5://me:secret@proxy.example").expect_err("unusable");
+        assert_eq!(error, "HTTP_PROXY is not an http:// URL; correct it, or add provider.example to NO_PROXY");
+    }
+
+    #[tokio::test]
+    async fn a_proxy_receives_the_absolute_url_and_its_credentials() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address");
+        let proxy = choose("http://provider.example", &format!("http://me:secret@{address}"));
+        let direct = Client::new(&format!("http://{address}/v1"), Duration::from_mins(1), 100).expect("a client");
+        let server = tokio::spawn(async move {
+            let mut stream = BufReader::new(listener.accept().await.expect("a connection").0);
+            let mut head = String::new();
+            while stream.read_line(&mut head).await.expect("a line") > 2 {}
+            stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]").await.expect("sent");
+            head
+        });
+        assert_eq!(Client { proxy, ..direct }.get("/records").await.expect("an answer").body, b"[]");
+        let head = server.await.expect("a request");
+        assert!(head.starts_with(&format!("GET http://{address}/v1/records HTTP/1.1")), "{head}");
+        assert!(head.contains("proxy-authorization: Basic bWU6c2VjcmV0"), "{head}");
     }
 }

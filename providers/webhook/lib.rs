@@ -21,6 +21,7 @@
 //!   temporary failure of the peer. If it continues while the peer can be read, the content is the cause, and the batch
 //!   is halved.
 
+mod adjust;
 mod apply;
 mod client;
 mod filter;
@@ -41,13 +42,16 @@ use mcdns_core::{
     dns::OwnerName,
     plan::{CurrentZone, Group, ManagerId, WantedName},
 };
-use mcdns_publish::{ApplyReport, Batch, Capabilities, PublishError, Publisher, Unpublishable, ownership::TxtRegistry};
+use mcdns_publish::{
+    ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Translation, Unpublishable,
+    ownership::TxtRegistry,
+};
 use serde_json::Value;
 
 use client::Client;
 use filter::Filter;
 use settings::Settings;
-use wire::{Listing, MEDIA_TYPE, read_listing, to_endpoint};
+use wire::{Listing, MEDIA_TYPE, read_listing};
 
 /// Most groups in one call: with its ownership record, a group has about 500 octets, and providers expect bodies of a
 /// few megabytes.
@@ -98,7 +102,8 @@ impl Webhook {
     /// See [`publisher`].
     pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
         let Settings { client, types, registry } = Settings::read(section, manager)?;
-        let capabilities = Capabilities { max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
+        let capabilities =
+            Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
         Ok(Self {
             name: name.to_owned(),
             zones: zones.to_vec(),
@@ -186,46 +191,6 @@ impl Webhook {
         Ok(zone)
     }
 
-    /// Asks for the peer's form of names that it has not adjusted yet.
-    async fn prepare_now(&self, wanted: &[WantedName]) -> Result<(), PublishError> {
-        let plain = |one: &WantedName| Group::of_rrsets(one.owner.clone(), &one.rrsets);
-        let open: Vec<Group> = {
-            let state = self.state();
-            let known = |group: &Group| state.adjusted.get(group.owner()).is_some_and(|(asked, _)| asked == group);
-            wanted.iter().map(plain).filter(|group| !known(group)).collect()
-        };
-        if open.is_empty() {
-            return Ok(());
-        }
-        self.negotiate().await?;
-        let endpoints: Vec<_> = open
-            .iter()
-            .flat_map(|group| group.sets().iter().map(|set| to_endpoint(group.owner(), set, self.labels())))
-            .collect();
-        let body = serde_json::to_vec(&endpoints).unwrap_or_default();
-        let answer = self.client.post("/adjustendpoints", body).await?;
-        if answer.status != 200 {
-            return Err(answer.trouble("the adjustment of endpoints"));
-        }
-        let listing = read_listing(&answer.body)
-            .map_err(|why| PublishError::Garbage { words: format!("the adjustment of endpoints: {}", said(&why)) })?;
-        let mut sets: BTreeMap<OwnerName, Vec<_>> = BTreeMap::new();
-        for (owner, set, _) in listing.sets {
-            sets.entry(owner).or_default().push(set);
-        }
-        let mut state = self.state();
-        for asked in open {
-            let owner = asked.owner().clone();
-            let adjusted = match (sets.remove(&owner), listing.unreadable.get(&owner)) {
-                (Some(sets), _) => Ok(Group::new(owner.clone(), sets)),
-                (None, Some(why)) => Err(format!("the peer adjusts it to something invalid: {why}")),
-                (None, None) => Err("the peer leaves it out of its adjusted endpoints".to_owned()),
-            };
-            state.adjusted.insert(owner, (asked, adjusted));
-        }
-        Ok(())
-    }
-
     /// Labels of our records, as external-dns sends them.
     fn labels(&self) -> BTreeMap<String, String> {
         BTreeMap::from([("owner".to_owned(), self.manager.to_string())])
@@ -250,34 +215,24 @@ impl Publisher for Webhook {
     }
 
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        let plain = Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets);
-        let group = {
-            let state = self.state();
-            if let Some(filter) = state.filter.as_ref().filter(|filter| !filter.matches(&wanted.owner)) {
-                return Err(Unpublishable(format!("the peer does not accept the name: {}", filter.words())));
-            }
-            match state.adjusted.get(&wanted.owner).filter(|(asked, _)| *asked == plain) {
-                Some((_, Ok(adjusted))) => adjusted.clone(),
-                Some((_, Err(why))) => return Err(Unpublishable(why.clone())),
-                None => plain,
-            }
-        };
-        // A record without room for its ownership record is never written.
-        for mark in self.registry.marks(&wanted.apex, &group)? {
-            let state = self.state();
-            if let Some(filter) = state.filter.as_ref().filter(|filter| !filter.matches(&mark.owner)) {
-                let words = filter.words();
-                return Err(Unpublishable(format!(
-                    "the peer does not accept its ownership record {}: {words}",
-                    mark.owner
-                )));
-            }
-        }
-        Ok(group)
+        Ok(self.translate_name(&wanted.clone().into())?.group)
     }
 
-    fn prepare<'a>(&'a self, _: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
-        Box::pin(async { self.noted(self.prepare_now(wanted).await) })
+    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        self.translate_name(name)
+    }
+
+    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
+        let names: Vec<RoutedName> = wanted.iter().cloned().map(RoutedName::from).collect();
+        Box::pin(async move { self.prepare_routed(apex, &names).await })
+    }
+
+    fn prepare_routed<'a>(
+        &'a self,
+        _: &'a OwnerName,
+        names: &'a [RoutedName],
+    ) -> BoxFuture<'a, Result<(), PublishError>> {
+        Box::pin(async { self.noted(self.adjust(names).await) })
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

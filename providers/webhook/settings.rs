@@ -9,7 +9,7 @@ use mcdns_core::{
 };
 use mcdns_publish::{
     Overlap,
-    ownership::{KNOWN_TYPES, TxtRegistry, TxtSettings},
+    ownership::{KNOWN_TYPES, TxtRegistry, TxtSettings, ownable_types},
     read_section,
 };
 use serde::Deserialize;
@@ -92,9 +92,9 @@ impl Settings {
 
 fn types(written: Option<Vec<String>>) -> Result<BTreeSet<RecordType>, String> {
     let Some(written) = written else { return Ok(KNOWN_TYPES.into()) };
-    let known: Vec<String> = KNOWN_TYPES.iter().map(ToString::to_string).collect();
+    let known: Vec<String> = ownable_types().map(|one| one.to_string()).collect();
     let one = |text: &String| {
-        let parsed = text.parse().ok().filter(|one| KNOWN_TYPES.contains(one));
+        let parsed = text.parse().ok().filter(|one| ownable_types().any(|ownable| ownable == *one));
         parsed.ok_or_else(|| format!("types: `{text}` is not supported; help: choose from {}", known.join(", ")))
     };
     written.iter().map(one).collect()
@@ -129,7 +129,7 @@ mod tests {
     #[case::query(json!({"url": "http://h/?a=b"}), "url: has a query")]
     #[case::no_time(json!({"url": "http://h", "timeout": 0}), "timeout: 0 s")]
     #[case::no_size(json!({"url": "http://h", "maxBody": 0}), "maxBody: must be above 0")]
-    #[case::type_without_marks(json!({"url": "http://h", "types": ["CAA"]}), "types: `CAA` is not supported")]
+    #[case::type_without_marks(json!({"url": "http://h", "types": ["LOC"]}), "types: `LOC` is not supported")]
     #[case::two_affixes(json!({"url": "http://h", "ownership": {"prefix": "a", "suffix": "b"}}), "ownership.suffix: ")]
     #[case::no_key(json!({"url": "http://h", "ownership": {"encrypt": true}}), "ownership.encrypt: there is no key")]
     #[case::missing_key(json!({"url": "http://h", "ownership": {"keyFile": "/nowhere/key"}}), "ownership.keyFile: /nowhere/key")]
@@ -138,6 +138,15 @@ mod tests {
         let [why] = &faults[..] else { panic!("{faults:?}") };
         assert!(why.starts_with(words) && why.contains("; help: "), "{why}");
         assert!(!why.contains("a:b"), "no secret is told: {why}");
+    }
+
+    #[rstest]
+    #[case(json!("15s"), 15)]
+    #[case(json!("1m30s"), 90)]
+    #[case(json!(20), 20)]
+    fn the_timeout_is_a_duration_or_seconds(#[case] timeout: Value, #[case] seconds: u64) {
+        let settings = read(&json!({"url": "http://h", "timeout": timeout})).expect("settings");
+        assert_eq!(settings.client.timeout, Duration::from_secs(seconds));
     }
 
     #[test]

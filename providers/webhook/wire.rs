@@ -137,7 +137,7 @@ pub(crate) fn to_set(endpoint: &Endpoint) -> Result<(OwnerName, RecordSet), Stri
         Content::Alias(target)
     } else {
         let data = endpoint.targets.iter().map(|target| to_data(record_type, target));
-        Content::Data(data.collect::<Result<_, _>>()?)
+        data.collect::<Result<_, _>>().map(Content::Data).or_else(|why| Content::unparsed(record_type).ok_or(why))?
     };
     let properties = endpoint.provider_specific.iter().map(|one| (one.name.clone(), one.value.clone()));
     let set = RecordSet {

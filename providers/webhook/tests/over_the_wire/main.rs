@@ -3,3 +3,4 @@
 mod bad_peers;
 mod battery;
 mod peer;
+mod routing;

@@ -255,6 +255,7 @@ impl Inner {
         }
         for target in targets.iter().map(|target| target.as_str().unwrap_or_default()) {
             let good = match endpoint["recordType"].as_str().unwrap_or_default() {
+                "A" if endpoint["providerSpecific"][0]["name"] == "alias" => !target.is_empty(),
                 "A" => target.parse::<std::net::Ipv4Addr>().is_ok(),
                 "AAAA" => target.parse::<std::net::Ipv6Addr>().is_ok(),
                 "CNAME" | "NS" | "PTR" | "DNAME" => !target.is_empty() && !target.ends_with('.'),

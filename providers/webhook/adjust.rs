@@ -1,0 +1,125 @@
+//! Asks the peer for its form of the wanted records, and finds what it leaves out.
+
+use std::collections::BTreeMap;
+
+use mcdns_core::{
+    check::{said, shorten},
+    dns::{OwnerName, RecordType},
+    plan::{Group, RecordSet, type_family},
+};
+use mcdns_publish::{PublishError, RoutedName, Translation, Unpublishable};
+
+use crate::{
+    Webhook,
+    wire::{read_listing, to_endpoint},
+};
+
+impl Webhook {
+    /// Asks for the peer's form of names that it has not adjusted yet.
+    pub(crate) async fn adjust(&self, names: &[RoutedName]) -> Result<(), PublishError> {
+        let open: Vec<Group> = {
+            let state = self.state();
+            let known = |group: &Group| state.adjusted.get(group.owner()).is_some_and(|(asked, _)| asked == group);
+            names.iter().map(valid_sets).filter(|group| !group.is_empty() && !known(group)).collect()
+        };
+        if open.is_empty() {
+            return Ok(());
+        }
+        self.negotiate().await?;
+        let endpoints: Vec<_> = open
+            .iter()
+            .flat_map(|group| group.sets().iter().map(|set| to_endpoint(group.owner(), set, self.labels())))
+            .collect();
+        let body = serde_json::to_vec(&endpoints).unwrap_or_default();
+        let answer = self.client.post("/adjustendpoints", body).await?;
+        if answer.status != 200 {
+            return Err(answer.trouble("the adjustment of endpoints"));
+        }
+        let listing = read_listing(&answer.body)
+            .map_err(|why| PublishError::Garbage { words: format!("the adjustment of endpoints: {}", said(&why)) })?;
+        let mut sets: BTreeMap<OwnerName, Vec<_>> = BTreeMap::new();
+        for (owner, set, _) in listing.sets.into_iter().filter(|(_, set, _)| !set.values().is_empty()) {
+            sets.entry(owner).or_default().push(set);
+        }
+        let mut state = self.state();
+        for asked in open {
+            let owner = asked.owner().clone();
+            let adjusted = match listing.unreadable.get(&owner) {
+                Some(why) => Err(format!("the peer adjusts it to something invalid: {why}")),
+                None => Ok(Group::new(owner.clone(), sets.remove(&owner).unwrap_or_default())),
+            };
+            state.adjusted.insert(owner, (asked, adjusted));
+        }
+        Ok(())
+    }
+
+    /// Translates a name, or some of its types, into the form that the peer gave it.
+    pub(crate) fn translate_name(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        name.routed_sets()?;
+        let (wanted, owner) = (valid_sets(name), &name.wanted.owner);
+        let state = self.state();
+        let excluded_by = |name: &OwnerName| state.filter.as_ref().filter(|filter| !filter.matches(name));
+        if let Some(filter) = excluded_by(owner) {
+            return Err(Unpublishable(format!("the peer does not accept the name: {}", filter.words())));
+        }
+        let covers = |asked: &Group| wanted.sets().iter().all(|set| asked.sets().contains(set));
+        let translation = match state.adjusted.get(owner).filter(|(asked, _)| covers(asked)) {
+            Some((asked, Ok(adjusted))) => adjusted_part(&wanted, asked, adjusted)?,
+            Some((_, Err(why))) => return Err(Unpublishable(why.clone())),
+            None => wanted.into(),
+        };
+        let is_cname = |set: &RecordSet| set.record_type == RecordType::CNAME;
+        if name.wanted.is_apex()
+            && translation.group.sets().iter().any(|set| is_cname(set) && set.properties.is_empty())
+        {
+            let why = "a CNAME at the apex needs a provider-specific property, such as `alias`";
+            return Err(Unpublishable(why.to_owned()));
+        }
+        // A record without room for its ownership record is never written.
+        for mark in self.registry.marks(&name.wanted.apex, &translation.group)? {
+            if let Some(filter) = excluded_by(&mark.owner) {
+                let (place, words) = (mark.owner, filter.words());
+                return Err(Unpublishable(format!("the peer does not accept its ownership record {place}: {words}")));
+            }
+        }
+        Ok(translation)
+    }
+}
+
+/// The sets to send, without the types whose entries contradict each other.
+fn valid_sets(name: &RoutedName) -> Group {
+    let plain = name.unrouted();
+    let mut sets: Vec<RecordSet> = plain.rrsets.iter().map(RecordSet::of_rrset).collect();
+    let mut families: BTreeMap<RecordType, RoutedName> = BTreeMap::new();
+    for set in &name.routed {
+        families.entry(type_family(set.record_type)).or_insert_with(|| plain.clone().into()).routed.push(set.clone());
+    }
+    for group in families.values().filter_map(|family| family.routed_sets().ok()) {
+        sets.extend_from_slice(group.sets());
+    }
+    Group::new(plain.owner, sets)
+}
+
+/// The peer's form of `wanted`, which is a part of what it was `asked`.
+fn adjusted_part(wanted: &Group, asked: &Group, adjusted: &Group) -> Result<Translation, Unpublishable> {
+    // A peer may change the type within a family, as from CNAME to an alias.
+    let matches = |set: &RecordSet, new: &RecordSet| {
+        let is_converted = asked.sets_of(new.record_type).next().is_none();
+        new.record_type == set.record_type
+            || is_converted && type_family(new.record_type) == type_family(set.record_type)
+    };
+    let mut ignored = Vec::new();
+    for set in wanted.sets() {
+        let Some(new) = adjusted.sets().iter().find(|new| matches(set, new) && new.identifier == set.identifier) else {
+            return Err(Unpublishable(match &set.identifier {
+                Some(identifier) => format!("the peer does not keep the setIdentifier `{}`", shorten(identifier)),
+                None => "the peer leaves it out of its adjusted endpoints".to_owned(),
+            }));
+        };
+        let dropped =
+            set.properties.iter().filter(|(name, value)| *value != "false" && !new.properties.contains_key(*name));
+        ignored.extend(dropped.map(|(name, _)| format!("{}: the peer ignores {}", set.record_type, shorten(name))));
+    }
+    let group = adjusted.filtered(|new| wanted == asked || wanted.sets().iter().any(|set| matches(set, new)));
+    Ok(Translation { group, ignored })
+}
