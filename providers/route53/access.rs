@@ -7,17 +7,20 @@
 use std::time::Duration;
 
 use aws_config::{
-    BehaviorVersion, SdkConfig, profile::ProfileFileCredentialsProvider, provider_config::ProviderConfig,
-    retry::RetryConfig, sts::AssumeRoleProvider, timeout::TimeoutConfig,
+    BehaviorVersion, ConfigLoader,
+    environment::EnvironmentVariableRegionProvider,
+    imds::region::ImdsRegionProvider,
+    meta::region::RegionProviderChain,
+    profile::{ProfileFileCredentialsProvider, ProfileFileRegionProvider},
+    provider_config::ProviderConfig,
+    retry::RetryConfig,
+    sts::AssumeRoleProvider,
+    timeout::TimeoutConfig,
 };
 use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
 use aws_sdk_route53::{
     Client,
-    config::{Region, SharedCredentialsProvider},
-};
-use aws_smithy_http_client::{
-    Builder,
-    tls::{Provider, rustls_provider::CryptoMode},
+    config::{Region, SharedCredentialsProvider, SharedHttpClient},
 };
 
 use crate::settings::Settings;
@@ -65,12 +68,26 @@ impl Access {
 }
 
 /// A client of Route 53. Wrong credentials cause an error at the first call.
-pub(crate) async fn connect(access: &Access) -> Client {
-    let base = base(access).await;
-    let mut config = aws_sdk_route53::config::Builder::from(&base);
-    config.set_endpoint_url(access.endpoint.clone());
+///
+/// An endpoint in the settings overrides `AWS_ENDPOINT_URL*` and the profile's `endpoint_url`; without one, those apply.
+pub(crate) async fn connect(access: &Access, http: &SharedHttpClient) -> Client {
+    let region = region(access, http).await;
+    let mut config = aws_sdk_route53::config::Builder::from(&loader(access, &region, http).load().await);
+    // The account's limiter must count every attempt.
+    config.set_retry_config(Some(RetryConfig::disabled()));
+    if let Some(endpoint) = &access.endpoint {
+        config.set_endpoint_url(Some(endpoint.clone()));
+        // With an explicit endpoint the SDK signs for the region, but Route 53 accepts one region per partition.
+        if access.region.is_none() && is_in_standard_partition(&region) {
+            config.set_region(Some(Region::new(REGION)));
+        }
+    }
     if let Some(role) = &access.assume_role {
-        let mut role = AssumeRoleProvider::builder(role).session_name(SESSION).configure(&sts(access, &base));
+        let mut sts = loader(access, &region, http);
+        if let Some(endpoint) = &access.sts_endpoint {
+            sts = sts.endpoint_url(endpoint);
+        }
+        let mut role = AssumeRoleProvider::builder(role).session_name(SESSION).configure(&sts.load().await);
         if let Some(id) = &access.external_id {
             role = role.external_id(id);
         }
@@ -79,48 +96,64 @@ pub(crate) async fn connect(access: &Access) -> Client {
     Client::from_conf(config.build())
 }
 
-/// What all clients have in common.
-async fn base(access: &Access) -> SdkConfig {
-    let http = Builder::new().tls_provider(Provider::Rustls(CryptoMode::Ring)).build_https();
+/// The configuration that Route 53, STS and the credential providers share.
+fn loader(access: &Access, region: &Region, http: &SharedHttpClient) -> ConfigLoader {
     let timeouts = TimeoutConfig::builder().connect_timeout(CONNECT).operation_timeout(CALL).build();
     let mut loader = aws_config::defaults(BehaviorVersion::latest())
         .http_client(http.clone())
-        .retry_config(RetryConfig::disabled())
-        .timeout_config(timeouts);
-    // With an explicit endpoint, the region is only used for signing, so the instance is not asked for it.
-    let said = access.region.as_deref().or(access.endpoint.as_ref().map(|_| REGION));
-    if let Some(region) = said {
-        loader = loader.region(Region::new(region.to_owned()));
-    }
+        .region(region.clone())
+        .retry_config(RetryConfig::standard())
+        .timeout_config(timeouts.clone())
+        .profile_files(files(access));
     if let Some(profile) = &access.profile {
         loader = loader.profile_name(profile);
     }
-    let mut files = EnvConfigFiles::builder().include_default_config_file(true);
-    files = match &access.credentials_file {
-        Some(file) => files.with_file(EnvConfigFileKind::Credentials, file),
-        None => files.include_default_credentials_file(true),
-    };
-    let files = files.build();
-    loader = loader.profile_files(files.clone());
-    let config = loader.load().await;
-    let region = config.region().cloned().unwrap_or_else(|| Region::new(REGION));
-    let mut config = config.into_builder().region(region.clone());
     if access.profile.is_some() || access.credentials_file.is_some() {
         // A named profile is the only source: if it is missing, nothing else is tried.
-        let provider = ProviderConfig::without_region().with_region(Some(region)).with_http_client(http);
-        let mut profile = ProfileFileCredentialsProvider::builder().configure(&provider).profile_files(files);
+        let provider = provider_config(http).with_region(Some(region.clone())).with_timeout_config(timeouts);
+        let mut profile = ProfileFileCredentialsProvider::builder().configure(&provider).profile_files(files(access));
         if let Some(name) = &access.profile {
             profile = profile.profile_name(name);
         }
-        config.set_credentials_provider(Some(SharedCredentialsProvider::new(profile.build())));
+        loader = loader.credentials_provider(profile.build());
     }
-    config.build()
+    loader
 }
 
-/// The configuration for STS, which may have another endpoint and may be retried.
-fn sts(access: &Access, base: &SdkConfig) -> SdkConfig {
-    let mut config = base.to_builder();
-    config.set_retry_config(Some(RetryConfig::standard()));
-    config.set_endpoint_url(access.sts_endpoint.clone());
-    config.build()
+/// The region of the settings, the environment, the profile or the instance, else [`REGION`].
+async fn region(access: &Access, http: &SharedHttpClient) -> Region {
+    let provider = provider_config(http);
+    let mut profile = ProfileFileRegionProvider::builder().configure(&provider).profile_files(files(access));
+    if let Some(name) = &access.profile {
+        profile = profile.profile_name(name);
+    }
+    let mut chain = RegionProviderChain::first_try(access.region.clone().map(Region::new))
+        .or_else(EnvironmentVariableRegionProvider::new())
+        .or_else(profile.build());
+    // An explicit endpoint is often an emulator, far from any instance.
+    if access.endpoint.is_none() {
+        chain = chain.or_else(ImdsRegionProvider::builder().configure(&provider).build());
+    }
+    chain.region().await.unwrap_or_else(|| Region::new(REGION))
 }
+
+/// False for `cn-north-1`, `us-gov-west-1`, `us-iso-east-1`, `eusc-de-east-1` and their like.
+fn is_in_standard_partition(region: &Region) -> bool {
+    matches!(region.as_ref().split('-').collect::<Vec<_>>()[..], [area, _, _] if area != "cn")
+}
+
+fn provider_config(http: &SharedHttpClient) -> ProviderConfig {
+    ProviderConfig::without_region().with_http_client(http.clone())
+}
+
+fn files(access: &Access) -> EnvConfigFiles {
+    let files = EnvConfigFiles::builder().include_default_config_file(true);
+    match &access.credentials_file {
+        Some(file) => files.with_file(EnvConfigFileKind::Credentials, file).build(),
+        None => files.include_default_credentials_file(true).build(),
+    }
+}
+
+#[cfg(test)]
+#[path = "access_tests.rs"]
+mod tests;

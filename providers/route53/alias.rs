@@ -96,9 +96,9 @@ pub(crate) fn zone_of<'a>(host: &OwnerName, more: &'a BTreeMap<OwnerName, String
     found
 }
 
-/// Whether an alias to this host name can evaluate the health of its target.
-pub(crate) fn has_health(host: &OwnerName) -> bool {
-    !OwnerName::parse(CLOUDFRONT).is_ok_and(|suffix| host.is_below(&suffix))
+/// True for a distribution of `CloudFront`. An alias to one cannot evaluate its health, or be in a private hosted zone.
+pub(crate) fn is_cloudfront(host: &OwnerName) -> bool {
+    OwnerName::parse(CLOUDFRONT).is_ok_and(|suffix| host.is_below(&suffix))
 }
 
 #[cfg(test)]
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn cloudfront_alone_has_no_health() {
         let name = |text| OwnerName::parse(text).expect("a name");
-        assert!(!has_health(&name("d111.cloudfront.net")));
-        assert!(has_health(&name("a.us-east-1.elb.amazonaws.com")));
+        assert!(is_cloudfront(&name("d111.cloudfront.net")));
+        assert!(!is_cloudfront(&name("a.us-east-1.elb.amazonaws.com")));
     }
 }

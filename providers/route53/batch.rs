@@ -235,7 +235,9 @@ fn standing(change: &Change, known: &Known<'_>, marks: Vec<mcdns_core::plan::Mar
     if all.is_empty() {
         return None;
     }
-    Some(Standing { marks, ..Standing::of_sets(change.owner().clone(), all) })
+    let former =
+        change.before().and_then(|before| before.beside.iter().find_map(|one| before.former_owner(&one.ownership)));
+    Some(Standing { marks, former: former.map(str::to_owned), ..Standing::of_sets(change.owner().clone(), all) })
 }
 
 #[cfg(test)]

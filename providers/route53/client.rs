@@ -35,6 +35,7 @@ use tracing::debug;
 use crate::{
     access::{Access, connect},
     limiter::{Limiter, Urgency},
+    proxy::http_client,
     settings::Settings,
     trouble::Trouble,
     wire::{name_text, parse_name},
@@ -310,7 +311,7 @@ impl Account {
         let mut client = self.client.lock().await;
         match &*client {
             Some(client) => client.clone(),
-            None => client.insert(connect(&self.access).await).clone(),
+            None => client.insert(connect(&self.access, &http_client()).await).clone(),
         }
     }
 

@@ -7,9 +7,9 @@
 //! ```
 //!
 //! * `wire`: record sets between our form and that of the API, pure.
-//! * `alias`, `translate`: ALIAS records for host names of AWS.
+//! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
 //! * `batch`, `verdict`, `forbidden`: what goes into a request, and what follows when it is refused or not allowed.
-//! * `access`, `client`, `limiter`, `trouble`: accounts, calls, their rate, and errors.
+//! * `access`, `proxy`, `client`, `limiter`, `trouble`: accounts, calls, their rate, and errors.
 //! * `zones`, `reading`: the hosted zone to use, and its content.
 //! * `verify`: waits until a change is in force.
 //!
@@ -29,7 +29,9 @@ mod batch;
 mod client;
 mod forbidden;
 mod limiter;
+mod proxy;
 mod reading;
+mod routing;
 mod settings;
 mod translate;
 mod trouble;
@@ -50,11 +52,12 @@ use aws_sdk_route53::types::{ChangeAction, ResourceRecordSet};
 use futures::future::BoxFuture;
 use mcdns_core::{
     dns::{OwnerName, RecordType},
-    plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, WantedName},
+    plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName},
 };
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, Unpublishable, ZoneStore,
-    ownership::{KNOWN_TYPES, TxtRegistry},
+    ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
+    Unpublishable, ZoneStore,
+    ownership::{TxtRegistry, ownable_types},
 };
 use tracing::warn;
 
@@ -64,6 +67,7 @@ use self::{
     forbidden::Forbidden,
     reading::Reading,
     settings::Settings,
+    translate::Translator,
     trouble::Trouble,
     verdict::{About, complaints},
     zones::HostedZone,
@@ -97,6 +101,9 @@ struct Route53 {
 /// Data of a zone that is kept in addition to the state of the loop.
 #[derive(Debug, Default)]
 struct Seen {
+    zone: Option<HostedZone>,
+    /// A delegation in the hosted zone that covers the whole zone.
+    delegation: Option<OwnerName>,
     spelled: Spelled,
     others: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
     /// Number of times in a row that a name differed from its reading.
@@ -122,7 +129,7 @@ pub fn publisher(
     let _ = zones;
     let settings = Settings::read(section)?;
     let registry = settings.registry(manager).map_err(|fault| vec![fault])?;
-    let types = KNOWN_TYPES.into_iter().filter(|one| *one != RecordType::DNAME);
+    let types = ownable_types().filter(|one| *one != RecordType::DNAME);
     let plain = Capabilities::plain(types);
     let capabilities = Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..plain };
     let limits = Limits { records: settings.batch_records, characters: settings.batch_characters };
@@ -151,7 +158,19 @@ impl Publisher for Route53 {
     }
 
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        translate::group(&self.settings, &self.registry, wanted, self.limits)
+        Ok(self.translate_routed(&wanted.clone().into())?.group)
+    }
+
+    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        let seen = self.seen();
+        let seen = seen.get(&name.wanted.apex);
+        if let Some(SkipReason::Unpublishable(why)) =
+            seen.and_then(|seen| seen.delegation.as_ref()).map(SkipReason::occluded)
+        {
+            return Err(Unpublishable(why));
+        }
+        let zone = seen.and_then(|seen| seen.zone.as_ref());
+        Translator { settings: &self.settings, registry: &self.registry, limits: self.limits, zone }.translate(name)
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
@@ -194,7 +213,9 @@ impl Publisher for Route53 {
             let mut seen = self.seen();
             let seen = seen.entry(apex.clone()).or_default();
             let forbidden = std::mem::take(&mut seen.forbidden);
-            *seen = Seen { spelled, others, outdated: BTreeMap::new(), samples, forbidden };
+            let delegation = reading::delegation_above(&zone.name, apex, &sets);
+            *seen =
+                Seen { zone: Some(zone), delegation, spelled, others, outdated: BTreeMap::new(), samples, forbidden };
             Ok(current)
         })
     }

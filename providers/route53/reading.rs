@@ -78,6 +78,12 @@ pub(crate) fn understand(registry: &TxtRegistry, apex: &OwnerName, raw: &[Resour
     reading
 }
 
+/// The name at or above our apex that the hosted zone `hosted` delegates, if there is one.
+pub(crate) fn delegation_above(hosted: &OwnerName, apex: &OwnerName, raw: &[ResourceRecordSet]) -> Option<OwnerName> {
+    let mut cuts = raw.iter().filter(|raw| raw.r#type == RrType::Ns).filter_map(|raw| parse_name(&raw.name).ok());
+    cuts.find(|cut| cut.is_below(hosted) && apex.is_at_or_below(cut))
+}
+
 /// Ownership records of ours as they are stored: those of the first name and of the last one.
 pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<ResourceRecordSet> {
     let mut marks = current.ours().filter_map(|name| current.names.get(name)?.marks.first());

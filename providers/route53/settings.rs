@@ -251,6 +251,11 @@ fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, 
 
 fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     let url = plain(Value::deserialize(deserializer)?).map_err(de::Error::custom)?;
+    // AWS requests are signed, so a user name and password have no use, and must not reach an error message.
+    let url = match url.rsplit_once('@') {
+        Some((user, host)) => format!("{}{host}", user.find("://").map_or("", |end| &user[..end + 3])),
+        None => url,
+    };
     let host = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     match host {
         Some(host) if !host.is_empty() && !host.starts_with('/') => Ok(Some(url)),
@@ -319,6 +324,8 @@ mod tests {
     #[case(json!({"zonetype": "public"}), "zonetype: is not a known setting; help: did you mean `zoneType`?")]
     #[case(json!({"zoneType": "internal"}), "zoneType: unknown variant `internal`, expected one of `any`, `public`, `private`; help: write public, private or any")]
     #[case(json!({"endpoint": "localhost:1"}), "endpoint: `localhost:1` is not a valid URL; help: write a URL, such as http://127.0.0.1:4566")]
+    #[case(json!({"endpoint": "me:secret@localhost:1"}), "endpoint: `localhost:1` is not a valid URL; help: write a URL, such as http://127.0.0.1:4566")]
+    #[case(json!({"stsEndpoint": "ftp://me:se cr@t@h"}), "stsEndpoint: `ftp://h` is not a valid URL; help: write a URL, such as https://sts.eu-central-1.amazonaws.com")]
     #[case(json!({"zoneIds": ["../x"]}), "zoneIds: `../x` is not a valid hosted zone id; help: write a list of ids, such as [Z0123456789ABCDEFGHIJ]")]
     #[case(json!({"batchRecords": 1001}), "batchRecords: 1001 is out of range; help: write a number from 8 to 1000")]
     #[case(json!({"zonesCache": "soon"}), "zonesCache: `soon` is not a valid duration; help: write a duration, such as 1h")]

@@ -7,9 +7,10 @@
 //! | addresses, or host names of others among them | A and AAAA as resolved |
 //! | one host name, with `preferCname` | CNAME, but not at the apex |
 //!
-//! Both address families are aliased whatever the host name has now: an AAAA alias to a load balancer without IPv6
-//! gives no AAAA records, and needs no change if the load balancer gets IPv6 later. A CNAME to a host name that AWS
-//! knows becomes an ALIAS as well; at the apex it must.
+//! A single alias has both address families: an AAAA alias to a load balancer without IPv6 gives no records, and needs
+//! no change if the load balancer gets IPv6 later. Among weighted sets, such an alias would answer its share of queries
+//! with nothing, so it is left out if another load balancer has that family. A CNAME to a host name that AWS knows
+//! becomes an ALIAS as well; at the apex it must.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,121 +19,170 @@ use std::{
 
 use mcdns_core::{
     dns::{OwnerName, RecordType, Rrset, rdata_target},
-    plan::{Content, Group, RecordSet, WantedName},
+    plan::{Content, Group, RecordSet, WantedName, type_family},
     steering::Target,
 };
-use mcdns_publish::{Unpublishable, ownership::TxtRegistry};
+use mcdns_publish::{RoutedName, Translation, Unpublishable, ownership::TxtRegistry};
 
 use crate::{
-    alias::{has_health, zone_of},
+    alias::{is_cloudfront, zone_of},
     batch::{Limits, Size},
     settings::Settings,
     wire::{EVALUATE, HEALTH_CHECK, TARGET_ZONE, WEIGHT, encode},
+    zones::HostedZone,
 };
 
 /// Most sets of one name and type (AWS, "Quotas").
-const MAX_SETS: usize = 100;
+pub(crate) const MAX_SETS: usize = 100;
 /// Most records of one set (AWS, "Quotas").
 const MAX_RECORDS: usize = 400;
 /// Most characters of one TXT value (AWS, "Supported DNS record types").
 const MAX_VALUE: usize = 4000;
 /// Longest identifier of a set (API reference, `ResourceRecordSet`).
-const MAX_IDENTIFIER: usize = 128;
+pub(crate) const MAX_IDENTIFIER: usize = 128;
 /// Sum of the weights of a cluster's sets: at most 255 is possible, and this is divisible by 1 to 6, 8, 10 and 12.
 const CLUSTER_WEIGHT: usize = 120;
 
-/// The group for a name.
-///
-/// # Errors
-///
-/// Route 53 cannot hold it, or could not replace it in one request.
-pub(crate) fn group(
-    settings: &Settings,
-    registry: &TxtRegistry,
-    wanted: &WantedName,
-    limits: Limits,
-) -> Result<Group, Unpublishable> {
-    let sets = match addresses(settings, wanted) {
-        Some(instead) => {
-            let kept = wanted.rrsets.iter().filter(|rrset| !is_address(rrset.record_type));
-            let kept = kept.filter(|rrset| rrset.record_type != RecordType::CNAME).map(RecordSet::of_rrset);
-            instead.into_iter().chain(kept).collect()
-        }
-        None => wanted.rrsets.iter().map(RecordSet::of_rrset).collect::<Vec<_>>(),
-    };
-    let group = Group::new(wanted.owner.clone(), sets);
-    if wanted.is_apex() && group.sets_of(RecordType::CNAME).next().is_some() {
-        return refused("Route 53 does not allow a CNAME at the apex of a zone".to_owned());
-    }
-    // A record without room for its ownership record is never written.
-    let marks = registry.marks(&wanted.apex, &group)?;
-    let marks = marks.iter().map(|mark| (&mark.owner, &mark.set));
-    let mut size = Vec::new();
-    for (owner, set) in group.sets().iter().map(|set| (group.owner(), set)).chain(marks) {
-        let raw = encode(owner, set).map_err(Unpublishable)?;
-        let records = raw.resource_records();
-        if records.len() > MAX_RECORDS {
-            return refused(format!(
-                "it has {} records of type {}, but at most {MAX_RECORDS} are possible",
-                records.len(),
-                set.record_type
-            ));
-        }
-        if let Some(long) = records.iter().map(|record| record.value.len()).find(|&length| length > MAX_VALUE) {
-            return refused(format!("a value has {long} characters, but at most {MAX_VALUE} are possible"));
-        }
-        size.push(Size::of(&raw));
-    }
-    let size: Size = size.into_iter().sum();
-    // Half of a request for the old records, half for the new ones.
-    if !size.fits(Limits { records: limits.records / 2, characters: limits.characters / 2 }) {
-        let Size { records, characters } = size;
-        return refused(format!("it has {records} records with {characters} characters, too many for one change"));
-    }
-    Ok(group)
+/// What the form of a name depends on.
+#[derive(Clone, Copy)]
+pub(crate) struct Translator<'a> {
+    pub settings: &'a Settings,
+    pub registry: &'a TxtRegistry,
+    pub limits: Limits,
+    /// None until the zone has been read.
+    pub zone: Option<&'a HostedZone>,
 }
 
-/// The sets that replace address records or a CNAME; none if those stay unchanged.
-fn addresses(settings: &Settings, wanted: &WantedName) -> Option<Vec<RecordSet>> {
-    let hosts = hosts(wanted)?;
-    let distinct: BTreeSet<&OwnerName> = hosts.iter().map(|(_, host)| host).collect();
-    if settings.prefer_cname {
-        let [host] = distinct.into_iter().collect::<Vec<_>>()[..] else { return None };
-        let alone = wanted.rrsets.iter().all(|rrset| is_address(rrset.record_type));
-        let cname = RecordSet::data(RecordType::CNAME, wanted.ttl, [host.as_wire().into()]);
-        return (alone && !wanted.is_apex()).then(|| vec![cname]);
+impl Translator<'_> {
+    /// Translates a name.
+    ///
+    /// # Errors
+    ///
+    /// Route 53 cannot hold it, or could not replace it in one request.
+    pub(crate) fn translate(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        let (wanted, mut ignored) = (name.unrouted(), Vec::new());
+        let mut sets = self.routed(name, &mut ignored)?;
+        let instead = self.addresses(&wanted, sets.is_empty());
+        let kept =
+            wanted.rrsets.iter().filter(|one| instead.is_none() || type_family(one.record_type) != RecordType::A);
+        sets.extend(kept.map(RecordSet::of_rrset));
+        let group = Group::new(wanted.owner.clone(), sets.into_iter().chain(instead.into_iter().flatten()));
+        if wanted.is_apex() && group.sets_of(RecordType::CNAME).next().is_some() {
+            return refused("Route 53 does not allow a CNAME at the apex of a zone".to_owned());
+        }
+        self.check_size(&wanted.apex, &group)?;
+        Ok(Translation { group, ignored })
     }
-    let zones: BTreeMap<&OwnerName, &str> =
-        distinct.iter().filter_map(|host| Some((*host, zone_of(host, &settings.alias_zones)?))).collect();
-    if zones.len() != distinct.len() {
-        return None;
-    }
-    if let [host] = distinct.into_iter().collect::<Vec<_>>()[..] {
-        return Some(both_families(&alias(settings, host, zones[host])));
-    }
-    let mut of_cluster: BTreeMap<&str, Vec<&OwnerName>> = BTreeMap::new();
-    for (cluster, host) in &hosts {
-        of_cluster.entry(cluster.as_str()).or_default().push(host);
-    }
-    let count: usize = of_cluster.values().map(Vec::len).sum();
-    if count > MAX_SETS {
-        return None;
-    }
-    let mut sets = Vec::new();
-    for (cluster, hosts) in of_cluster {
-        let weight = (CLUSTER_WEIGHT / hosts.len()).max(1).to_string();
-        for host in &hosts {
-            let mut set = alias(settings, host, zones[host]);
-            set.identifier = Some(identifier(cluster, host, hosts.len() == 1));
-            set.properties.insert(WEIGHT.to_owned(), weight.clone());
-            if let Some(check) = settings.health_checks.get(cluster) {
-                set.properties.insert(HEALTH_CHECK.to_owned(), check.clone());
+
+    fn check_size(&self, apex: &OwnerName, group: &Group) -> Result<(), Unpublishable> {
+        // A record without room for its ownership record is never written.
+        let marks = self.registry.marks(apex, group)?;
+        let marks = marks.iter().map(|mark| (&mark.owner, &mark.set));
+        let mut size = Vec::new();
+        for (owner, set) in group.sets().iter().map(|set| (group.owner(), set)).chain(marks) {
+            let raw = encode(owner, set).map_err(Unpublishable)?;
+            let records = raw.resource_records();
+            if records.len() > MAX_RECORDS {
+                return refused(format!(
+                    "it has {} records of type {}, but at most {MAX_RECORDS} are possible",
+                    records.len(),
+                    set.record_type
+                ));
             }
-            sets.extend(both_families(&set));
+            if let Some(long) = records.iter().map(|record| record.value.len()).find(|&length| length > MAX_VALUE) {
+                return refused(format!("a value has {long} characters, but at most {MAX_VALUE} are possible"));
+            }
+            size.push(Size::of(&raw));
+        }
+        let size: Size = size.into_iter().sum();
+        // Half of a request for the old records, half for the new ones.
+        if !size.fits(Limits { records: self.limits.records / 2, characters: self.limits.characters / 2 }) {
+            let Size { records, characters } = size;
+            return refused(format!("it has {records} records with {characters} characters, too many for one change"));
+        }
+        Ok(())
+    }
+
+    /// The sets that replace address records or a CNAME; none if those stay unchanged. A preferred CNAME is possible
+    /// only if the name has no routed sets.
+    fn addresses(&self, wanted: &WantedName, is_unrouted: bool) -> Option<Vec<RecordSet>> {
+        let hosts = hosts(wanted)?;
+        let distinct: BTreeSet<&OwnerName> = hosts.iter().map(|(_, host)| host).collect();
+        if self.settings.prefer_cname {
+            let [host] = distinct.into_iter().collect::<Vec<_>>()[..] else { return None };
+            let alone = is_unrouted && wanted.rrsets.iter().all(|rrset| is_address(rrset.record_type));
+            let cname = RecordSet::data(RecordType::CNAME, wanted.ttl, [host.as_wire().into()]);
+            return (alone && !wanted.is_apex()).then(|| vec![cname]);
+        }
+        let aliases: BTreeMap<&OwnerName, RecordSet> = distinct
+            .into_iter()
+            .map(|host| Some((host, self.alias(host, self.alias_zone(host)?))))
+            .collect::<Option<_>>()?;
+        if let [alias] = aliases.values().collect::<Vec<_>>()[..] {
+            return Some(
+                [RecordType::A, RecordType::AAAA].map(|record_type| RecordSet { record_type, ..alias.clone() }).into(),
+            );
+        }
+        let of_cluster = |cluster: &str| hosts.iter().filter(|(other, _)| other == cluster).count();
+        let identify = |(cluster, host): &(String, OwnerName)| identifier(cluster, host, of_cluster(cluster) == 1);
+        if hosts.len() > MAX_SETS || hosts.iter().map(identify).collect::<BTreeSet<_>>().len() < hosts.len() {
+            return None;
+        }
+        let mut sets = Vec::new();
+        for record_type in [RecordType::A, RecordType::AAAA] {
+            let with_family = hosts_with(wanted, record_type);
+            let used: Vec<_> =
+                hosts.iter().filter(|(_, host)| with_family.is_empty() || with_family.contains(host)).collect();
+            for &target in &used {
+                let (cluster, host) = target;
+                let weight = CLUSTER_WEIGHT / used.iter().filter(|(other, _)| other == cluster).count();
+                let mut set = RecordSet { record_type, identifier: Some(identify(target)), ..aliases[host].clone() };
+                set.properties.insert(WEIGHT.to_owned(), weight.max(1).to_string());
+                if let Some(check) = self.settings.health_checks.get(cluster) {
+                    set.properties.insert(HEALTH_CHECK.to_owned(), check.clone());
+                }
+                sets.push(set);
+            }
+        }
+        Some(sets)
+    }
+
+    /// False for `CloudFront` in a private hosted zone (API reference, `AliasTarget`).
+    pub(crate) fn allows_alias(&self, host: &OwnerName) -> bool {
+        !(self.zone.is_some_and(|zone| zone.private) && is_cloudfront(host))
+    }
+
+    /// The hosted zone of a host name that AWS knows, if an alias to it is possible.
+    pub(crate) fn alias_zone(&self, host: &OwnerName) -> Option<&str> {
+        zone_of(host, &self.settings.alias_zones).filter(|_| self.allows_alias(host))
+    }
+
+    /// An alias of type A.
+    pub(crate) fn alias(&self, host: &OwnerName, zone: &str) -> RecordSet {
+        let evaluate = self.settings.evaluate_target_health && !is_cloudfront(host);
+        let properties = [(TARGET_ZONE, zone.to_owned()), (EVALUATE, evaluate.to_string())];
+        RecordSet {
+            record_type: RecordType::A,
+            identifier: None,
+            ttl: None,
+            content: Content::Alias(host.clone()),
+            properties: properties.map(|(name, value)| (name.to_owned(), value)).into(),
         }
     }
-    let identifiers: BTreeSet<&Option<String>> = sets.iter().map(|set| &set.identifier).collect();
-    (identifiers.len() == count).then_some(sets)
+}
+
+/// The host names that resolve to an address of this type.
+fn hosts_with(wanted: &WantedName, record_type: RecordType) -> BTreeSet<OwnerName> {
+    let is_of_type = |address: &IpAddr| address.is_ipv4() == (record_type == RecordType::A);
+    let targets = wanted.targets.iter().filter(|one| one.addresses.iter().any(is_of_type));
+    targets.filter_map(|one| host_name(&one.target)).collect()
+}
+
+fn host_name(target: &Target) -> Option<OwnerName> {
+    match target {
+        Target::HostName(host) => OwnerName::parse(host).ok(),
+        Target::Address(_) => None,
+    }
 }
 
 /// The host names behind all addresses of a name, each once and with its cluster; none if some address has no host
@@ -151,27 +201,7 @@ fn hosts(wanted: &WantedName) -> Option<BTreeSet<(String, OwnerName)>> {
     if !rrsets.flat_map(Rrset::data).all(|data| address(data).is_some_and(|address| known.contains(&address))) {
         return None;
     }
-    let host = |target: &Target| match target {
-        Target::HostName(host) => OwnerName::parse(host).ok(),
-        Target::Address(_) => None,
-    };
-    wanted.targets.iter().map(|one| Some((one.cluster.to_string(), host(&one.target)?))).collect()
-}
-
-fn alias(settings: &Settings, host: &OwnerName, zone: &str) -> RecordSet {
-    let evaluate = settings.evaluate_target_health && has_health(host);
-    let properties = [(TARGET_ZONE, zone.to_owned()), (EVALUATE, evaluate.to_string())];
-    RecordSet {
-        record_type: RecordType::A,
-        identifier: None,
-        ttl: None,
-        content: Content::Alias(host.clone()),
-        properties: properties.map(|(name, value)| (name.to_owned(), value)).into(),
-    }
-}
-
-fn both_families(set: &RecordSet) -> Vec<RecordSet> {
-    [RecordType::A, RecordType::AAAA].map(|record_type| RecordSet { record_type, ..set.clone() }).into()
+    wanted.targets.iter().map(|one| Some((one.cluster.to_string(), host_name(&one.target)?))).collect()
 }
 
 /// The cluster's name; with the host name behind it where the cluster has several.

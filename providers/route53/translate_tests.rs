@@ -51,6 +51,15 @@ fn wanted(owner: &str, targets: &[(&str, &str, &[&str])], more: &[(&str, &str)])
     }
 }
 
+fn group(
+    settings: &Settings,
+    registry: &TxtRegistry,
+    wanted: &WantedName,
+    limits: Limits,
+) -> Result<Group, Unpublishable> {
+    Ok(Translator { settings, registry, limits, zone: None }.translate(&wanted.clone().into())?.group)
+}
+
 /// `A [identifier] weight value`, sorted.
 fn translated(section: &Value, wanted: &WantedName) -> Result<Vec<String>, String> {
     let settings = Settings::read(section).expect("settings");
@@ -116,6 +125,24 @@ fn several_host_names_are_sets_with_the_same_share_for_each_cluster() {
         })
         .collect();
     assert_eq!(lines, expected);
+}
+
+#[test]
+fn weighted_aliases_of_a_family_lead_only_to_load_balancers_that_have_it() {
+    let (second, third) = ("b.us-east-2.elb.amazonaws.com", "c.us-east-2.elb.amazonaws.com");
+    let targets: [(&str, &str, &[&str]); 3] =
+        [("c1", OHIO, &["192.0.2.1"]), ("c2", second, &["192.0.2.2", "2001:db8::2"]), ("c2", third, &["192.0.2.3"])];
+    let lines = translated(&json!({}), &wanted("web.example.com", &targets, &[])).expect("a group");
+    let expected = [
+        format!("A [c1] 120 ALIAS {OHIO}."),
+        format!("A [c2/{second}] 60 ALIAS {second}."),
+        format!("A [c2/{third}] 60 ALIAS {third}."),
+        format!("AAAA [c2/{second}] 120 ALIAS {second}."),
+    ];
+    assert_eq!(lines, expected);
+    let targets: [(&str, &str, &[&str]); 2] = [("c1", OHIO, &["192.0.2.1"]), ("c2", second, &["2001:db8::2"])];
+    let lines = translated(&json!({}), &wanted("web.example.com", &targets, &[])).expect("a group");
+    assert_eq!(lines, [format!("A [c1] 120 ALIAS {OHIO}."), format!("AAAA [c2] 120 ALIAS {second}.")]);
 }
 
 #[test]
@@ -212,6 +239,6 @@ fn what_the_service_cannot_hold_is_told() {
     let long = format!("\"{}\" ", "x".repeat(255)).repeat(16);
     let why = translated(&json!({}), &wanted("t.example.com", &[], &[("TXT", long.trim())]));
     assert_eq!(why, Err("a value has 4127 characters, but at most 4000 are possible".to_owned()));
-    let why = translated(&json!({}), &wanted("c.example.com", &[], &[("CAA", "0 issue \"ca.example.net\"")]));
+    let why = translated(&json!({}), &wanted("c.example.com", &[], &[("HINFO", "pc linux")]));
     assert!(why.is_err_and(|why| why.contains("cannot have ownership records")));
 }

@@ -1,9 +1,9 @@
 //! Classifies the errors of AWS.
 
-use std::error::Error;
+use std::{error::Error, iter};
 
 use aws_credential_types::provider::error::CredentialsError;
-use aws_sdk_route53::error::{ProvideErrorMetadata, SdkError};
+use aws_sdk_route53::error::{ConnectorError, ErrorMetadata, ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use mcdns_core::{
     check::{causes, said},
@@ -63,21 +63,18 @@ const THROTTLED: [&str; 6] = [
 impl Trouble {
     /// What an error of the SDK means.
     pub(crate) fn of<E: ProvideErrorMetadata + Error + 'static>(error: &SdkError<E, HttpResponse>) -> Self {
-        if let Some(credentials) = credentials_error(error) {
-            return match credentials {
-                // The source of the credentials does not answer.
-                CredentialsError::ProviderTimedOut(_) => Self::Unavailable(causes(error)),
-                _ => Self::Denied(causes(error)),
-            };
+        let words = without_passwords(&causes(error));
+        if let Some(credentials) = chain(error).filter_map(|cause| cause.downcast_ref::<CredentialsError>()).last() {
+            return if is_transient(credentials) { Self::Unavailable(words) } else { Self::Denied(words) };
         }
         match error {
             SdkError::ServiceError(context) => {
                 let status = context.raw().status().as_u16();
-                Self::of_answer(status, context.err().code(), context.err().message(), &causes(error))
+                Self::of_answer(status, context.err().code(), context.err().message(), &words)
             }
-            SdkError::ResponseError(_) => Self::Garbage(causes(error)),
-            SdkError::ConstructionFailure(_) => Self::Refused(vec![causes(error)]),
-            _ => Self::Unavailable(causes(error)),
+            SdkError::ResponseError(_) => Self::Garbage(words),
+            SdkError::ConstructionFailure(_) => Self::Refused(vec![words]),
+            _ => Self::Unavailable(words),
         }
     }
 
@@ -120,16 +117,37 @@ impl Trouble {
     }
 }
 
-/// The credentials error behind an error, if there is one.
-fn credentials_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a CredentialsError> {
-    let mut next = Some(error);
-    while let Some(error) = next {
-        if let Some(found) = error.downcast_ref::<CredentialsError>() {
-            return Some(found);
-        }
-        next = error.source();
+/// An error and its causes.
+fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    iter::successors(Some(error), |&error| error.source())
+}
+
+/// True if the source of the credentials, such as STS, is unreachable, failing or throttling.
+fn is_transient(error: &CredentialsError) -> bool {
+    const OUTAGE: [&str; 4] = ["InternalError", "InternalFailure", "ServiceUnavailable", "RequestTimeout"];
+    if !matches!(error, CredentialsError::ProviderError(_)) {
+        return matches!(error, CredentialsError::ProviderTimedOut(_));
     }
-    None
+    if let Some(code) = chain(error).find_map(|cause| cause.downcast_ref::<ErrorMetadata>()?.code()) {
+        return OUTAGE.contains(&code) || THROTTLED.contains(&code);
+    }
+    chain(error).any(|cause| {
+        // The SDK exposes these only as text: an error page without a code, a timeout, an unreachable OIDC provider.
+        let text = cause.to_string();
+        ["unhandled error", "request has timed out", "IdpCommunicationError"]
+            .iter()
+            .any(|start| text.starts_with(start))
+            || cause.downcast_ref::<ConnectorError>().is_some_and(|error| !error.is_user())
+    })
+}
+
+/// Removes the user name and password from every URL in a text.
+fn without_passwords(text: &str) -> String {
+    let words = text.split(' ').map(|word| match (word.find("://"), word.rfind('@')) {
+        (Some(scheme), Some(at)) if scheme < at => format!("{}{}", &word[..scheme + 3], &word[at + 1..]),
+        _ => word.to_owned(),
+    });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -155,6 +173,12 @@ mod tests {
         let error = Trouble::of_answer(status, Some(code), Some(text), "all").for_loop(&apex);
         assert_eq!(error.kind(), kind);
         assert!(error.to_string().contains(text), "{error}");
+    }
+
+    #[test]
+    fn passwords_are_removed_from_urls() {
+        let text = without_passwords("`http://me:s@cret@host/a` is invalid; ask admin@example.com");
+        assert_eq!(text, "`http://host/a` is invalid; ask admin@example.com");
     }
 
     #[test]

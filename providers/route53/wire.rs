@@ -32,18 +32,18 @@ pub(crate) const EVALUATE: &str = "aws/evaluate-target-health";
 pub(crate) const WEIGHT: &str = "aws/weight";
 /// Health check of a set.
 pub(crate) const HEALTH_CHECK: &str = "aws/health-check-id";
-const REGION: &str = "aws/region";
-const FAILOVER: &str = "aws/failover";
-const MULTI_VALUE: &str = "aws/multi-value-answer";
-const CONTINENT: &str = "aws/geolocation-continent-code";
-const COUNTRY: &str = "aws/geolocation-country-code";
-const SUBDIVISION: &str = "aws/geolocation-subdivision-code";
-const NEAR_REGION: &str = "aws/geoproximity-region";
-const NEAR_GROUP: &str = "aws/geoproximity-local-zone-group";
-const NEAR_PLACE: &str = "aws/geoproximity-coordinates";
-const NEAR_BIAS: &str = "aws/geoproximity-bias";
-const CIDR_COLLECTION: &str = "aws/cidr-collection-id";
-const CIDR_LOCATION: &str = "aws/cidr-location";
+pub(crate) const REGION: &str = "aws/region";
+pub(crate) const FAILOVER: &str = "aws/failover";
+pub(crate) const MULTI_VALUE: &str = "aws/multi-value-answer";
+pub(crate) const CONTINENT: &str = "aws/geolocation-continent-code";
+pub(crate) const COUNTRY: &str = "aws/geolocation-country-code";
+pub(crate) const SUBDIVISION: &str = "aws/geolocation-subdivision-code";
+pub(crate) const NEAR_REGION: &str = "aws/geoproximity-region";
+pub(crate) const NEAR_GROUP: &str = "aws/geoproximity-local-zone-group";
+pub(crate) const NEAR_PLACE: &str = "aws/geoproximity-coordinates";
+pub(crate) const NEAR_BIAS: &str = "aws/geoproximity-bias";
+pub(crate) const CIDR_COLLECTION: &str = "aws/cidr-collection-id";
+pub(crate) const CIDR_LOCATION: &str = "aws/cidr-location";
 const TRAFFIC_POLICY: &str = "aws/traffic-policy-instance-id";
 
 /// The form of the API.
@@ -112,7 +112,8 @@ pub(crate) fn decode(raw: &ResourceRecordSet) -> Result<RecordSet, String> {
             let data = parse_rdata_text(record_type, &decimal(&record.value), &OwnerName::root());
             data.map_err(|error| format!("{record_type} {}: {error}", record.value))
         };
-        Content::Data(raw.resource_records().iter().map(read).collect::<Result<BTreeSet<_>, _>>()?)
+        let data = raw.resource_records().iter().map(read).collect::<Result<BTreeSet<_>, _>>();
+        data.map(Content::Data).or_else(|why| Content::unparsed(record_type).ok_or(why))?
     };
     let ttl = match raw.ttl {
         // An alias has the TTL of its target, whatever the answer contains.

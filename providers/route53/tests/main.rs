@@ -5,4 +5,5 @@ mod calls;
 mod common;
 mod records;
 mod refusals;
+mod routing;
 mod zones;

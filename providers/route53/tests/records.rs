@@ -154,8 +154,10 @@ async fn what_is_adopted_is_replaced_as_it_is_spelled_whatever_its_routing() {
         guard,
         std::sync::Arc::new(leads),
     );
-    let step = writer.converge(&wanted).await;
-    assert_eq!(step.done, 4);
+    assert_eq!(writer.converge(&wanted).await.done, 3);
+    let weighted = writer.zone.last_plan().held[0].checksum.clone();
+    writer.zone.release(&weighted);
+    assert_eq!(writer.converge(&wanted).await.done, 1);
     assert_eq!(
         place.lines(),
         [
@@ -196,7 +198,11 @@ async fn the_records_of_an_external_dns_are_taken_over_with_all_their_forms() {
     let mut writer = place.writer(&json!({"ownership": {"prefix": "ext.", "formerOwners": ["default"]}}));
     writer.converge(&wanted).await;
     let held = writer.zone.last_plan().held.clone();
-    assert_eq!((held.len(), held[0].changes.len()), (1, 1), "what nothing wants here waits for a person: {held:?}");
+    assert_eq!(
+        (held.len(), held[0].changes.len()),
+        (1, 2),
+        "the unwanted name and the weighted set are held: {held:?}"
+    );
     assert!(place.lines().iter().any(|line| line.starts_with("gone.")));
     writer.zone.release(&held[0].checksum);
     writer.converge(&wanted).await;

@@ -1,0 +1,231 @@
+//! Translates routed sets, whose properties have the names and meaning that external-dns gives them.
+//!
+//! The result has the form in which Route 53 returns a set. One invalid entry fails its whole type: publishing the
+//! other sets alone would shift traffic to them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_core::{
+    check::shorten,
+    dns::{OwnerName, RecordType, rdata_target},
+    plan::{Content, RecordSet},
+};
+use mcdns_publish::{RoutedName, Unpublishable};
+
+use crate::{
+    alias::is_cloudfront,
+    translate::{MAX_IDENTIFIER, MAX_SETS, Translator},
+    wire::{
+        CIDR_COLLECTION, CIDR_LOCATION, CONTINENT, COUNTRY, EVALUATE, FAILOVER, HEALTH_CHECK, MULTI_VALUE, NEAR_BIAS,
+        NEAR_GROUP, NEAR_PLACE, NEAR_REGION, REGION, SUBDIVISION, TARGET_ZONE, WEIGHT,
+    },
+};
+
+const ALIAS: &str = "alias";
+/// Restricts a set to one hosted zone.
+const HOSTED_ZONE: &str = "aws/hosted-zone-id";
+
+/// Each routing policy with its properties.
+const POLICIES: [(&str, &[&str]); 7] = [
+    ("weighted", &[WEIGHT]),
+    ("latency", &[REGION]),
+    ("failover", &[FAILOVER]),
+    ("multivalue", &[MULTI_VALUE]),
+    ("geolocation", &[CONTINENT, COUNTRY, SUBDIVISION]),
+    ("geoproximity", &[NEAR_REGION, NEAR_GROUP, NEAR_PLACE, NEAR_BIAS]),
+    ("IP-based", &[CIDR_COLLECTION, CIDR_LOCATION]),
+];
+
+impl Translator<'_> {
+    /// The routed sets of a name. What has no effect is added to `ignored`.
+    pub(crate) fn routed(&self, name: &RoutedName, ignored: &mut Vec<String>) -> Result<Vec<RecordSet>, Unpublishable> {
+        if name.routed.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut name = name.clone();
+        name.routed.retain_mut(|set| {
+            let Some(id) = set.routing.properties.remove(HOSTED_ZONE) else { return true };
+            let is_here = self.zone.is_none_or(|zone| zone.id == id.trim_start_matches("/hostedzone/"));
+            if !is_here {
+                ignored.push(format!("{}: {HOSTED_ZONE} selects the hosted zone {}", set.record_type, shorten(&id)));
+            }
+            is_here
+        });
+        let written = name.routed_sets()?;
+        // A CNAME cannot coexist with an alias, so entries become aliases by default only if all of them can.
+        let can_alias = |set: &RecordSet| {
+            set.properties.get(ALIAS).is_none_or(|alias| alias != "false")
+                && host(set).is_some_and(|host| self.target_zone(set, &host).is_some())
+        };
+        let by_default =
+            (name.wanted.is_apex() || !self.settings.prefer_cname) && written.sets_of(RecordType::CNAME).all(can_alias);
+        let mut sets = Vec::new();
+        for set in written.sets() {
+            let label = |why: &str| match &set.identifier {
+                Some(identifier) => format!("setIdentifier `{}`: {why}", shorten(identifier)),
+                None => why.to_owned(),
+            };
+            let mut rest = set.properties.clone();
+            let translated = self.entry(set, &mut rest, by_default).map_err(|why| Unpublishable(label(&why)))?;
+            sets.extend(translated);
+            let unused = rest.keys().map(|property| format!("{} has no effect in Route 53", shorten(property)));
+            ignored.extend(unused.map(|why| format!("{}: {}", set.record_type, label(&why))));
+        }
+        for record_type in sets.iter().map(|set| set.record_type).collect::<BTreeSet<_>>() {
+            let mut siblings: Vec<_> = sets.iter_mut().filter(|set| set.record_type == record_type).collect();
+            let note = reconcile(&mut siblings).map_err(Unpublishable)?;
+            ignored.extend(note.map(|note| format!("{record_type}: {note}")));
+        }
+        let is_cname = |set: &RecordSet| set.record_type == RecordType::CNAME;
+        if sets.iter().any(is_cname) && sets.iter().any(|set| set.ttl.is_none()) {
+            return Err(Unpublishable(
+                "a CNAME cannot coexist with aliases; set `alias` on all entries or none".into(),
+            ));
+        }
+        Ok(sets)
+    }
+
+    /// The sets for one entry. Removes the properties that it uses from `rest`.
+    fn entry(
+        &self,
+        set: &RecordSet,
+        rest: &mut BTreeMap<String, String>,
+        alias_by_default: bool,
+    ) -> Result<Vec<RecordSet>, String> {
+        if set.identifier.as_ref().is_some_and(|identifier| identifier.len() > MAX_IDENTIFIER) {
+            return Err(format!("it is longer than {MAX_IDENTIFIER} characters"));
+        }
+        let properties = take_policy(rest)?;
+        let plain = RecordSet { properties, ..set.clone() };
+        if let (None, Some(policy)) = (&plain.identifier, policy(&plain)) {
+            return Err(format!("{policy} routing needs a setIdentifier"));
+        }
+        let Some(host) = host(set) else {
+            rest.retain(|name, value| name != ALIAS || value != "false");
+            return Ok(vec![plain]);
+        };
+        let both = [RecordType::A, RecordType::AAAA];
+        let types: &[RecordType] = match (set.record_type, rest.remove(ALIAS).as_deref()) {
+            (RecordType::A, _) | (RecordType::CNAME, Some("A")) => &both[..1],
+            (RecordType::AAAA, _) | (RecordType::CNAME, Some("AAAA")) => &both[1..],
+            (_, Some("true")) => &both,
+            (_, None) if alias_by_default => &both,
+            (_, None | Some("false")) => return Ok(vec![plain]),
+            (_, Some(other)) => return Err(format!("alias is `{}`; write true, false, A or AAAA", shorten(other))),
+        };
+        let here = self.zone.filter(|zone| host.is_at_or_below(&zone.name)).map(|zone| zone.id.as_str());
+        let Some(zone) = self.target_zone(set, &host).or(here) else {
+            return Err(if is_cloudfront(&host) {
+                "a private hosted zone cannot have an alias to CloudFront; use a CNAME".to_owned()
+            } else {
+                format!("the hosted zone of the alias target {host} is unknown; set {TARGET_ZONE}, or use a CNAME")
+            });
+        };
+        let mut alias = self.alias(&host, zone);
+        rest.remove(TARGET_ZONE);
+        match rest.get(EVALUATE).map(String::as_str) {
+            Some("true") if is_cloudfront(&host) => {}
+            Some("true" | "false") => alias.properties.extend(rest.remove_entry(EVALUATE)),
+            Some(other) => return Err(format!("{EVALUATE} is `{}`; write true or false", shorten(other))),
+            None => {}
+        }
+        alias.identifier = plain.identifier;
+        alias.properties.extend(plain.properties);
+        Ok(types.iter().map(|&record_type| RecordSet { record_type, ..alias.clone() }).collect())
+    }
+
+    /// The hosted zone of an alias target, as the entry or the built-in table gives it.
+    fn target_zone<'s>(&'s self, set: &'s RecordSet, host: &OwnerName) -> Option<&'s str> {
+        let written = set.properties.get(TARGET_ZONE).map(|id| id.trim_start_matches("/hostedzone/"));
+        written.filter(|_| self.allows_alias(host)).or_else(|| self.alias_zone(host))
+    }
+}
+
+/// The host name that an alias or a CNAME points to.
+fn host(set: &RecordSet) -> Option<OwnerName> {
+    match &set.content {
+        Content::Alias(host) => Some(host.clone()),
+        Content::Data(data) if set.record_type == RecordType::CNAME => rdata_target(set.record_type, data.first()?),
+        Content::Data(_) => None,
+    }
+}
+
+fn policies(properties: &BTreeMap<String, String>) -> impl Iterator<Item = &'static str> {
+    let used = POLICIES.iter().filter(|(_, names)| names.iter().any(|name| properties.contains_key(*name)));
+    used.map(|(policy, _)| *policy)
+}
+
+fn policy(set: &RecordSet) -> Option<&'static str> {
+    policies(&set.properties).next()
+}
+
+/// Removes the routing policy and the health check from `rest`, and returns them in canonical form.
+fn take_policy(rest: &mut BTreeMap<String, String>) -> Result<BTreeMap<String, String>, String> {
+    rest.retain(|name, value| name != MULTI_VALUE || value != "false");
+    if let [one, other, ..] = policies(rest).collect::<Vec<_>>()[..] {
+        return Err(format!("it has both {one} and {other} routing; choose one"));
+    }
+    let has = |name: &str| rest.contains_key(name);
+    // Properties that Route 53 would not store stay in `rest`.
+    let is_near = has(NEAR_REGION) || has(NEAR_GROUP) || has(NEAR_PLACE);
+    let (has_continent, has_cidr) = (has(CONTINENT), has(CIDR_COLLECTION) && has(CIDR_LOCATION));
+    let names = POLICIES.iter().flat_map(|(_, names)| *names).chain([&HEALTH_CHECK]).filter(|name| match **name {
+        COUNTRY | SUBDIVISION => !has_continent,
+        NEAR_BIAS => is_near,
+        CIDR_COLLECTION | CIDR_LOCATION => has_cidr,
+        _ => true,
+    });
+    let mut taken = BTreeMap::from_iter(is_near.then(|| (NEAR_BIAS.to_owned(), "0".to_owned())));
+    for (name, value) in names.filter_map(|name| rest.remove_entry(*name)) {
+        let text = value.trim();
+        let canonical = match name.as_str() {
+            WEIGHT => text.parse::<u8>().map(|weight| weight.to_string()).map_err(|_| "0 to 255"),
+            NEAR_BIAS => {
+                let bias = text.parse::<i8>().ok().filter(|bias| (-99..=99).contains(bias));
+                bias.map(|bias| bias.to_string()).ok_or("-99 to 99")
+            }
+            FAILOVER => Some(text.to_uppercase())
+                .filter(|role| role == "PRIMARY" || role == "SECONDARY")
+                .ok_or("PRIMARY or SECONDARY"),
+            MULTI_VALUE => Ok(String::new()),
+            NEAR_PLACE => Ok(text.replace(' ', "")),
+            _ => Ok(text.to_owned()),
+        };
+        let canonical = canonical.map_err(|valid| format!("{name} is `{}`; write {valid}", shorten(&value)))?;
+        taken.insert(name, canonical);
+    }
+    Ok(taken)
+}
+
+/// Makes the sets of one type agree as Route 53 requires, and returns what that changed.
+fn reconcile(sets: &mut [&mut RecordSet]) -> Result<Option<String>, String> {
+    let kinds: BTreeSet<_> = sets.iter().map(|set| policy(set)).collect();
+    if kinds.len() > 1 {
+        let kinds: Vec<_> = kinds.iter().map(|kind| kind.unwrap_or("simple")).collect();
+        return Err(format!("the entries mix {} routing; use one policy for all", kinds.join(" and ")));
+    }
+    if kinds.contains(&None) {
+        let is_plain_data = |set: &&mut RecordSet| set.ttl.is_some() && set.record_type != RecordType::CNAME;
+        if sets.len() > 1 && !sets.iter().all(is_plain_data) {
+            return Err(format!("several targets need a routing property such as {WEIGHT}"));
+        }
+        let identifiers = sets.iter_mut().filter_map(|set| set.identifier.take()).count();
+        return Ok(
+            (identifiers > 0).then(|| format!("setIdentifier has no effect without a property such as {WEIGHT}"))
+        );
+    }
+    if sets.len() > MAX_SETS {
+        return Err(format!("it has {} sets, but at most {MAX_SETS} are possible", sets.len()));
+    }
+    if sets.iter().map(|set| &set.identifier).collect::<BTreeSet<_>>().len() < sets.len() {
+        return Err("two entries have the same setIdentifier".to_owned());
+    }
+    let ttls: BTreeSet<_> = sets.iter().filter_map(|set| set.ttl).collect();
+    let Some(&lowest) = ttls.first().filter(|_| ttls.len() > 1 && kinds.contains(&Some("weighted"))) else {
+        return Ok(None);
+    };
+    for set in sets {
+        set.ttl = set.ttl.and(Some(lowest));
+    }
+    Ok(Some(format!("weighted sets share one TTL, so all have {lowest}")))
+}
