@@ -1,10 +1,12 @@
 //! The request and the response of `/plan`.
 
 use mcdns_core::{
+    check::{Finding, OneLine, Severity},
     dns::OwnerName,
-    plan::{Plan, SkipReason, to_json, to_markdown, to_text},
+    plan::{Plan, PlanReport, SkipReason},
 };
 use mcdns_publish::{PublishError, Publishing, Reviewed};
+use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
 
 /// How plans are rendered.
@@ -24,6 +26,7 @@ pub enum PlanFormat {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct PlanQuery {
     /// `text`, `json` or `markdown`.
+    #[serde(default)]
     pub output: PlanFormat,
     /// Only this publisher.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -49,6 +52,12 @@ pub struct PlanAnswer {
 
 /// Answers `/plan` of the admin port.
 pub async fn answer(publishing: &Publishing, query: &PlanQuery) -> PlanAnswer {
+    let (stopped, _) = RuntimeHandle::new();
+    respond(&stopped, publishing, query).await
+}
+
+/// Answers `/plan` of the admin port, with the findings of the runtime.
+pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &PlanQuery) -> PlanAnswer {
     let to = query.to.as_deref();
     if let Some(checksum) = &query.checksum {
         let (text, findings) = match publishing.apply(to, checksum, query.force).await {
@@ -69,22 +78,43 @@ pub async fn answer(publishing: &Publishing, query: &PlanQuery) -> PlanAnswer {
         return PlanAnswer { text, failed: Vec::new(), findings };
     }
     let (plans, failed) = publishing.plans(to).await;
-    rendered(&plans, failed, query.output)
+    if let Some(to) = to.filter(|_| plans.is_empty() && failed.is_empty()) {
+        let failed = vec![format!("there is no publisher {}", OneLine(to))];
+        return PlanAnswer { text: String::new(), failed, findings: true };
+    }
+    let findings = runtime.view(input_findings).await.unwrap_or_default();
+    rendered(&plans, failed, findings, query.output)
 }
 
-/// Renders plans, and the errors of zones that could not be read.
-pub fn rendered(plans: &[Plan], failed: Vec<(String, OwnerName, PublishError)>, output: PlanFormat) -> PlanAnswer {
+/// All findings except those of the publishers, which the plans repeat.
+fn input_findings(state: &State) -> Vec<Finding> {
+    let mut findings = state.findings();
+    let of_publishers = state.findings_of(SourceId::PUBLISHERS);
+    findings.retain(|finding| !of_publishers.iter().any(|diagnostic| diagnostic.finding == *finding));
+    findings
+}
+
+/// Renders plans, the errors of zones that could not be read, and the errors and warnings among `findings`.
+pub fn rendered(
+    plans: &[Plan],
+    failed: Vec<(String, OwnerName, PublishError)>,
+    mut findings: Vec<Finding>,
+    output: PlanFormat,
+) -> PlanAnswer {
+    findings.retain(|finding| finding.severity != Severity::Info);
+    let line = |(publisher, apex, error)| OneLine(&format!("{publisher} {apex}: {error}")).to_string();
+    let failed: Vec<String> = failed.into_iter().map(line).collect();
+    let report = PlanReport { plans, failed: &failed, findings: &findings };
     let text = match output {
-        PlanFormat::Text => to_text(plans),
-        PlanFormat::Markdown => to_markdown(plans),
+        PlanFormat::Text => report.to_text(),
+        PlanFormat::Markdown => report.to_markdown(),
         // Plans are plain data, which always has a JSON form.
-        PlanFormat::Json => serde_json::to_string_pretty(&to_json(plans)).unwrap_or_default() + "\n",
+        PlanFormat::Json => serde_json::to_string_pretty(&report).unwrap_or_default() + "\n",
     };
     let left = |plan: &Plan| {
         let by_policy = |why: &SkipReason| matches!(why, SkipReason::Policy(_));
         !plan.held.is_empty() || plan.skipped.iter().any(|skipped| !by_policy(&skipped.why))
     };
-    let findings = !failed.is_empty() || plans.iter().any(left);
-    let failed = failed.into_iter().map(|(publisher, apex, error)| format!("{publisher} {apex}: {error}"));
-    PlanAnswer { text, failed: failed.collect(), findings }
+    let has_errors = findings.iter().any(|finding| finding.severity == Severity::Error);
+    PlanAnswer { text, findings: has_errors || !failed.is_empty() || plans.iter().any(left), failed }
 }

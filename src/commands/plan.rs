@@ -4,7 +4,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, rendered};
-use mcdns_core::{model::Timestamp, plan::GuardOptions, records::Engine};
+use mcdns_core::{model::Timestamp, plan::GuardOptions};
 use mcdns_publish::{EngineSource, PublishedZone, WithEngine};
 use tokio::sync::watch;
 
@@ -21,10 +21,7 @@ const PATIENCE: Duration = Duration::from_mins(5);
 /// Prints plans, or has one applied.
 pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<Outcome> {
     let answer = match &arguments.directory {
-        Some(path) => {
-            let loaded = load::load(path, settings, output)?;
-            from_engine(loaded.engine, arguments, settings)?
-        }
+        Some(path) => from_directory(load::load(path, settings, output)?, arguments, settings)?,
         None => ask(arguments, settings.admin.value)?,
     };
     output.print(&answer.text)?;
@@ -35,7 +32,7 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
 }
 
 /// Plans from a directory against what is published now.
-fn from_engine(engine: Engine, arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
+fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
     let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
     let Some(manager) = &settings.publish.value.manager else {
         bail!("nothing is published\n  help: set publish.manager and publish.to in the settings");
@@ -44,7 +41,7 @@ fn from_engine(engine: Engine, arguments: &args::Plan, settings: &Settings) -> R
     if let Some(to) = arguments.to.as_deref().filter(|to| !names.contains(to)) {
         bail!("there is no publisher {to}\n  help: the publishers are {}", names.join(", "));
     }
-    let engine = Arc::new(engine);
+    let engine = Arc::new(loaded.engine);
     let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
     let (mut plans, mut failed) = (Vec::new(), Vec::new());
     small_runtime()?.block_on(async {
@@ -55,7 +52,8 @@ fn from_engine(engine: Engine, arguments: &args::Plan, settings: &Settings) -> R
                 let (_, leadership) = watch::channel(false);
                 let (publisher, manager, guard) = (one.publisher.clone(), manager.clone(), GuardOptions::default());
                 let leadership = Arc::new(leadership);
-                let zone = PublishedZone::new(publisher, manager, apex.clone(), one.options, guard, leadership);
+                let zone = PublishedZone::new(publisher, manager, apex.clone(), one.options, guard, leadership)
+                    .beside(one.neighbours());
                 match zone.preview(&source, Timestamp(0)).await {
                     Ok(plan) => plans.push(plan),
                     Err(error) => failed.push((one.publisher.name().to_owned(), apex.clone(), error)),
@@ -68,7 +66,7 @@ fn from_engine(engine: Engine, arguments: &args::Plan, settings: &Settings) -> R
         PlanOutput::Json => PlanFormat::Json,
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
-    Ok(rendered(&plans, failed, format))
+    Ok(rendered(&plans, failed, loaded.findings, format))
 }
 
 fn ask(arguments: &args::Plan, admin: SocketAddr) -> Result<PlanAnswer> {

@@ -14,7 +14,9 @@ use mcdns_core::{
     plan::{GuardOptions, ManagerId, WantedName},
     records::{EmptyLevels, Engine},
 };
-use mcdns_publish::{Destination, EngineView, Leadership, Publishing, ReportChanges, Timing, WantedSource, ZoneReport};
+use mcdns_publish::{
+    Destination, EngineView, Leadership, Publishing, ReportChanges, RoutedName, Timing, WantedSource, ZoneReport,
+};
 use tokio::sync::watch;
 
 use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, plural, sleep_until};
@@ -171,6 +173,11 @@ impl WantedSource for DesiredNames {
         let (apex, owners, levels) = (apex.clone(), owners.clone(), self.1);
         self.0.blocking_view(move |state| EngineView(state.engine(), levels).some(&apex, &owners))?
     }
+
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let (apex, owners, levels) = (apex.clone(), owners.cloned(), self.1);
+        self.0.blocking_view(move |state| EngineView(state.engine(), levels).routed(&apex, owners.as_ref()))?
+    }
 }
 
 /// Findings about the published zones, each about the zone's Domain.
@@ -197,16 +204,22 @@ fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
             findings.push(about(report, Finding::new(FindingCode::PublishHeld, message).help(help)));
         }
         let quarantined = report.quarantined.iter().map(|one| (&one.owner, one.words.clone()));
-        let skipped = report.skipped.iter().map(|one| (&one.owner, one.why.to_string()));
-        let left_out: Vec<(&OwnerName, String)> = quarantined.chain(skipped).collect();
-        if let Some((name, why)) = left_out.first() {
+        let skipped = |is_occluded| {
+            let matching = report.skipped.iter().filter(move |one| one.why.is_occluded() == is_occluded);
+            matching.map(|one| (&one.owner, one.why.to_string()))
+        };
+        for (code, left_out) in [
+            (FindingCode::NotPublished, quarantined.chain(skipped(false)).collect::<Vec<_>>()),
+            (FindingCode::ZoneOccluded, skipped(true).collect()),
+        ] {
+            let Some((name, why)) = left_out.first() else { continue };
             let more = match left_out.len() - 1 {
                 0 => String::new(),
                 more => format!(" (and {more} more)"),
             };
             let message = format!("{to}: {name} is skipped{more}: {why}");
             let help = "`mcdns plan` lists all of them; the conditions of their records say why";
-            findings.push(about(report, Finding::new(FindingCode::NotPublished, message).help(help)));
+            findings.push(about(report, Finding::new(code, message).help(help)));
         }
     }
     findings
