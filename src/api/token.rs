@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 pub const SERVICE_ACCOUNT_ANNOTATION: &str = "mcdns.io/service-account";
 /// Annotation of a Secret: when its token expires, RFC 3339.
 pub const EXPIRES_ANNOTATION: &str = "mcdns.io/expires";
+/// Value of [`EXPIRES_ANNOTATION`] for a token that does not expire. It is a time, so that earlier releases can read it.
+pub const NEVER_EXPIRES: &str = "9999-01-01T00:00:00Z";
 
 /// Shortest lifetime that the `TokenRequest` API accepts, in seconds.
 const SHORTEST_LIFE: i64 = 600;
@@ -34,6 +36,25 @@ pub struct MemberToken {
     says_expires: Option<Timestamp>,
 }
 
+/// How long a token is valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Validity {
+    /// When it expires.
+    pub expires: Timestamp,
+    /// Its whole lifetime in seconds; a day if the token does not say.
+    pub lifetime: i64,
+}
+
+impl Validity {
+    /// Reads any Secret with a token, also one that mcdns does not renew. `None` if the token is not known to expire.
+    pub fn of_secret(secret: &Value) -> Option<Self> {
+        let (issued, says_expires) = times_of(secret);
+        let expires = expiry(secret, issued, says_expires).filter(|end| NEVER_EXPIRES.parse().ok() != Some(*end))?;
+        Some(Self { expires, lifetime: lifetime(issued, expires) })
+    }
+}
+
 /// A token that a member has issued.
 pub struct IssuedToken {
     token: String,
@@ -53,14 +74,8 @@ impl MemberToken {
         let Some(account) = account else { return Ok(None) };
         let parts = account.split_once('/').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
         let (account_namespace, account_name) = parts.ok_or(SERVICE_ACCOUNT_ANNOTATION)?;
-        let claims = secret["data"]["token"].as_str().and_then(|text| BASE64.decode(text.as_bytes()).ok());
-        let claims = claims.as_deref().and_then(claims_of).unwrap_or(Value::Null);
-        let claim = |name: &str| claims[name].as_i64().and_then(|seconds| Timestamp::from_second(seconds).ok());
-        let (issued, says_expires) = (claim("iat"), claim("exp"));
-        let written = annotations[EXPIRES_ANNOTATION].as_str().and_then(|text| text.parse().ok());
-        // An annotation from before the token was issued is about another one, which a person has replaced.
-        let written = written.filter(|written| says_expires.is_none() || issued.is_none_or(|issued| *written > issued));
-        let expires = says_expires.into_iter().chain(written).min().ok_or(EXPIRES_ANNOTATION)?;
+        let (issued, says_expires) = times_of(secret);
+        let expires = expiry(secret, issued, says_expires).ok_or(EXPIRES_ANNOTATION)?;
         Ok(Some(Self {
             account_namespace: account_namespace.to_owned(),
             account_name: account_name.to_owned(),
@@ -72,19 +87,18 @@ impl MemberToken {
 
     /// Lifetime in seconds, as far as it is known.
     fn life(&self) -> i64 {
-        let known = self.issued.map(|issued| self.expires.as_second().saturating_sub(issued.as_second()));
-        known.unwrap_or(USUAL_LIFE)
+        lifetime(self.issued, self.expires)
     }
 
-    /// When the holder of the lease should replace it: when two fifths of its lifetime are over, which is before half,
-    /// with room for a few failures.
+    /// When the leader should replace it: after a tenth of its lifetime. The rest is how long the member may be
+    /// unreachable without having to join again.
     pub fn due(&self) -> Timestamp {
-        self.before_end(self.life() * 3 / 5)
+        self.before_end(self.life() * 9 / 10)
     }
 
-    /// When somebody should have replaced it: when half of its lifetime is over.
+    /// When it should have been replaced: after a fifth of its lifetime.
     pub fn overdue(&self) -> Timestamp {
-        self.before_end(self.life() / 2)
+        self.before_end(self.life() * 4 / 5)
     }
 
     /// Whether it is certain that the member refuses it.
@@ -134,6 +148,26 @@ impl IssuedToken {
     }
 }
 
+/// When the token in a Secret was issued and when it expires, according to its claims.
+fn times_of(secret: &Value) -> (Option<Timestamp>, Option<Timestamp>) {
+    let claims = secret["data"]["token"].as_str().and_then(|text| BASE64.decode(text.as_bytes()).ok());
+    let claims = claims.as_deref().and_then(claims_of).unwrap_or(Value::Null);
+    let claim = |name: &str| claims[name].as_i64().and_then(|seconds| Timestamp::from_second(seconds).ok());
+    (claim("iat"), claim("exp"))
+}
+
+/// The earlier of the token's own expiry and that in the annotation.
+fn expiry(secret: &Value, issued: Option<Timestamp>, says_expires: Option<Timestamp>) -> Option<Timestamp> {
+    let written = secret["metadata"]["annotations"][EXPIRES_ANNOTATION].as_str().and_then(|text| text.parse().ok());
+    // An annotation from before the token was issued is about another one, which a person has replaced.
+    let written = written.filter(|written| says_expires.is_none() || issued.is_none_or(|issued| *written > issued));
+    says_expires.into_iter().chain(written).min()
+}
+
+fn lifetime(issued: Option<Timestamp>, expires: Timestamp) -> i64 {
+    issued.map_or(USUAL_LIFE, |issued| expires.as_second().saturating_sub(issued.as_second()))
+}
+
 /// The claims of a JSON web token (RFC 7519). Only their times are used.
 fn claims_of(token: &[u8]) -> Option<Value> {
     let payload = token.split(|byte| *byte == b'.').nth(1)?;
@@ -165,10 +199,26 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_due_before_half_of_its_life() {
+    fn a_token_is_due_after_a_tenth_of_its_life() {
         let token = token(&secret(&annotations("1970-01-02T00:00:00Z"), Some(&json!({"iat": 0, "exp": 86_400}))));
-        assert_eq!((token.due(), token.overdue()), (second(34_560), second(43_200)));
+        assert_eq!((token.due(), token.overdue()), (second(8_640), second(17_280)));
         assert_eq!(token.request()["spec"]["expirationSeconds"], 86_400);
+    }
+
+    #[test]
+    fn a_token_that_does_not_expire_is_never_due_and_has_no_validity() {
+        let permanent = secret(&annotations(NEVER_EXPIRES), Some(&json!({"sub": "c1-host"})));
+        assert!(token(&permanent).due() > "9998-01-01T00:00:00Z".parse().expect("a time"));
+        assert_eq!(Validity::of_secret(&permanent), None);
+        assert_eq!(Validity::of_secret(&secret(&json!({}), Some(&json!({"sub": "c1-host"})))), None);
+    }
+
+    #[test]
+    fn an_expiring_token_has_a_validity_whoever_wrote_it() {
+        for annotations in [json!({}), annotations(NEVER_EXPIRES)] {
+            let validity = Validity::of_secret(&secret(&annotations, Some(&json!({"iat": 60, "exp": 3_660}))));
+            assert_eq!(validity, Some(Validity { expires: second(3_660), lifetime: 3_600 }));
+        }
     }
 
     #[test]
@@ -190,7 +240,7 @@ mod tests {
     #[test]
     fn a_token_that_says_nothing_is_judged_by_the_annotation() {
         let opaque = token(&secret(&annotations("1970-01-03T00:00:00Z"), None));
-        assert_eq!(opaque.due(), second(2 * 86_400 - 86_400 * 3 / 5));
+        assert_eq!(opaque.due(), second(2 * 86_400 - 86_400 * 9 / 10));
         assert_eq!(MemberToken::of_secret(&secret(&annotations("tomorrow"), None)), Err(EXPIRES_ANNOTATION));
     }
 

@@ -1,4 +1,4 @@
-//! Renews the tokens for members before half of their lifetime is over.
+//! Renews the tokens for members after a tenth of their lifetime.
 //!
 //! The holder of the lease uses the current token to request the next one from the member, and replaces the old one. The
 //! watch of the Secret builds a new client from it. While that cannot be done, replicas go on with tokens of their own
