@@ -6,11 +6,11 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use kube::{
-    Client, Config,
-    config::{KubeConfigOptions, Kubeconfig},
+use kube::{Client, Config, config::Kubeconfig};
+use mcdns_sources::kubernetes::{
+    client_of,
+    kubeconfig::{config, read},
 };
-use mcdns_sources::kubernetes::client_of;
 
 use crate::{args::Host, settings::Settings};
 
@@ -20,10 +20,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Reads the named kubeconfig, else the one that kubectl would use. `instead` is added to the help if there is none.
 pub(super) fn kubeconfig(named: Option<&Path>, instead: &str) -> Result<Kubeconfig> {
     match named {
-        Some(path) => {
-            Kubeconfig::read_from(path).with_context(|| format!("the kubeconfig {} cannot be read", path.display()))
-        }
-        None => Kubeconfig::read().with_context(|| {
+        Some(path) => read(named).with_context(|| format!("the kubeconfig {} cannot be read", path.display())),
+        None => read(None).with_context(|| {
             format!(
                 "no kubeconfig can be read\n  help: name one with --kubeconfig FILE, or set KUBECONFIG as for \
                  kubectl{instead}"
@@ -45,9 +43,8 @@ pub(super) fn context<'k>(kubeconfig: &'k Kubeconfig, named: Option<&'k str>, fl
 }
 
 /// A client for a context.
-pub(super) async fn client(kubeconfig: &Kubeconfig, context: &str) -> Result<Client> {
-    let options = KubeConfigOptions { context: Some(context.to_owned()), ..KubeConfigOptions::default() };
-    let config = Config::from_custom_kubeconfig(kubeconfig.clone(), &options).await;
+pub(super) fn client(kubeconfig: &Kubeconfig, context: &str) -> Result<Client> {
+    let config = config(kubeconfig, Some(context));
     let mut config = config.with_context(|| format!("context `{context}` of the kubeconfig cannot be used"))?;
     config.read_timeout = Some(PATIENCE);
     client_of(config).with_context(|| format!("cannot create a client for context `{context}`"))
@@ -55,10 +52,11 @@ pub(super) async fn client(kubeconfig: &Kubeconfig, context: &str) -> Result<Cli
 
 /// A client for the host: by flags, by the kubeconfig as kubectl finds it, or as the Pod this runs in. `instead` as in
 /// [`kubeconfig`].
+#[expect(clippy::unused_async, reason = "a client can only be created inside a runtime")]
 pub(super) async fn host(host: &Host, instead: &str) -> Result<Client> {
     let in_pod = || std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
     match kubeconfig(host.kubeconfig.as_deref(), instead) {
-        Ok(found) => client(&found, context(&found, host.context.as_deref(), "--context")?).await,
+        Ok(found) => client(&found, context(&found, host.context.as_deref(), "--context")?),
         Err(error) if host.kubeconfig.is_some() || host.context.is_some() || !in_pod() => Err(error),
         Err(_) => {
             let config = Config::incluster().context("the ServiceAccount of this Pod cannot be used")?;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use http::Request;
 use kube::{Client, Config, config::AuthInfo};
+use mcdns_core::proxy;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -71,8 +72,11 @@ fn client(request: &JoinRequest, token: &Token) -> Result<Client, String> {
     if let Some(authority) = &endpoint.authority {
         config.root_cert = Some(certificates(authority)?);
     }
-    if let Some(proxy) = &endpoint.proxy {
-        config.proxy_url = Some(proxy.parse().map_err(|error| format!("{proxy}: {error}"))?);
+    let url = &config.cluster_url;
+    let (scheme, host) = (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default());
+    let from_environment = || proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok());
+    if let Some(proxy) = endpoint.proxy.clone().or_else(|| from_environment().map(|proxy| proxy.url)) {
+        config.proxy_url = Some(proxy.parse().map_err(|error| format!("the proxy URL is not valid: {error}"))?);
     }
     config.auth_info = AuthInfo { token: Some(token.secret.clone().into()), ..AuthInfo::default() };
     config.read_timeout = Some(Duration::from_secs(10));

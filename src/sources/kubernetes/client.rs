@@ -5,13 +5,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kube::{
-    Client, Config,
-    client::AuthError,
-    config::{KubeConfigOptions, Kubeconfig},
-};
+use kube::{Client, Config, client::AuthError};
 use mcdns_core::check::said;
 use thiserror::Error;
+
+use super::{
+    kubeconfig::{config as config_of, read},
+    proxy,
+};
 
 /// The next step where no host cluster was found.
 const DIRECTORY_OR_HOST: &str =
@@ -94,15 +95,13 @@ pub enum ClientError {
 ///
 /// [`ClientError`] if the configuration is missing or wrong.
 pub async fn host_client(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Client, ClientError> {
-    let options = KubeConfigOptions { context: context.map(str::to_owned), ..KubeConfigOptions::default() };
+    let load = || config_of(&read(kubeconfig)?, context);
     let mut config = if let Some(path) = kubeconfig {
-        let of = |source| ClientError::Kubeconfig { path: path.to_owned(), source: Box::new(source) };
-        let read = Kubeconfig::read_from(path).map_err(of)?;
-        Config::from_custom_kubeconfig(read, &options).await.map_err(of)?
+        load().map_err(|source| ClientError::Kubeconfig { path: path.to_owned(), source: Box::new(source) })?
     } else if context.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
         Config::incluster().map_err(|source| ClientError::InCluster { source: Box::new(source) })?
     } else {
-        Config::from_kubeconfig(&options).await.map_err(|source| match context {
+        load().map_err(|source| match context {
             Some(context) => ClientError::Context { context: context.to_owned(), source: Box::new(source) },
             None => ClientError::Default { source: Box::new(source) },
         })?
@@ -113,13 +112,17 @@ pub async fn host_client(kubeconfig: Option<&Path>, context: Option<&str>) -> Re
     client_of(config)
 }
 
-/// The client of a cluster. A program that the kubeconfig names for credentials runs now.
+/// The client of a cluster. A program that the kubeconfig names for credentials runs now. `HTTPS_PROXY` and `NO_PROXY`
+/// apply unless `config` has a proxy.
 ///
 /// # Errors
 ///
 /// [`ClientError`] if that program gives none, or if the configuration is wrong.
-pub fn client_of(config: Config) -> Result<Client, ClientError> {
+pub fn client_of(mut config: Config) -> Result<Client, ClientError> {
     let server = config.cluster_url.to_string();
+    if let Err(why) = proxy::add_from_environment(&mut config) {
+        return Err(ClientError::Unusable { server, source: Box::new(kube::Error::Service(why.into())) });
+    }
     let program = config.auth_info.exec.as_ref().and_then(|exec| exec.command.clone()).unwrap_or_default();
     Client::try_from(config).map_err(|error| match error {
         kube::Error::Auth(AuthError::AuthExecStart(source)) => ClientError::NoProgram { program, source },

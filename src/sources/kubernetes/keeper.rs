@@ -3,7 +3,7 @@
 //! ```text
 //!   KubeFedCluster ──┐
 //!   Secret ──────────┴──► changed? ──► new client ──► watches and probes
-//!     └─ half of the token's life is over ──► TokenRequest ──► a token that only this replica has
+//!     └─ a fifth of the token's life is over ──► TokenRequest ──► a token that only this replica has
 //! ```
 //!
 //! The holder of the lease replaces the tokens in Secrets before that. Where it cannot, because the host is down for
@@ -17,13 +17,17 @@ use std::{
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
-use mcdns_api::{MemberToken, token::IssuedToken};
+use mcdns_api::{
+    MemberToken,
+    token::{IssuedToken, Validity},
+};
 use mcdns_backoff::Backoff;
 use mcdns_core::model::ClusterName;
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
 
 use super::{
+    MemberClient,
     ask::{self, Form},
     desk::{Message, Sender},
     fault::Fault,
@@ -142,10 +146,15 @@ impl Keeper {
         let read = self.read(name).await.map(|secret| self.secret = Some((name.clone(), secret)));
         // One that cannot be read now, for whatever reason, is used as it was.
         if let Some((_, secret)) = self.secret.clone().filter(|(known, _)| known == name) {
+            let validity = Validity::of_secret(&secret);
             let secret = self.with_valid_token(reach, secret).await;
             // A token that the member refuses for certain is no reason to give up its client, which may have a better one.
             if self.reach.as_ref() != Some(reach) || !has_run_out(&secret) {
-                self.connect(reach, secret).await?;
+                self.connect(reach, secret)?;
+            }
+            let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
+            if let Some(member) = clients.get_mut(&self.name) {
+                member.validity = validity;
             }
         }
         read
@@ -173,9 +182,9 @@ impl Keeper {
     }
 
     /// Makes a client, unless the current one was made from the same.
-    async fn connect(&mut self, reach: &Reach, secret: Value) -> Result<(), Trouble> {
+    fn connect(&mut self, reach: &Reach, secret: Value) -> Result<(), Trouble> {
         let secret: Secret = serde_json::from_value(secret).map_err(|_| not_a_secret())?;
-        let plan = member_client::plan(reach, &secret, &self.common.namespace).await.map_err(Trouble::Wrong)?;
+        let plan = member_client::plan(reach, &secret, &self.common.namespace).map_err(Trouble::Wrong)?;
         self.reach = Some(reach.clone());
         if self.digest == Some(plan.digest) {
             return Ok(());
@@ -185,7 +194,8 @@ impl Keeper {
             access.client = connect(&self.name).ok_or_else(|| Trouble::Wrong("nobody knows it".to_owned()))?;
         }
         let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
-        clients.insert(Arc::clone(&self.name), (access.client.clone(), reach.secret_ref.name.clone()));
+        let (client, secret) = (access.client.clone(), reach.secret_ref.name.clone());
+        clients.insert(Arc::clone(&self.name), MemberClient { client, secret, validity: None });
         drop(clients);
         if self.digest.replace(access.digest).is_some() {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");

@@ -13,11 +13,12 @@ use http::Uri;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::{
     Client, Config,
-    config::{AuthInfo, KubeConfigOptions, Kubeconfig},
+    config::{AuthInfo, Kubeconfig},
 };
 use mcdns_api::has_valid_port;
+use mcdns_core::text;
 
-use super::{member_spec::Reach, tls};
+use super::{kubeconfig, member_spec::Reach, proxy, tls};
 
 /// Time limit for connecting, including TLS. A member that takes longer is not reached by its probes (3 s) either.
 pub(super) const CONNECT_TIME: Duration = Duration::from_secs(3);
@@ -50,32 +51,28 @@ pub(super) fn make(plan: Plan) -> Result<Access, String> {
 }
 
 /// Works out how to reach a member; the error says what to correct.
-pub(super) async fn plan(reach: &Reach, secret: &Secret, namespace: &str) -> Result<Plan, String> {
+pub(super) fn plan(reach: &Reach, secret: &Secret, namespace: &str) -> Result<Plan, String> {
     let name = &reach.secret_ref.name;
     let data = secret.data.as_ref();
     let value = |key: &str| data.and_then(|data| data.get(key)).map(|ByteString(octets)| octets.as_slice());
     let unchecked = tls::Unchecked::read(reach.disabled_tls_validations.as_deref().unwrap_or_default())?;
     let mut config = if let Some(token) = value("token") {
-        let token = std::str::from_utf8(token)
-            .map_err(|_| format!("`token` in Secret {namespace}/{name} is not valid UTF-8"))?;
+        let token = text::decode(token).map_err(|error| format!("`token` in Secret {namespace}/{name}: {error}"))?;
         let mut config = Config::new(endpoint(&reach.api_endpoint)?);
         config.auth_info = AuthInfo { token: Some(token.trim().to_owned().into()), ..AuthInfo::default() };
         config.root_cert = authorities(reach.ca_bundle.as_deref(), value("ca.crt"))?;
         config
-    } else if let Some(text) = KUBECONFIG_KEYS.iter().find_map(|key| value(key)) {
-        let text = std::str::from_utf8(text)
-            .map_err(|_| format!("the kubeconfig in Secret {namespace}/{name} is not valid UTF-8"))?;
-        of_kubeconfig(text).await.map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
+    } else if let Some(bytes) = KUBECONFIG_KEYS.iter().find_map(|key| value(key)) {
+        let text =
+            text::decode(bytes).map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}"))?;
+        of_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
     } else {
         return Err(format!("Secret {namespace}/{name} has no `token`; join the cluster again with `mcdns join`"));
     };
-    if let Some(proxy) = reach.proxy_url.as_deref().filter(|proxy| !proxy.is_empty()) {
-        let proxy: Uri = proxy.parse().map_err(|_| "spec.proxyURL is not a URL".to_owned())?;
-        if !matches!(proxy.scheme_str(), Some("http" | "https" | "socks5")) {
-            return Err("spec.proxyURL must begin with http://, https:// or socks5://".to_owned());
-        }
-        config.proxy_url = Some(proxy);
+    if let Some(url) = reach.proxy_url.as_deref().filter(|url| !url.is_empty()) {
+        config.proxy_url = Some(proxy::parse("spec.proxyURL", url)?);
     }
+    proxy::add_from_environment(&mut config)?;
     config.connect_timeout = Some(CONNECT_TIME);
     // Watches and probes wait and retry by themselves.
     config.default_retry = false;
@@ -129,7 +126,7 @@ fn authorities(bundle: Option<&str>, of_secret: Option<&[u8]>) -> Result<Option<
 }
 
 /// Reads a kubeconfig written by somebody who may write Secrets, who need not be the operator of mcdns.
-async fn of_kubeconfig(text: &str) -> Result<Config, String> {
+fn of_kubeconfig(text: &str) -> Result<Config, String> {
     // The parser's error message may quote what it read, which is secret.
     let config = Kubeconfig::from_yaml(text).map_err(|_| "is not a valid kubeconfig".to_owned())?;
     for user in config.auth_infos.iter().filter_map(|user| user.auth_info.as_ref()) {
@@ -151,7 +148,7 @@ async fn of_kubeconfig(text: &str) -> Result<Config, String> {
                 .to_owned());
         }
     }
-    let config = Config::from_custom_kubeconfig(config, &KubeConfigOptions::default()).await;
+    let config = kubeconfig::config(&config, None);
     let config = config.map_err(|_| "has no usable context, cluster or user".to_owned())?;
     if config.cluster_url.scheme_str() == Some("http") {
         return Err("has a server with http://, which would send the token in the clear".to_owned());
@@ -177,12 +174,12 @@ mod tests {
         result.err().expect("it is refused")
     }
 
-    #[tokio::test]
-    async fn a_token_and_an_address_suffice() {
+    #[test]
+    fn a_token_and_an_address_suffice() {
         for address in
             ["https://a.example:6443", "a.example:6443", "a.example", "192.0.2.1", "https://[2001:db8::1]:6443"]
         {
-            let plan = plan(&reach(address), &secret(&[("token", "abc\n")]), "system").await;
+            let plan = plan(&reach(address), &secret(&[("token", "abc\n")]), "system");
             assert!(plan.is_ok(), "{address}: {:?}", plan.err());
         }
     }
@@ -202,21 +199,21 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn what_is_missing_is_named() {
-        assert!(why(plan(&reach("a"), &secret(&[]), "system").await).contains("no `token`"));
-        assert!(why(plan(&reach(""), &secret(&[("token", "x")]), "system").await).contains("spec.apiEndpoint"));
-        assert!(why(plan(&reach("http://a"), &secret(&[("token", "x")]), "system").await).contains("in the clear"));
+    #[test]
+    fn what_is_missing_is_named() {
+        assert!(why(plan(&reach("a"), &secret(&[]), "system")).contains("no `token`"));
+        assert!(why(plan(&reach(""), &secret(&[("token", "x")]), "system")).contains("spec.apiEndpoint"));
+        assert!(why(plan(&reach("http://a"), &secret(&[("token", "x")]), "system")).contains("in the clear"));
         let odd = Reach { ca_bundle: Some("%%%".to_owned()), ..reach("a") };
-        assert!(why(plan(&odd, &secret(&[("token", "x")]), "system").await).contains("base64"));
+        assert!(why(plan(&odd, &secret(&[("token", "x")]), "system")).contains("base64"));
         let empty = Reach { ca_bundle: Some("YWJj".to_owned()), ..reach("a") };
-        assert!(why(plan(&empty, &secret(&[("token", "x")]), "system").await).contains("no certificate"));
+        assert!(why(plan(&empty, &secret(&[("token", "x")]), "system")).contains("no certificate"));
         let proxy = Reach { proxy_url: Some("ftp://p".to_owned()), ..reach("a") };
-        assert!(why(plan(&proxy, &secret(&[("token", "x")]), "system").await).contains("spec.proxyURL"));
+        assert!(why(plan(&proxy, &secret(&[("token", "x")]), "system")).contains("spec.proxyURL"));
     }
 
-    #[tokio::test]
-    async fn a_kubeconfig_that_runs_or_reads_something_here_is_refused() {
+    #[test]
+    fn a_kubeconfig_that_runs_or_reads_something_here_is_refused() {
         let kubeconfig = |user: &str, cluster: &str| {
             format!(
                 "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{{name: c, context: {{cluster: c, user: u}}}}]\n\
@@ -225,9 +222,9 @@ mod tests {
         };
         let read = |user: &str, cluster: &str| {
             let secret = secret(&[("kubeconfig", &kubeconfig(user, cluster))]);
-            async move { plan(&Reach::default(), &secret, "system").await }
+            plan(&Reach::default(), &secret, "system")
         };
-        assert!(read("token: abc", "").await.is_ok());
+        assert!(read("token: abc", "").is_ok());
         for (user, cluster) in [
             ("exec: {apiVersion: client.authentication.k8s.io/v1, command: sh}", ""),
             ("auth-provider: {name: gcp, config: {}}", ""),
@@ -235,17 +232,27 @@ mod tests {
             ("client-certificate: /a, client-key: /b", ""),
             ("token: abc", ", certificate-authority: /etc/passwd"),
         ] {
-            assert!(why(read(user, cluster).await).contains("refused"), "{user} {cluster}");
+            assert!(why(read(user, cluster)).contains("refused"), "{user} {cluster}");
         }
     }
 
-    #[tokio::test]
-    async fn a_new_token_is_another_client_and_the_same_server() {
-        let one = plan(&reach("a"), &secret(&[("token", "x")]), "system").await.expect("a plan");
-        let other = plan(&reach("a"), &secret(&[("token", "y")]), "system").await.expect("a plan");
+    #[test]
+    fn a_kubeconfig_in_utf16_is_read() {
+        let text = "\u{feff}{current-context: c, contexts: [{name: c, context: {cluster: c}}], \
+                    clusters: [{name: c, cluster: {server: 'https://a:6443'}}]}";
+        let bytes = ByteString(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
+        let secret = Secret { data: Some([("kubeconfig".to_owned(), bytes)].into()), ..Secret::default() };
+        let plan = plan(&Reach::default(), &secret, "system").expect("a plan");
+        assert_eq!(plan.config.cluster_url.port_u16(), Some(6443));
+    }
+
+    #[test]
+    fn a_new_token_is_another_client_and_the_same_server() {
+        let one = plan(&reach("a"), &secret(&[("token", "x")]), "system").expect("a plan");
+        let other = plan(&reach("a"), &secret(&[("token", "y")]), "system").expect("a plan");
         assert_ne!(one.digest, other.digest);
         assert_eq!(one.server, other.server);
-        let elsewhere = plan(&reach("b"), &secret(&[("token", "x")]), "system").await.expect("a plan");
+        let elsewhere = plan(&reach("b"), &secret(&[("token", "x")]), "system").expect("a plan");
         assert_ne!(one.server, elsewhere.server);
     }
 }

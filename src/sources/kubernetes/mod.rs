@@ -25,9 +25,11 @@ mod health;
 mod host_status;
 mod keeper;
 mod known;
+pub mod kubeconfig;
 mod member;
 mod member_client;
 mod member_spec;
+mod proxy;
 mod report;
 mod resource;
 mod standing;
@@ -43,7 +45,7 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::{StandingChange, StandingKind};
+use mcdns_api::{StandingChange, StandingKind, token::Validity};
 use mcdns_core::{
     check::Diagnostic,
     health::Verdict,
@@ -166,8 +168,16 @@ impl fmt::Debug for Kubernetes {
     }
 }
 
-/// The clients of members by name, each with the name of the Secret that it was made from.
-type Clients = Arc<RwLock<BTreeMap<ClusterName, (Client, String)>>>;
+/// The clients of members by name.
+type Clients = Arc<RwLock<BTreeMap<ClusterName, MemberClient>>>;
+
+struct MemberClient {
+    client: Client,
+    /// Name of the Secret that it was made from.
+    secret: String,
+    /// Validity of the token in that Secret, if it expires.
+    validity: Option<Validity>,
+}
 
 /// The running watches; dropping it ends them.
 #[derive(Debug)]
@@ -236,13 +246,19 @@ impl Handle {
     /// The client of a member, with its current credentials; `None` while its connection settings cannot be used.
     pub fn member_client(&self, cluster: &ClusterName) -> Option<Client> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
-        clients.get(cluster).map(|(client, _)| client.clone())
+        clients.get(cluster).map(|member| member.client.clone())
     }
 
     /// Every member that has a client, with the name of the Secret in the system namespace that it was made from.
     pub fn member_secrets(&self) -> Vec<(ClusterName, String)> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
-        clients.iter().map(|(name, (_, secret))| (name.clone(), secret.clone())).collect()
+        clients.iter().map(|(name, member)| (name.clone(), member.secret.clone())).collect()
+    }
+
+    /// The validity of the token in each member's Secret, if it expires. A replica that starts now depends on that token.
+    pub fn member_tokens(&self) -> Vec<(ClusterName, Validity)> {
+        let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
+        clients.iter().filter_map(|(name, member)| Some((name.clone(), member.validity?))).collect()
     }
 }
 

@@ -3,8 +3,19 @@
 
 use std::sync::Arc;
 
+use http::Uri;
+use hyper::rt::{Read, Write};
 use hyper_util::{
-    client::legacy::{Client as HttpClient, connect::HttpConnector},
+    client::{
+        legacy::{
+            Client as HttpClient,
+            connect::{
+                Connection, HttpConnector,
+                proxy::{SocksV5, Tunnel},
+            },
+        },
+        proxy::matcher::Matcher,
+    },
     rt::TokioExecutor,
 };
 use kube::{
@@ -12,14 +23,14 @@ use kube::{
     client::{Body, ClientBuilder, ConfigExt as _},
 };
 use rustls::{
-    CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
 };
-use tower::ServiceExt as _;
+use tower::{BoxError, Service, ServiceExt as _};
 
 use super::member_client::CONNECT_TIME;
 
@@ -68,9 +79,6 @@ pub(super) fn client(mut config: Config, unchecked: Unchecked) -> Result<Client,
     if !unchecked.name && !unchecked.validity {
         return Client::try_from(config).map_err(unusable);
     }
-    if config.proxy_url.is_some() {
-        return Err("with spec.proxyURL, spec.disabledTLSValidations can only be `*`".to_owned());
-    }
     let mut authorities = RootCertStore::empty();
     for certificate in config.root_cert.iter().flatten() {
         let added = authorities.add(CertificateDer::from(certificate.clone()));
@@ -85,12 +93,40 @@ pub(super) fn client(mut config: Config, unchecked: Unchecked) -> Result<Client,
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_connect_timeout(Some(CONNECT_TIME));
+    let client = match &config.proxy_url {
+        None => client_over(tcp, tls, &config),
+        Some(proxy) if proxy.scheme_str() == Some("socks5") => {
+            client_over(SocksV5::new(proxy.clone(), tcp), tls, &config)
+        }
+        Some(proxy) => {
+            let mut tunnel =
+                Tunnel::new(proxy.clone(), config.rustls_https_connector_with_connector(tcp).map_err(unusable)?);
+            // The matcher turns the credentials in the URL into a header.
+            let parsed = Matcher::builder().all(proxy.to_string()).build().intercept(&config.cluster_url);
+            if let Some(header) = parsed.and_then(|proxy| proxy.basic_auth().cloned()) {
+                tunnel = tunnel.with_auth(header);
+            }
+            client_over(tunnel, tls, &config)
+        }
+    };
+    client.map_err(unusable)
+}
+
+/// Makes a client that speaks TLS over the connections of `transport`.
+fn client_over<T>(transport: T, tls: ClientConfig, config: &Config) -> Result<Client, kube::Error>
+where
+    T: Service<Uri> + Clone + Send + Sync + 'static,
+    T::Response: Connection + Read + Write + Send + Unpin + 'static,
+    T::Future: Send + 'static,
+    T::Error: Into<BoxError>,
+{
     let connector = hyper_rustls::HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
-    let http: HttpClient<_, Body> = HttpClient::builder(TokioExecutor::new()).build(connector.wrap_connector(tcp));
-    let http = http.map_err(tower::BoxError::from);
+    let http: HttpClient<_, Body> =
+        HttpClient::builder(TokioExecutor::new()).build(connector.wrap_connector(transport));
+    let http = http.map_err(BoxError::from);
     let namespace = config.default_namespace.clone();
     let base = config.base_uri_layer();
-    Ok(match config.auth_layer().map_err(unusable)? {
+    Ok(match config.auth_layer()? {
         Some(auth) => ClientBuilder::new(http, namespace).with_layer(&auth).with_layer(&base).build(),
         None => ClientBuilder::new(http, namespace).with_layer(&base).build(),
     })
