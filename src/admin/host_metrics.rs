@@ -1,7 +1,7 @@
 //! Metrics about observing a host cluster and writing to it. Labels are clusters, kinds of objects and outcomes.
 
 use mcdns_control::{Leadership, WriterReport, writer};
-use mcdns_sources::kubernetes::{ClusterReport, Report};
+use mcdns_sources::kubernetes::{ClusterReport, Handle, Report};
 
 use super::families::{Buckets, Families};
 
@@ -12,6 +12,18 @@ pub fn collect_sources(report: &Report, now: i64, families: &mut Families) {
         collect_cluster(name, cluster, now, families);
     }
     families.gauge("mcdns_source_clusters", "Members that are observed").value(&[], count(report.members.len()));
+}
+
+/// Appends the expiry of the members' tokens.
+pub fn collect_tokens(handle: &Handle, families: &mut Families) {
+    for (cluster, validity) in handle.member_tokens() {
+        let mut gauge = |name: &str, help: &str, seconds: i64| {
+            families.gauge(name, help).value(&[("cluster", &cluster)], u64::try_from(seconds).unwrap_or_default());
+        };
+        let help = "When the token in a member's Secret expires, in Unix time";
+        gauge("mcdns_member_token_expiry_timestamp_seconds", help, validity.expires.as_second());
+        gauge("mcdns_member_token_lifetime_seconds", "Lifetime of the token in a member's Secret", validity.lifetime);
+    }
 }
 
 fn collect_cluster(name: &str, cluster: &ClusterReport, now: i64, families: &mut Families) {

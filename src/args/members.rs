@@ -63,6 +63,13 @@ pub struct Join {
     /// other tools [default: update objects from an earlier join of the same cluster, and fail on any others]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub error_on_existing: Option<bool>,
+    /// Use a token that never expires, from a Secret in the member, so that the member can be unreachable for any time
+    /// [default: the kind of token that the member has, else an expiring one]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub non_expiring_token: Option<bool>,
+    /// Invalidate all earlier tokens of the member by recreating its service account
+    #[arg(long)]
+    pub revoke_tokens: bool,
     /// Print what would be created, without contacting any cluster
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     #[arg(default_value_t = false, hide_default_value = true, hide_possible_values = true, action = ArgAction::Set)]
@@ -70,7 +77,7 @@ pub struct Join {
     /// With --dry-run: print the objects
     #[arg(short, long, value_name = "FORM", value_enum, requires = "dry_run")]
     pub output: Option<DryRunOutput>,
-    /// How long to wait until the member accepts its new token
+    /// How long to wait until the member issues and accepts its new token
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "30s")]
     pub timeout: Duration,
 }
@@ -205,7 +212,9 @@ Examples:
   mcdns join ohio-1 --host-cluster-context host --dry-run -o yaml
       Print the manifests without applying them
   mcdns join ohio-1 --host-cluster-context host --error-on-existing=false
-      Adopt objects created by kubefedctl or another tool";
+      Adopt objects created by kubefedctl or another tool
+  mcdns join ohio-1 --host-cluster-context host --revoke-tokens
+      Replace a leaked token";
 
 const UNJOIN_EXAMPLES: &str = "\
 Examples:

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use futures::future::BoxFuture;
-use mcdns_admin::host_metrics::{collect_sources, collect_writer};
+use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer};
 use mcdns_api::EndpointItem;
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
@@ -42,6 +42,8 @@ pub(super) async fn add(
     if !kubernetes.host_only.value {
         let members = Members { handle: source.handle().clone(), namespace: settings.system_namespace.value.clone() };
         let (reports, endpoints) = controller.start_writing(client, settings, KubernetesSource::ID, Arc::new(members));
+        let handle = source.handle().clone();
+        builder.admin.metrics.add(move |families| collect_tokens(&handle, families));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
         storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
     }

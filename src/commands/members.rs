@@ -4,10 +4,11 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use indicatif::ProgressBar;
+use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_control::{
     join::{
-        self, Clients, Existing, JoinOptions, JoinRequest, MemberEndpoint, MemberName, Planned, Token, host_objects,
-        member_objects,
+        self, Clients, Existing, JoinOptions, JoinRequest, MemberEndpoint, MemberName, Planned, Token, TokenOptions,
+        host_objects, member_objects, token_secret,
     },
     unjoin::{self, UnjoinRequest},
 };
@@ -36,7 +37,7 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
         output.say(&format!("warning: {warning}"));
     }
     if arguments.dry_run {
-        output.print(&planned(&request, arguments.output.is_some())?)?;
+        output.print(&planned(&request, arguments)?)?;
         return Ok(Outcome::Fine);
     }
     let existing = match arguments.error_on_existing {
@@ -45,11 +46,15 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
         None => Existing::Repeat,
     };
     let options = JoinOptions { existing, timeout: arguments.timeout };
+    let mut tokens = TokenOptions::default();
+    (tokens.non_expiring, tokens.revoke) = (arguments.non_expiring_token, arguments.revoke_tokens);
     let progress = output.progress("contacting both clusters");
     let joined = small_runtime()?.block_on(async {
-        let host = kube_clients::client(&kubeconfig, host_context).await?;
-        let member = kube_clients::client(&kubeconfig, member_context).await?;
-        let joined = join::join(&Clients { host, member }, &request, options, &mut steps(&progress, output)).await;
+        let host = kube_clients::client(&kubeconfig, host_context)?;
+        let member = kube_clients::client(&kubeconfig, member_context)?;
+        let joined =
+            join::join_with_token(&Clients { host, member }, &request, options, tokens, &mut steps(&progress, output))
+                .await;
         anyhow::Ok(joined?)
     });
     progress.finish_and_clear();
@@ -91,10 +96,12 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
             "{member} is cordoned, so it is excluded from DNS answers; to undo that: mcdns uncordon {member}"
         ));
     }
-    output.say(&format!(
-        "{} has joined: API server reachable, required permissions verified (token valid until {}; mcdns renews it)",
-        request.member, joined.expires
-    ));
+    let token = match joined.expires.as_str() {
+        NEVER_EXPIRES => "the token does not expire".to_owned(),
+        time => format!("token valid until {time}; mcdns renews it"),
+    };
+    output
+        .say(&format!("{} has joined: API server reachable, required permissions verified ({token})", request.member));
     Ok(Outcome::Fine)
 }
 
@@ -129,12 +136,8 @@ pub(super) fn unjoin(arguments: &Unjoin, settings: &Settings, output: Output) ->
     }
     let progress = output.progress("contacting both clusters");
     let unjoined = small_runtime()?.block_on(async {
-        let host = kube_clients::client(&kubeconfig, host_context).await?;
-        let member = match member_context {
-            Some(context) => Some(kube_clients::client(&kubeconfig, context).await),
-            None => None,
-        };
-        let member = match member {
+        let host = kube_clients::client(&kubeconfig, host_context)?;
+        let member = match member_context.map(|context| kube_clients::client(&kubeconfig, context)) {
             Some(Err(error)) if !arguments.force => return Err(error),
             other => other.and_then(Result::ok),
         };
@@ -181,10 +184,24 @@ fn steps(progress: &ProgressBar, output: Output) -> impl FnMut(String) + use<> {
 }
 
 /// What would be created: one line per object, or the objects themselves, each under a comment that names its cluster.
-fn planned(request: &JoinRequest, objects: bool) -> Result<String> {
-    let in_member = member_objects(request);
-    let in_host = host_objects(request, &Token::placeholder());
+fn planned(request: &JoinRequest, arguments: &Join) -> Result<String> {
+    let objects = arguments.output.is_some();
+    let (mut in_member, mut token) = (member_objects(request), Token::placeholder());
+    if arguments.non_expiring_token == Some(true) {
+        let secret = token_secret(request);
+        token = Token { secret: format!("<token from {secret} in the member>"), expires: NEVER_EXPIRES.to_owned() };
+        in_member.push(secret);
+    }
+    let in_host = host_objects(request, &token);
     let mut text = String::new();
+    if arguments.revoke_tokens {
+        let account = format!("ServiceAccount {}/{}", request.namespace, request.service_account());
+        text = if objects {
+            format!("# member: first delete {account}\n")
+        } else {
+            format!("member\tdelete\t{account}\n")
+        };
+    }
     let mut add = |place: &str, object: &Planned| {
         if objects {
             write!(text, "---\n# {place}: {object}\n{}", serde_saphyr::to_string(object.value())?)?;

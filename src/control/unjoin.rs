@@ -373,7 +373,12 @@ async fn others_in(member: &Client, namespace: &str) -> Result<Option<String>, k
 }
 
 /// Deletes an object; it is not an error if it does not exist.
-async fn delete(objects: &Api<DynamicObject>, place: Place, kind: &str, name: &str) -> Result<(), ControlError> {
+pub(crate) async fn delete(
+    objects: &Api<DynamicObject>,
+    place: Place,
+    kind: &str,
+    name: &str,
+) -> Result<(), ControlError> {
     match objects.delete(name, &DeleteParams::background()).await {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         other => other.map(|_| ()).map_err(ControlError::api(format!("delete {kind} {name}"), place)),

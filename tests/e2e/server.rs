@@ -165,6 +165,15 @@ impl ApiServer {
         format!("{signed}.{}", BASE64URL_NOPAD.encode(signature.as_ref()))
     }
 
+    /// Runs the controller that writes tokens into Secrets of service accounts, for as long as the result lives.
+    #[track_caller]
+    pub fn start_token_controller(&self, kubeconfig: &Path) -> Kept {
+        let mut command = Command::new(tools::KUBE_CONTROLLER_MANAGER.path());
+        command.env_clear().args(["--controllers=serviceaccount-token", "--leader-elect=false", "--secure-port=0"]);
+        command.arg("--service-account-private-key-file").arg(self.scratch.file("accounts.key"));
+        Kept::start(logged(command.arg("--kubeconfig").arg(kubeconfig), &self.scratch.file("controller.log")))
+    }
+
     /// Ends it at once.
     pub fn kill(&mut self) {
         self.process.kill();
@@ -207,8 +216,8 @@ impl ApiServer {
             &format!("--service-account-key-file={}", file("accounts.pub")),
             &format!("--service-account-signing-key-file={}", file("accounts.key")),
             &format!("--service-account-issuer={ISSUER}"),
-            // Room for the services of a large federation.
-            "--service-cluster-ip-range=10.0.0.0/12",
+            // The default of kubeadm, which the chart's examples assume.
+            "--service-cluster-ip-range=10.96.0.0/12",
             "--authorization-mode=RBAC",
             &format!("--token-auth-file={}", file("tokens.csv")),
             "--disable-admission-plugins=ServiceAccount",

@@ -3,25 +3,24 @@
 use std::collections::BTreeMap;
 
 use kube::{
-    Api,
+    Api, ResourceExt,
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
+use mcdns_api::token::{EXPIRES_ANNOTATION, NEVER_EXPIRES};
 use mcdns_core::records::CORDON_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{
-    Clients, ControlError, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token,
+    Clients, ControlError, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token, TokenOptions,
     objects::{
         self, AUTHORITY, CONNECTION, JOINED_SERVER_ANNOTATION, account_of, is_of_another_host, is_ours, namespaced,
     },
-    verify,
+    token, verify,
 };
 use crate::cordon;
 
 /// Field manager of everything that join writes.
 pub(crate) const MANAGER: &str = "mcdns-join";
-/// Requested token lifetime: a year. Servers may give less (EKS a day); mcdns renews it in time.
-const LIFE_SECONDS: i64 = 365 * 24 * 3600;
 
 /// Joins the member. `say` gets a short text for each step.
 ///
@@ -35,20 +34,41 @@ pub async fn join(
     options: JoinOptions,
     say: &mut dyn FnMut(String),
 ) -> Result<Joined, ControlError> {
+    join_with_token(clients, request, options, TokenOptions::default(), say).await
+}
+
+/// As [`join`], with a choice of token.
+///
+/// # Errors
+///
+/// As [`join`]; or the member does not issue a token, or does not delete its `ServiceAccount`, in time.
+pub async fn join_with_token(
+    clients: &Clients,
+    request: &JoinRequest,
+    options: JoinOptions,
+    tokens: TokenOptions,
+    say: &mut dyn FnMut(String),
+) -> Result<Joined, ControlError> {
     require_host(clients, request).await?;
     let host = objects::identity(&clients.host, Place::Host).await?;
-    let request = &with_known_names(clients, request).await?;
-    let found = look(clients, request, &host, options).await?;
-    for object in objects::member_objects(request) {
-        say(format!("{object} in the member"));
-        if object.kind() == "Namespace" {
-            create_namespace(&clients.member, &object).await?;
-        } else {
-            apply(&clients.member, Place::Member, &object.of_host(&host)).await?;
-        }
+    let (request, was_non_expiring) = &with_known_names(clients, request).await?;
+    let token_secret = tokens.non_expiring.unwrap_or(*was_non_expiring).then(|| objects::token_secret(request));
+    let mut in_member = objects::member_objects(request);
+    in_member.extend(token_secret.clone());
+    let found = look(clients, request, &in_member, &host, options).await?;
+    let mut revocation = None;
+    if tokens.revoke {
+        say("revoking all earlier tokens".to_owned());
+        revocation = Some(token::revoke(&clients.member, request, options.timeout).await?);
     }
+    let (deferred, in_member): (Vec<_>, Vec<_>) =
+        in_member.into_iter().partition(|object| tokens.revoke && object.kind() == "RoleBinding");
+    apply_in_member(&clients.member, in_member, &host, say).await?;
     say("a token of the ServiceAccount".to_owned());
-    let token = request_token(&clients.member, request).await?;
+    let token = match &token_secret {
+        Some(secret) => token::of_secret(&clients.member, secret, options.timeout).await?,
+        None => token::request(&clients.member, request).await?,
+    };
     for object in objects::host_objects(request, &token) {
         say(format!("{object} in the host"));
         if let Some(found) = found.as_ref().filter(|_| object.kind() == "KubeFedCluster") {
@@ -58,12 +78,46 @@ pub async fn join(
             forget_authority(&clients.host, &object, &applied).await?;
         }
     }
+    if token_secret.is_none() {
+        token::delete_secret(&clients.member, request).await?;
+    }
+    if let Some(revocation) = revocation {
+        say("waiting until the member rejects the earlier tokens".to_owned());
+        revocation.until_enforced().await;
+        apply_in_member(&clients.member, deferred, &host, say).await?;
+    }
     let excess = kubefedctl_binding(clients, request).await?;
     say("waiting for the member to accept its token".to_owned());
     let (unanswered, missing) = verify::verify(request, &token, options.timeout, say).await;
     let annotations = found.and_then(|found| found.metadata.annotations).unwrap_or_default();
     let is_cordoned = cordon::is_cordon(annotations.get(CORDON_ANNOTATION).map(String::as_str));
     Ok(Joined { expires: token.expires, unanswered, missing, excess, is_cordoned })
+}
+
+async fn apply_in_member(
+    member: &kube::Client,
+    objects: Vec<Planned>,
+    host: &str,
+    say: &mut dyn FnMut(String),
+) -> Result<(), ControlError> {
+    let mut account = None;
+    for object in objects {
+        say(format!("{object} in the member"));
+        let object = match object.kind() {
+            "Namespace" => {
+                create_namespace(member, &object).await?;
+                continue;
+            }
+            "Secret" => object.of_account(account.as_deref()),
+            _ => object,
+        }
+        .of_host(host);
+        let applied = apply(member, Place::Member, &object).await?;
+        if object.kind() == "ServiceAccount" {
+            account = applied.uid();
+        }
+    }
+    Ok(())
 }
 
 /// Fails unless the host can have members.
@@ -77,20 +131,22 @@ async fn require_host(clients: &Clients, request: &JoinRequest) -> Result<(), Co
 
 /// The request with the names that an earlier join of this member gave. They contain the name that the host had in the
 /// kubeconfig of whoever joined it, and under other names a second `ServiceAccount` would outlive the member.
-async fn with_known_names(clients: &Clients, request: &JoinRequest) -> Result<JoinRequest, ControlError> {
+/// Also returns whether the member has a non-expiring token.
+async fn with_known_names(clients: &Clients, request: &JoinRequest) -> Result<(JoinRequest, bool), ControlError> {
     let clusters = cordon::clusters(&clients.host, &request.namespace);
     let cluster = clusters.get_opt(request.member.as_str()).await;
     let cluster = cluster.map_err(ControlError::api(format!("read KubeFedCluster {}", request.member), Place::Host))?;
     let name = cluster.as_ref().and_then(|cluster| cluster.data["spec"]["secretRef"]["name"].as_str());
-    let Some(name) = name else { return Ok(request.clone()) };
+    let Some(name) = name else { return Ok((request.clone(), false)) };
     let secrets = namespaced(&clients.host, "v1", "Secret", &request.namespace);
     let secret = secrets.get_opt(name).await.map_err(ControlError::api(format!("read Secret {name}"), Place::Host))?;
-    let Some(secret) = secret.filter(is_ours) else { return Ok(request.clone()) };
+    let Some(secret) = secret.filter(is_ours) else { return Ok((request.clone(), false)) };
     let account = account_of(&secret).filter(|(namespace, _)| *namespace == request.namespace);
     let before = format!("{}-", request.member);
     let host = account.and_then(|(_, account)| account.strip_prefix(&before)).unwrap_or(&request.host);
     let secret_name = request.secret_name.clone().or_else(|| Some(name.to_owned()));
-    Ok(JoinRequest { host: host.to_owned(), secret_name, ..request.clone() })
+    let is_non_expiring = secret.annotations().get(EXPIRES_ANNOTATION).is_some_and(|time| time == NEVER_EXPIRES);
+    Ok((JoinRequest { host: host.to_owned(), secret_name, ..request.clone() }, is_non_expiring))
 }
 
 /// The binding by which kubefedctl has granted everything to the same `ServiceAccount`, if it is there.
@@ -106,11 +162,11 @@ async fn kubefedctl_binding(clients: &Clients, request: &JoinRequest) -> Result<
 async fn look(
     clients: &Clients,
     request: &JoinRequest,
+    in_member: &[Planned],
     host: &str,
     options: JoinOptions,
 ) -> Result<Option<DynamicObject>, ControlError> {
     // Read first, so that a wrong context is reported before half of the work is done.
-    let in_member = objects::member_objects(request);
     let in_host = objects::host_objects(request, &Token::placeholder());
     let placed = |place| move |object| (place, object);
     let all = in_host.iter().map(placed(Place::Host)).chain(in_member.iter().map(placed(Place::Member)));
@@ -251,24 +307,4 @@ async fn merge(client: &kube::Client, object: &Planned, change: Value) -> Result
     let patch = Patch::Merge(change);
     let patched = api(client, object).patch(object.name(), &PatchParams::default(), &patch).await;
     patched.map(|_| ()).map_err(ControlError::api(format!("update {object}"), Place::Host))
-}
-
-async fn request_token(client: &kube::Client, request: &JoinRequest) -> Result<Token, ControlError> {
-    let account = request.service_account();
-    let accounts = namespaced(client, "v1", "ServiceAccount", &request.namespace);
-    let wanted = json!({
-        "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {},
-        "spec": {"expirationSeconds": LIFE_SECONDS},
-    });
-    let given: Value = accounts.create_subresource("token", &account, &PostParams::default(), &wanted).await.map_err(
-        ControlError::api(format!("request a token of ServiceAccount {}/{account}", request.namespace), Place::Member),
-    )?;
-    let text = |field: &str| given["status"][field].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
-    match (text("token"), text("expirationTimestamp")) {
-        (Some(secret), Some(expires)) => Ok(Token { secret, expires }),
-        _ => Err(ControlError::Shape {
-            what: format!("the TokenRequest of ServiceAccount {}/{account}", request.namespace),
-            reason: "it has no token or no expiry time".to_owned(),
-        }),
-    }
 }

@@ -57,6 +57,11 @@ pub fn service_account_name(member: &MemberName, host: &str) -> String {
     valid(&format!("{member}-{host}"), LONGEST)
 }
 
+/// Name of the Secret in the member that holds the non-expiring token of a `ServiceAccount`.
+pub(super) fn token_secret_name(service_account: &str) -> String {
+    valid(&format!("mcdns-token.{service_account}"), LONGEST)
+}
+
 /// The text itself if it can be the name of an object.
 ///
 /// # Errors

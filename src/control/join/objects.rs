@@ -6,6 +6,7 @@
 //! | member | `ServiceAccount` `CLUSTER-HOST` | the identity of mcdns in the member |
 //! | member | `ClusterRole` and `ClusterRoleBinding` `mcdns:CLUSTER-HOST` | reading, and nothing else ([`READ`]) |
 //! | member | Role and `RoleBinding` `mcdns:CLUSTER-HOST` | lets it request a new token before the old one expires |
+//! | member | Secret `mcdns-token.CLUSTER-HOST` | on request: holds a token that does not expire |
 //! | host | Secret | the token, and the authority of the member |
 //! | host | KubeFedCluster | the member itself; last, since mcdns starts to observe it then |
 
@@ -17,7 +18,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::{ControlError, JoinRequest, Token};
+use super::{ControlError, JoinRequest, Token, token_secret_name};
 
 /// What mcdns reads in a member: API groups and resources, with `get`, `list` and `watch` on each.
 pub const READ: &[(&[&str], &[&str])] = &[
@@ -117,6 +118,16 @@ pub fn member_objects(request: &JoinRequest) -> Vec<Planned> {
     .into()
 }
 
+/// The Secret into which the member's token controller writes a token that does not expire.
+pub fn token_secret(request: &JoinRequest) -> Planned {
+    let account = request.service_account();
+    let mut metadata = metadata(request.member.as_str(), Some(&request.namespace), &token_secret_name(&account));
+    metadata["annotations"]["kubernetes.io/service-account.name"] = account.into();
+    Planned(
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "kubernetes.io/service-account-token"}),
+    )
+}
+
 /// The objects for the host, in order of creation.
 pub fn host_objects(request: &JoinRequest, token: &Token) -> Vec<Planned> {
     let namespace = Some(request.namespace.as_str());
@@ -210,6 +221,13 @@ impl Planned {
     /// The same object in a member, marked as made for the host with this [`identity`].
     pub(super) fn of_host(mut self, host: &str) -> Self {
         self.0["metadata"]["annotations"][HOST_ANNOTATION] = host.into();
+        self
+    }
+
+    /// The same token Secret, bound to the UID of its `ServiceAccount`. Without that, the token controller could take it
+    /// for a Secret of a deleted account of the same name.
+    pub(super) fn of_account(mut self, uid: Option<&str>) -> Self {
+        self.0["metadata"]["annotations"]["kubernetes.io/service-account.uid"] = uid.into();
         self
     }
 

@@ -1,0 +1,124 @@
+//! Obtains the token for a member, and revokes earlier ones.
+
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use kube::{Client, api::PostParams};
+use mcdns_api::token::NEVER_EXPIRES;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{
+    ControlError, JoinRequest, Place, Planned, Token,
+    apply::api,
+    objects::{self, is_ours, namespaced},
+};
+use crate::unjoin::delete;
+
+/// Requested token lifetime: a year. Servers may give less (EKS a day); mcdns renews it in time.
+const LIFE_SECONDS: i64 = 365 * 24 * 3600;
+/// How long an API server may still accept a revoked token: it caches authentications for 10 s.
+const AUTHENTICATION_CACHE: Duration = Duration::from_secs(15);
+/// Pause between two reads of an object that a controller is about to change.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// A revocation that the member's API servers may not enforce yet.
+pub(super) struct Revocation(Instant);
+
+impl Revocation {
+    /// Waits until no earlier token is accepted.
+    pub(super) async fn until_enforced(self) {
+        sleep_until(self.0 + AUTHENTICATION_CACHE).await;
+    }
+}
+
+/// Revokes every token of the `ServiceAccount` by deleting it: a token is bound to the account's UID.
+///
+/// The `RoleBinding` that allows `TokenRequest` goes first, and must not be created again before
+/// [`Revocation::until_enforced`]. Until then, an old token could obtain a token of the new account of the same name.
+pub(super) async fn revoke(
+    member: &Client,
+    request: &JoinRequest,
+    timeout: Duration,
+) -> Result<Revocation, ControlError> {
+    let objects = objects::member_objects(request);
+    for kind in ["RoleBinding", "ServiceAccount"] {
+        for object in objects.iter().filter(|object| object.kind() == kind) {
+            delete(&api(member, object), Place::Member, kind, object.name()).await?;
+            let reason = "it was deleted but still exists; remove its finalizers and run the command again";
+            wait_for(member, object, timeout, reason, |found| found.is_none().then_some(())).await?;
+        }
+    }
+    delete_secret(member, request).await?;
+    Ok(Revocation(Instant::now()))
+}
+
+/// Deletes the Secret with the non-expiring token, if join created one. That revokes the token.
+pub(super) async fn delete_secret(member: &Client, request: &JoinRequest) -> Result<(), ControlError> {
+    let secret = objects::token_secret(request);
+    let secrets = api(member, &secret);
+    let found = match secrets.get_opt(secret.name()).await {
+        // An operator who may not read Secrets has not joined with one.
+        Err(kube::Error::Api(status)) if status.code == 403 => None,
+        other => other.map_err(ControlError::api(format!("read {secret}"), Place::Member))?,
+    };
+    if found.is_some_and(|found| is_ours(&found)) {
+        delete(&secrets, Place::Member, "Secret", secret.name()).await?;
+    }
+    Ok(())
+}
+
+/// Waits until the member's token controller has written a token into the Secret.
+pub(super) async fn of_secret(member: &Client, secret: &Planned, timeout: Duration) -> Result<Token, ControlError> {
+    let token = |found: Option<&Value>| {
+        let token = BASE64.decode(found?["data"]["token"].as_str()?.as_bytes()).ok()?;
+        String::from_utf8(token).ok().filter(|token| !token.is_empty())
+    };
+    let reason = "the member wrote no token into it; check that kube-controller-manager runs its token controller, or \
+                  join with --non-expiring-token=false";
+    let secret = wait_for(member, secret, timeout, reason, token).await?;
+    Ok(Token { secret, expires: NEVER_EXPIRES.to_owned() })
+}
+
+/// Requests an expiring token.
+pub(super) async fn request(client: &Client, request: &JoinRequest) -> Result<Token, ControlError> {
+    let account = request.service_account();
+    let accounts = namespaced(client, "v1", "ServiceAccount", &request.namespace);
+    let wanted = json!({
+        "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {},
+        "spec": {"expirationSeconds": LIFE_SECONDS},
+    });
+    let given: Value = accounts.create_subresource("token", &account, &PostParams::default(), &wanted).await.map_err(
+        ControlError::api(format!("request a token of ServiceAccount {}/{account}", request.namespace), Place::Member),
+    )?;
+    let text = |field: &str| given["status"][field].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
+    match (text("token"), text("expirationTimestamp")) {
+        (Some(secret), Some(expires)) => Ok(Token { secret, expires }),
+        _ => Err(ControlError::Shape {
+            what: format!("the TokenRequest of ServiceAccount {}/{account}", request.namespace),
+            reason: "it has no token or no expiry time".to_owned(),
+        }),
+    }
+}
+
+/// Reads an object until `check` has a result; `reason` is the error if that takes longer than `timeout`.
+async fn wait_for<T>(
+    member: &Client,
+    object: &Planned,
+    timeout: Duration,
+    reason: &str,
+    check: impl Fn(Option<&Value>) -> Option<T>,
+) -> Result<T, ControlError> {
+    let deadline = Instant::now() + timeout;
+    loop {
+        let found = api(member, object).get_opt(object.name()).await;
+        let found = found.map_err(ControlError::api(format!("read {object}"), Place::Member))?;
+        if let Some(result) = check(found.as_ref().map(|found| &found.data)) {
+            return Ok(result);
+        }
+        if Instant::now() >= deadline {
+            return Err(ControlError::Shape { what: format!("{object} in the member"), reason: reason.to_owned() });
+        }
+        sleep(PAUSE).await;
+    }
+}
