@@ -151,6 +151,7 @@ enum Verb<'a> {
     Create,
     Update,
     Apply,
+    DryRunApply,
     Merge,
     Delete,
 }
@@ -184,6 +185,11 @@ impl Host {
     /// Server-side apply, taking over fields that others have.
     pub(crate) async fn apply(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
         self.ask(Verb::Apply, place, Some(body), limit).await
+    }
+
+    /// Checks a server-side apply without storing anything.
+    pub(crate) async fn dry_run(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
+        self.ask(Verb::DryRunApply, place, Some(body), limit).await
     }
 
     /// JSON merge patch (RFC 7396).
@@ -254,8 +260,13 @@ impl Verb<'_> {
             }
             Self::Create => (Method::POST, format!("?fieldManager={MANAGER}"), Some("application/json")),
             Self::Update => (Method::PUT, format!("?fieldManager={MANAGER}"), Some("application/json")),
-            Self::Apply => {
-                (Method::PATCH, format!("?fieldManager={MANAGER}&force=true"), Some("application/apply-patch+yaml"))
+            Self::Apply | Self::DryRunApply => {
+                let dry_run = if matches!(self, Self::DryRunApply) { "&dryRun=All" } else { "" };
+                (
+                    Method::PATCH,
+                    format!("?fieldManager={MANAGER}&force=true{dry_run}"),
+                    Some("application/apply-patch+yaml"),
+                )
             }
             Self::Merge => (Method::PATCH, format!("?fieldManager={MANAGER}"), Some("application/merge-patch+json")),
             Self::Delete => (Method::DELETE, String::new(), Some("application/json")),

@@ -319,7 +319,7 @@ async fn a_domain_says_that_it_is_served_what_is_held_and_that_nothing_is_any_mo
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_whose_domains_have_no_status_is_told_so_once_and_left_alone() {
+async fn a_host_whose_domains_have_no_status_is_told_so_once_and_left_alone_until_they_have() {
     let stage = Stage::new();
     stage.server.put(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
@@ -334,6 +334,9 @@ async fn a_host_whose_domains_have_no_status_is_told_so_once_and_left_alone() {
     let event = stage.until_event("KindMissing").await;
     assert_eq!(event["regarding"]["kind"], "Lease");
     assert_eq!(stage.server.writes("domains").len(), 1);
+    stage.server.repair();
+    stage.idle(Duration::from_secs(15)).await;
+    assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (DomainShared)"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -394,7 +397,7 @@ fn secret_ref() -> SecretRef {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_is_replaced_before_half_of_its_life_and_nothing_else_of_the_secret() {
+async fn a_token_is_replaced_after_a_tenth_of_its_life_and_nothing_else_of_the_secret() {
     let (host, member) = (ApiServer::new(), ApiServer::new());
     secret(&host, "2026-01-02T00:00:00Z");
     next_token(&member, "2026-01-03T00:00:00Z");
@@ -407,7 +410,7 @@ async fn a_token_is_replaced_before_half_of_its_life_and_nothing_else_of_the_sec
         async move { renew(&host, &member, &secret_ref(), true, now).await }
     };
     let early = renewed(at("2026-01-01T00:00:00Z")).await.expect("nothing to do");
-    assert_eq!(early, Renewal::NotDue(at("2026-01-01T09:36:00Z")));
+    assert_eq!(early, Renewal::NotDue(at("2026-01-01T02:24:00Z")));
     let done = renewed(at("2026-01-01T10:00:00Z")).await.expect("a new token");
     assert_eq!(done, Renewal::Renewed(at("2026-01-03T00:00:00Z")));
     let secret = host.get(SECRET).expect("the Secret");

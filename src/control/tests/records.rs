@@ -193,7 +193,13 @@ async fn what_a_crd_does_not_declare_is_left_out_until_it_does() {
     assert_eq!(stage.server.writes("").len(), 2 + 4 + 2, "and two Events");
 
     stage.server.declare("conditions", true);
-    stage.server.until("the conditions are written", |server| conditions(server) == [true, true]).await;
+    stage.idle(Duration::from_secs(15)).await;
+    assert_eq!(conditions(&stage.server), [true, true]);
+    stage.server.declare("ownerReferences", true);
+    stage.idle(Duration::from_secs(15)).await;
+    let requests = stage.server.requests().len();
+    stage.idle(Duration::from_mins(10)).await;
+    assert_eq!(stage.server.requests().len(), requests, "current CRDs are not probed");
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 //! The annotation is merged and not applied, as the object belongs to somebody else. Serials never go back: the merge
 //! names the version that it was made from, and if another replica has written a newer serial by then, ours is dropped
 //! and counting continues from the newer one. KubeFed's own Domain has no status; on a host with that CRD, conditions
-//! are not written. This is reported once, and checked again with everything else.
+//! are not written. This is reported once, and probed until the CRD is replaced.
 
 use std::{cmp::Ordering, time::Duration};
 
@@ -50,7 +50,10 @@ async fn reconcile_status(shared: &Shared, domain: &NamespacedName) -> End {
     let key = StandingKey { kind: StandingKind::DomainStatus, ..annotation_key(domain) };
     {
         let state = shared.state();
-        let is_gone = state.ledger.is_complete(key.kind) && state.ledger.standing(&key).is_none();
+        // The ledger forgets the status of a Domain whose CRD has none, but not the Domain itself.
+        let is_unknown = |key| state.ledger.standing(key).is_none();
+        let object = annotation_key(domain);
+        let is_gone = state.ledger.is_complete(key.kind) && is_unknown(&key) && is_unknown(&object);
         let is_closed = state.no_domain_status.is_some_and(|until| Instant::now() < until);
         if is_gone || is_closed || !state.domains.contains_key(domain) {
             return End::Done(Duration::ZERO);
@@ -95,7 +98,8 @@ async fn without_status(shared: &Shared, domain: &NamespacedName) -> End {
     drop(state);
     if !was_known {
         let note = "the CRD of Domains has no status subresource, so their conditions are not written; install the \
-                    CRDs of mcdns, for example with its Helm chart. Answers are not affected";
+                    CRDs of mcdns: kubectl apply --server-side --force-conflicts --field-manager=mcdns-install \
+                    --filename deploy/crds. Answers are not affected";
         tracing::warn!("conditions of Domains are not written: their CRD has no status subresource");
         shared.recorder.tell(Notice {
             regarding: shared.lease(),

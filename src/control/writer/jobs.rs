@@ -197,7 +197,7 @@ impl Shared {
                     return Ok(Applied { end, written: Some((effect, before)) });
                 }
                 Err(ApiError::Undeclared { fields }) => {
-                    self.leave_out(key.kind, &fields);
+                    self.leave_out(key, &object, &fields);
                     refused = Some(ApiError::Undeclared { fields });
                 }
                 Err(error @ ApiError::Conflict { .. }) => {
@@ -273,10 +273,10 @@ impl Shared {
     }
 
     /// Leaves undeclared fields out of the objects of a kind from now on.
-    fn leave_out(&self, kind: StandingKind, fields: &[String]) {
-        let now = Instant::now();
+    fn leave_out(&self, key: &StandingKey, object: &Value, fields: &[String]) {
+        let (kind, now) = (key.kind, Instant::now());
         let mut state = self.state();
-        let is_new = |field: &&String| state.undeclared.add(kind, field, now + self.options.recheck);
+        let is_new = |field: &&String| state.undeclared.add(key, object, field, now + self.options.recheck);
         let news: Vec<&str> = fields.iter().filter(is_new).map(String::as_str).collect();
         drop(state);
         if !news.is_empty() {
@@ -288,7 +288,8 @@ impl Shared {
                 about: format!("{plural} {fields}").into(),
                 note: format!(
                     "{fields} is not written, because the CRD {plural}.{group} does not declare it; install the CRDs of mcdns: \
-                     kubectl apply --server-side --force-conflicts --filename deploy/crds. Answers are not affected"
+                     kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds. \
+                     Answers are not affected"
                 ),
                 is_warning: true,
             });

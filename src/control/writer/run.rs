@@ -21,7 +21,7 @@ use super::{
     left,
     queue::{Class, Queue},
     rate_limiter::RateLimiter,
-    record,
+    record, undeclared,
 };
 use crate::{
     Desired, Leadership, Recorder,
@@ -50,6 +50,8 @@ enum Task {
     Record(RecordKey),
     /// DNSEndpoints in a group that is not wanted.
     Left(StandingKind),
+    /// Whether outdated CRDs have been replaced.
+    Crds,
 }
 
 impl fmt::Display for Task {
@@ -59,6 +61,7 @@ impl fmt::Display for Task {
             Self::Domain(name) => write!(f, "Domain {name}"),
             Self::Record(key) => key.fmt(f),
             Self::Left(_) => f.write_str("DNSEndpoints of a group that is not wanted"),
+            Self::Crds => f.write_str("CRDs"),
         }
     }
 }
@@ -74,6 +77,8 @@ pub(super) struct Run {
     /// No job is started before this time.
     opens: Instant,
     rechecks: Instant,
+    /// When outdated CRDs are probed next.
+    probes: Instant,
     /// Set while the API server does not answer: only one job at a time, and none before this time.
     outage: Option<(Instant, Duration)>,
     /// The last object whose write timed out, while no other one did: a webhook may hang for it alone.
@@ -102,6 +107,7 @@ impl Run {
             holds: None,
             opens: now,
             rechecks: now,
+            probes: now,
             outage: None,
             timed_out: None,
             stopping: false,
@@ -301,8 +307,13 @@ impl Run {
         if self.holds.is_none() || self.stopping || now < self.opens {
             return false;
         }
-        if now >= self.rechecks {
+        let is_replaced = std::mem::take(&mut self.shared.state().undeclared.is_replaced);
+        if is_replaced || now >= self.rechecks {
             self.want_everything(Class::Status);
+        }
+        if self.next_probe().is_some_and(|due| due <= now) {
+            self.probes = now + undeclared::PROBE_PERIOD;
+            self.queue.add(Task::Crds, Class::Shared, now);
         }
         let room = match self.outage {
             Some((until, _)) if now < until => 0,
@@ -323,6 +334,7 @@ impl Run {
                             Task::Cluster(name) => cluster::reconcile(&shared, name).await,
                             Task::Domain(domain) => domain::reconcile(&shared, domain).await,
                             Task::Left(kind) => left::reconcile(&shared, *kind).await,
+                            Task::Crds => undeclared::probe(&shared).await,
                         }
                     };
                     // A panic concerns one object, and the process reports it.
@@ -387,7 +399,11 @@ impl Run {
             Some(_) => None,
             None => due,
         };
-        [term, due, Some(self.rechecks)].into_iter().flatten().min()
+        [term, due, Some(self.rechecks), self.next_probe()].into_iter().flatten().min()
+    }
+
+    fn next_probe(&self) -> Option<Instant> {
+        undeclared::is_outdated(&self.shared.state()).then_some(self.probes.max(self.opens))
     }
 
     fn report(&self) -> WriterReport {

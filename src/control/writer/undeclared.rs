@@ -1,31 +1,89 @@
 //! Fields that the CRDs in the host do not declare.
 //!
 //! Server-side apply refuses an object as a whole if its schema lacks one of its fields. KubeFed's CRDs know no conditions,
-//! and those of an earlier mcdns lack what a newer one adds. Such fields are left out for a while, and then tried again:
-//! the CRD may have been replaced.
+//! and those of an earlier mcdns lack what a newer one adds. Such fields are left out, and [`probe`] notices when the CRD
+//! has been replaced. It needs no permission to read CRDs.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, time::Duration};
 
-use mcdns_api::StandingKind;
+use mcdns_api::{StandingKey, StandingKind};
 use serde_json::Value;
 use tokio::time::Instant;
 
-/// Undeclared fields by kind and path (`.status.conditions`), with the time of the next attempt.
+use super::{
+    domain,
+    jobs::{End, Shared, State, place},
+};
+use crate::host::ApiError;
+
+/// Time between two probes while a CRD is outdated.
+pub(super) const PROBE_PERIOD: Duration = Duration::from_secs(10);
+
+/// Undeclared fields by kind and path (`.status.conditions`).
 #[derive(Debug, Default)]
-pub(super) struct Undeclared(HashMap<(StandingKind, String), Instant>);
+pub(super) struct Undeclared {
+    fields: HashMap<(StandingKind, String), Refusal>,
+    /// Set when a probe finds a replaced CRD, until every object has been queued.
+    pub(super) is_replaced: bool,
+}
+
+/// The write that showed a field to be undeclared.
+#[derive(Debug, Clone)]
+struct Refusal {
+    key: StandingKey,
+    object: Value,
+    /// When the field is tried again even if no probe has succeeded.
+    until: Instant,
+}
 
 impl Undeclared {
-    /// Leaves out a field until this time. True if it was declared as far as was known.
-    pub(super) fn add(&mut self, kind: StandingKind, field: &str, until: Instant) -> bool {
-        self.0.insert((kind, field.to_owned()), until).is_none()
+    /// Leaves out a field of this refused object's kind until this time. True if it was declared as far as was known.
+    pub(super) fn add(&mut self, key: &StandingKey, object: &Value, field: &str, until: Instant) -> bool {
+        let refusal = Refusal { key: key.clone(), object: object.clone(), until };
+        self.fields.insert((key.kind, field.to_owned()), refusal).is_none()
     }
 
     /// Removes the fields from an object that is to be applied.
     pub(super) fn leave_out(&self, kind: StandingKind, object: &mut Value, now: Instant) {
-        for ((_, field), _) in self.0.iter().filter(|((of, _), until)| *of == kind && now < **until) {
+        for ((_, field), _) in self.fields.iter().filter(|((of, _), refusal)| *of == kind && now < refusal.until) {
             remove(object, &field.split('.').skip(1).collect::<Vec<_>>());
         }
     }
+}
+
+/// Whether something is not written because of an outdated CRD.
+pub(super) fn is_outdated(state: &State) -> bool {
+    !state.undeclared.fields.is_empty() || state.no_domain_status.is_some()
+}
+
+/// Repeats each refused write as a dry run, and reads the status of a Domain if that had none.
+pub(super) async fn probe(shared: &Shared) -> End {
+    let refusals = shared.state().undeclared.fields.clone();
+    for (field, Refusal { key, object, .. }) in refusals {
+        let Ok(limit) = shared.permit().await else { break };
+        // The schema is checked before conflicts and validation. If the object is gone, the next write finds another.
+        if let Ok(_) | Err(ApiError::NotFound | ApiError::Conflict { .. } | ApiError::Invalid { .. }) =
+            shared.host.dry_run(place(&key), &object, limit).await
+        {
+            let undeclared = &mut shared.state().undeclared;
+            undeclared.fields.remove(&field);
+            undeclared.is_replaced = true;
+        }
+    }
+    let domain = {
+        let state = shared.state();
+        let mut keys = state.domains.keys().map(domain::annotation_key);
+        state.no_domain_status.and_then(|_| keys.find(|key| state.ledger.standing(key).is_some()))
+    };
+    if let Some(key) = domain
+        && let Ok(limit) = shared.permit().await
+        && shared.host.read(place(&key).sub("status"), limit).await.is_ok()
+    {
+        let mut state = shared.state();
+        state.no_domain_status = None;
+        state.undeclared.is_replaced = true;
+    }
+    End::Done(Duration::ZERO)
 }
 
 /// Removes what is at this path, in every item of the lists on the way.
@@ -46,8 +104,6 @@ fn remove(value: &mut Value, path: &[&str]) {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use serde_json::json;
 
     use super::*;
@@ -56,9 +112,10 @@ mod tests {
     fn a_field_is_left_out_of_its_kind_for_a_while() {
         let (now, mut undeclared) = (Instant::now(), Undeclared::default());
         let until = now + Duration::from_mins(30);
-        assert!(undeclared.add(StandingKind::Endpoint, ".spec.endpoints.labels", until));
-        assert!(!undeclared.add(StandingKind::Endpoint, ".spec.endpoints.labels", until));
+        let key = StandingKey { kind: StandingKind::Endpoint, namespace: "shop".into(), name: "web".into() };
         let whole = json!({"spec": {"endpoints": [{"dnsName": "a", "labels": {}}, {"dnsName": "b"}]}});
+        assert!(undeclared.add(&key, &whole, ".spec.endpoints.labels", until));
+        assert!(!undeclared.add(&key, &whole, ".spec.endpoints.labels", until));
         let left = |kind, now| {
             let mut object = whole.clone();
             undeclared.leave_out(kind, &mut object, now);

@@ -31,6 +31,7 @@ pub(crate) struct Seen {
     pub(crate) path: String,
     pub(crate) body: Value,
     pub(crate) status: u16,
+    is_dry_run: bool,
 }
 
 /// How the next requests to a path go wrong.
@@ -151,7 +152,12 @@ impl ApiServer {
     /// Writes so far whose path holds `part`.
     pub(crate) fn writes(&self, part: &str) -> Vec<Seen> {
         let store = self.store();
-        store.seen.iter().filter(|one| one.method != Method::GET && one.path.contains(part)).cloned().collect()
+        store
+            .seen
+            .iter()
+            .filter(|one| one.method != Method::GET && !one.is_dry_run && one.path.contains(part))
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn requests(&self) -> Vec<Seen> {
@@ -240,14 +246,17 @@ impl ApiServer {
                     return not_found(&object_path);
                 }
                 let old = old.unwrap_or_default();
-                let version = &body["metadata"]["resourceVersion"];
-                if !version.is_null() && *version != old.value["metadata"]["resourceVersion"] {
-                    return status(409, "Conflict", "the object has been modified");
-                }
                 if let Some(field) = store.undeclared_in(body) {
                     let message =
                         format!("failed to create typed patch object (x): {field}: field not declared in schema");
                     return status(500, "", &message);
+                }
+                let version = &body["metadata"]["resourceVersion"];
+                if !version.is_null() && *version != old.value["metadata"]["resourceVersion"] {
+                    return status(409, "Conflict", "the object has been modified");
+                }
+                if is_dry_run(query) {
+                    return (200, body.clone());
                 }
                 let (value, applied) = apply(&old, body, manager, subresource);
                 (200, store.keep(&object_path, value, Some(applied)))
@@ -424,6 +433,10 @@ fn status(code: u16, reason: &str, message: &str) -> (u16, Value) {
     (code, json!({"kind": "Status", "code": code, "reason": reason, "message": message}))
 }
 
+fn is_dry_run(query: &str) -> bool {
+    query.contains("dryRun=All")
+}
+
 async fn serve(State(server): State<ApiServer>, request: Request<Body>) -> Response<Body> {
     let (parts, body) = request.into_parts();
     let body = to_bytes(body, usize::MAX).await.expect("a body");
@@ -446,7 +459,7 @@ async fn serve(State(server): State<ApiServer>, request: Request<Body>) -> Respo
         server.delete(&path);
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    server.store().seen.push(Seen { method: parts.method, path, body, status: code });
+    server.store().seen.push(Seen { method: parts.method, path, body, status: code, is_dry_run: is_dry_run(query) });
     server.count.send_modify(|count| *count += 1);
     if matches!(fault, Some(Fault::Hang | Fault::HangAfter)) {
         std::future::pending::<()>().await;
