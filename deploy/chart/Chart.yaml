@@ -7,3 +7,5 @@ version: 0.1.0
 appVersion: 0.1.0
 kubeVersion: ">=1.24.0-0"
 keywords: [dns, federation, multi-cluster, kubefed, external-dns]
+dependencies:
+  - {name: crds, version: 0.0.0, condition: crds.enabled}

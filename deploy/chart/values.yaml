@@ -8,6 +8,11 @@ fullnameOverride: ""
 # not override the chart's own labels.
 commonLabels: {}
 
+crds:
+  # -- Create the CRDs at installation. Set it to false if the cluster has any of them, from KubeFed or an earlier
+  # installation: Helm 4 would fail on a conflict or overwrite them.
+  enabled: true
+
 image:
   # -- Image repository. The default is not a published image: build deploy/image/Containerfile (amd64 and arm64), push
   # it to your registry and set this value.

@@ -1,8 +1,8 @@
-# On a host with KubeFed. Its CRDs stay (Helm installs those alone that are missing), and so does its cluster health, which
-# mcdns then observes. Switch KubeFed's own DNS controllers off, and extend its CRDs by the conditions and columns:
-#   kubectl --namespace kube-federation-system edit kubefedconfig kubefed     # CrossClusterServiceDiscovery and
-#                                                                             # FederatedIngress: Disabled
+# For a host with KubeFed; see docs/federation-zone.md. KubeFed's CRDs stay, and mcdns observes its cluster health.
+# Disable the feature gates CrossClusterServiceDiscovery and FederatedIngress, then extend the CRDs:
+#   kubectl --namespace kube-federation-system edit kubefedconfig kubefed
 #   kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds
+crds: {enabled: false}
 systemNamespace: kube-federation-system
 # external-dns goes on reading what it reads; newer ones read the second group.
 dnsEndpoints:

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "1"
+    mcdns.io/crd-version: "2"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -34,7 +34,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Serves
       type: string
-    - description: Complete, or what is missing
+    - description: Complete, or why names or targets are missing
       jsonPath: .status.conditions[?(@.type=="Degraded")].reason
       name: State
       type: string
@@ -70,7 +70,9 @@ spec:
                   type: string
                   x-kubernetes-validations:
                   - message: a host is a DNS name such as www.example.com, with * only as its first label
-                    rule: self.matches(r'^([*][.])?\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$')
+                    rule: >-
+                      self.matches(r'^([*][.])?\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$') ||
+                      self.matches('[[:^ascii:]]')
                   - message: an IP address is not a host name
                     rule: "!self.matches('^[0-9]+([.][0-9]+){3}[.]?$')"
                 maxItems: 4000

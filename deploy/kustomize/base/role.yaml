@@ -56,3 +56,19 @@ rules:
   verbs:
   - get
   - update
+- apiGroups:
+  - ""
+  resources:
+  - configmaps
+  verbs:
+  - create
+- apiGroups:
+  - ""
+  resourceNames:
+  - mcdns-holds
+  resources:
+  - configmaps
+  verbs:
+  - list
+  - watch
+  - update

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "1"
+    mcdns.io/crd-version: "2"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -34,7 +34,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Serves
       type: string
-    - description: Complete, or what is missing
+    - description: Complete, or why names or targets are missing
       jsonPath: .status.conditions[?(@.type=="Degraded")].reason
       name: State
       type: string
@@ -74,7 +74,9 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: a prefix is one or more labels of letters, digits and hyphens, such as www
-                  rule: self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$')
+                  rule: >-
+                    self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$') ||
+                    self.matches('[[:^ascii:]]')
               domainRef:
                 description: Name of a Domain in the system namespace.
                 maxLength: 253
@@ -86,7 +88,9 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: "it replaces the first label: letters, digits and hyphens, such as web"
-                  rule: self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$')
+                  rule: >-
+                    self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$') ||
+                    self.matches('[[:^ascii:]]')
               recordTTL:
                 description: TTL in seconds; 0 means 180.
                 format: int64

@@ -11,8 +11,8 @@ use crate::process::{command, output};
 /// Where everything lives. The namespace is part of the base, because Helm makes it with a flag and not from a chart.
 const NAMESPACE: &str = "kube-federation-system";
 
-/// The overlay for hosts with KubeFed, whose namespace that is. KubeFed's own pods would not start again with our label, and
-/// its admission webhook with them.
+/// The overlay for hosts with KubeFed, which owns the CRDs and the namespace. With our label on the namespace, KubeFed's
+/// pods and its admission webhook could not start again.
 const BESIDE_KUBEFED: &str = "beside-kubefed";
 
 /// Identity of an object within one installation.
@@ -42,7 +42,7 @@ pub(super) fn made(rendered: &Rendered, definitions: &[String]) -> anyhow::Resul
     for (name, objects) in rendered.iter().filter(|(name, _)| *name != "default") {
         let (added, mut patches) = overlay(base, objects);
         if name == BESIDE_KUBEFED {
-            patches.push(without(&namespace()));
+            patches.extend(mcdns_api::crd::crds().iter().chain([&namespace()]).map(without));
         }
         let folder = format!("{OVERLAYS}/{name}");
         made.extend(files(&folder, &added, &["../../base".to_owned()], &patches)?);

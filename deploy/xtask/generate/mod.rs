@@ -1,7 +1,7 @@
 //! What is generated under `deploy`, and the check that it is what is on file.
 //!
 //! ```text
-//!   src/api ──────────────► deploy/crds, deploy/chart/crds, deploy/kustomize/base
+//!   src/api ──────────────► deploy/crds, deploy/chart/charts/crds, deploy/kustomize/base
 //!   grafana (table) ──────► deploy/grafana, deploy/chart/files        names held against the manual's table of metrics
 //!   deploy/chart ── helm ─► tests/golden/chart (one for each file of values)
 //!                      └──► deploy/kustomize (base, and overlays as patches on it)
@@ -36,8 +36,10 @@ pub(crate) struct Made {
 }
 
 /// Folders in which nothing else lives: what is there and is not generated is left over.
-const OWN_FOLDERS: [&str; 5] =
-    ["deploy/crds", "deploy/chart/crds", "deploy/kustomize", "deploy/grafana", "tests/golden/chart"];
+const OWN_FOLDERS: [&str; 5] = ["deploy/crds", CHART_CRDS, "deploy/kustomize", "deploy/grafana", "tests/golden/chart"];
+
+/// Where the chart has its CRDs.
+const CHART_CRDS: &str = "deploy/chart/charts/crds/crds";
 
 /// Writes all of it, or holds it against what is on file.
 pub(crate) fn run(top: &Path, check: bool) -> anyhow::Result<()> {
@@ -64,7 +66,7 @@ fn crds() -> anyhow::Result<Vec<Made>> {
     for crd in mcdns_api::crd::crds() {
         let name = crd["metadata"]["name"].as_str().context("a definition without a name")?;
         let text = format!("{BANNER}{}", yaml::write(&crd)?);
-        for folder in ["deploy/crds", "deploy/chart/crds", kustomize::BASE] {
+        for folder in ["deploy/crds", CHART_CRDS, kustomize::BASE] {
             made.push(Made::new(format!("{folder}/{name}.yaml"), text.clone()));
         }
     }

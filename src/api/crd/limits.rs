@@ -124,6 +124,12 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
                 }),
             ),
             ("spec.disabledTLSValidations.[]", json!({"enum": ["*", "SubjectName", "ValidityPeriod"]})),
+            (
+                "status",
+                json!({"properties": {
+                    "kubernetesVersion": {"type": "string", "description": "Kubernetes version of the cluster, written by KubeFed."},
+                }}),
+            ),
             ("status.region", json!({"nullable": true})),
             ("status.conditions.[]", json!({"required": ["type", "status"]})),
             ("status.conditions.[].lastProbeTime", json!({"format": "date-time"})),
@@ -161,12 +167,12 @@ fn host() -> Value {
     host
 }
 
-/// A string that `pattern` must match; `L` in it is a label.
+/// A string that `pattern` must match; `L` in it is a label. Internationalized names pass: mcdns converts or reports them.
 fn name(pattern: &str, message: &str) -> Value {
     let pattern = pattern.replace('L', LABEL);
     json!({
         "maxLength": LONGEST_NAME,
-        "x-kubernetes-validations": [rule(&format!("self.matches(r'{pattern}')"), message)],
+        "x-kubernetes-validations": [rule(&format!("self.matches(r'{pattern}') || self.matches('[[:^ascii:]]')"), message)],
     })
 }
 

@@ -5,7 +5,7 @@
 //!                                            (shape.rs)      (limits.rs)    (here)
 //! ```
 //!
-//! * What KubeFed v0.6.1 accepted stays valid: nothing is required that was not, and nothing has a default. Beyond its
+//! * What any KubeFed release accepted stays valid: nothing is required that was not, and nothing has a default. Beyond its
 //!   schema, only values are refused that never worked there: a TTL that no message can carry (RFC 2181 section 8),
 //!   invalid names (RFC 1123 section 2.1).
 //! * A definition carries [`VERSION_ANNOTATION`]. Each change of a schema increments [`VERSION`] and only adds to the
@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use crate::{dns, federation};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -64,6 +64,7 @@ const READY_REASON: &str = r#".status.conditions[?(@.type=="Ready")].reason"#;
 const READY_MESSAGE: &str = r#".status.conditions[?(@.type=="Ready")].message"#;
 const DEGRADED_REASON: &str = r#".status.conditions[?(@.type=="Degraded")].reason"#;
 const DEGRADED_MESSAGE: &str = r#".status.conditions[?(@.type=="Degraded")].message"#;
+const HELD: &str = r#".status.conditions[?(@.type=="Held")].status"#;
 const HELD_MESSAGE: &str = r#".status.conditions[?(@.type=="Held")].message"#;
 
 const AGE: Column = Column {
@@ -88,7 +89,10 @@ const KINDS: &[Kind] = &[
             column("Region", ".status.region", "Region of its nodes"),
             column("Zones", ".status.zones", "Availability zones of its nodes"),
             column("Cordoned", r".metadata.annotations.mcdns\.io/cordon", "Reason for taking it out of all answers"),
+            column("Held", HELD, "Whether a mass deletion is held"),
+            wide("Hold", HELD_MESSAGE, "Deletions that are held until someone releases them"),
             wide("Message", READY_MESSAGE, "What the last probe found"),
+            wide("Version", ".status.kubernetesVersion", "Its Kubernetes version, if KubeFed reports it"),
             wide("Endpoint", ".spec.apiEndpoint", "Its API server"),
             AGE,
         ],
@@ -122,7 +126,8 @@ const KINDS: &[Kind] = &[
             column("Name server", ".nameServer", "Its name server, if set"),
             column("Ready", READY, "Whether the zone is served"),
             column("Reason", READY_REASON, "Why it is or is not"),
-            wide("Held", HELD_MESSAGE, "Losses that are held until someone confirms them"),
+            column("Held", HELD, "Whether a mass deletion is held"),
+            wide("Hold", HELD_MESSAGE, "Deletions that are held until someone releases them"),
             AGE,
         ],
         fields: || (shape::top_level::<dns::Domain>(), &["domain"]),
@@ -138,7 +143,7 @@ const KINDS: &[Kind] = &[
             column("Hosts", ".spec.hosts", "Requested names"),
             column("Ready", READY, "Whether a name with addresses is served"),
             column("Serves", READY_MESSAGE, "Addresses and clusters in use, or why there are none"),
-            column("State", DEGRADED_REASON, "Complete, or what is missing"),
+            column("State", DEGRADED_REASON, "Complete, or why names or targets are missing"),
             wide("Missing", DEGRADED_MESSAGE, "All that is missing"),
             AGE,
         ],
@@ -155,7 +160,7 @@ const KINDS: &[Kind] = &[
             column("Domain", ".status.domain", "Apex of the zone that the names are in"),
             column("Ready", READY, "Whether a name with addresses is served"),
             column("Serves", READY_MESSAGE, "Addresses and clusters in use, or why there are none"),
-            column("State", DEGRADED_REASON, "Complete, or what is missing"),
+            column("State", DEGRADED_REASON, "Complete, or why names or targets are missing"),
             wide("Missing", DEGRADED_MESSAGE, "All that is missing"),
             AGE,
         ],

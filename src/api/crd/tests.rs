@@ -12,7 +12,7 @@ const MOST_FOR_A_RULE: u64 = 10_000_000;
 /// A kind with its fields and their types, and what of them is required.
 type Fields = (&'static str, &'static [(&'static str, &'static str)], &'static [&'static str]);
 
-/// As KubeFed v0.6.1 has them; DNSEndpoint as external-dns 0.21.
+/// The fields of KubeFed v0.6.1, and those that later releases added to KubeFedCluster; DNSEndpoint as external-dns 0.21.
 const OF_KUBEFED: &[Fields] = &[
     ("Domain", &[("domain", "string"), ("nameServer", "string")], &["domain"]),
     (
@@ -66,6 +66,10 @@ const OF_KUBEFED: &[Fields] = &[
             ("spec.disabledTLSValidations.[]", "string"),
             ("spec.proxyURL", "string"),
             ("status.conditions.[].lastProbeTime", "string"),
+            ("status.conditions.[].lastTransitionTime", "string"),
+            ("status.conditions.[].message", "string"),
+            ("status.conditions.[].reason", "string"),
+            ("status.kubernetesVersion", "string"),
             ("status.region", "string"),
             ("status.zones.[]", "string"),
         ],
@@ -196,8 +200,8 @@ fn no_rule_costs_more_than_an_api_server_allows() {
                 let times: u64 = of_lists.product();
                 assert!(times > 0, "{kind} {path} is in a list without an end");
                 // Without a pattern a rule costs next to nothing.
-                let pattern = text.split('\'').nth(1).map_or(0, str::len) as u64;
-                let cost = (length * 4).div_ceil(10) * (pattern / 4 + 1) * times;
+                let patterns: u64 = text.split('\'').skip(1).step_by(2).map(|one| one.len() as u64 / 4 + 1).sum();
+                let cost = (length * 4).div_ceil(10) * patterns * times;
                 assert!(cost < MOST_FOR_A_RULE, "{kind} {path}: {cost}");
                 rules += 1;
             }

@@ -4,13 +4,16 @@ use e2e::{
     Mcdns, World,
     api::kinds,
     manifests::define_as_kubefed,
-    objects::{domain, ingress_record, load_balancer, service_record},
+    objects::{SYSTEM, domain, ingress_record, load_balancer, service_record},
     until_equal, wait_for,
 };
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::common::{ENDPOINTS, GLOBAL, ONE, TWO, galactic};
+use crate::{
+    common::{ENDPOINTS, GLOBAL, ONE, TWO, galactic},
+    install::kubectl,
+};
 
 /// How many members there are.
 const CLUSTERS: usize = 2;
@@ -85,7 +88,7 @@ fn an_ingress_record_with_ingresses_has_all_their_load_balancers_and_a_dns_endpo
 }
 
 #[test]
-fn on_kubefeds_own_definitions_all_is_written_but_what_they_do_not_know() {
+fn on_kubefeds_own_definitions_all_is_written_but_what_they_do_not_know_until_ours_are_applied() {
     let world = galactic();
     define_as_kubefed(world.host());
     // The server takes a moment to take the new schemas in.
@@ -99,7 +102,7 @@ fn on_kubefeds_own_definitions_all_is_written_but_what_they_do_not_know() {
             other => Err(format!("{other:?}")),
         }
     });
-    let mut mcdns = Mcdns::start(&world);
+    let mcdns = Mcdns::start(&world);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     until_equal("clusters in the status", &json!(["c1", "c2"]), || {
@@ -107,11 +110,47 @@ fn on_kubefeds_own_definitions_all_is_written_but_what_they_do_not_know() {
         status.as_array().into_iter().flatten().map(|one| one["cluster"].clone()).collect()
     });
     world.until_warning("mcdns", &[".status.conditions", "servicednsrecords", "deploy/crds"]);
-    // The manual says to put ours in their place.
-    world.chart().install(world.host());
-    mcdns.stop();
-    mcdns.revive();
+    let advice = world.until_warning("mcdns", &["no status subresource", "kubectl apply"]);
+
+    let (_, arguments) = advice.split_once("kubectl ").expect("a command");
+    kubectl(&world, arguments.split_once(". ").expect("the end of the command").0);
     world.until_condition(kinds::SERVICE_RECORD, "test/nginx", "Ready", "True", "Published");
+    world.until_condition(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "Ready", "True", "Served");
+}
+
+#[test]
+fn fields_that_kubefed_and_external_dns_write_are_kept() {
+    let world = World::joined(1);
+    let cluster = format!("{SYSTEM}/c1");
+    world.host().patch(kinds::CLUSTER, &cluster, "status", &json!({"status": {"kubernetesVersion": "v1.24.3"}}));
+    let _mcdns = Mcdns::start(&world);
+    world.until_cluster("c1", "Ready", "True", "ClusterReady");
+    assert_eq!(world.status(kinds::CLUSTER, &cluster)["kubernetesVersion"], "v1.24.3");
+
+    let spec = json!({"endpoints": [{"dnsName": "www.example.com", "recordType": "A", "targets": [ONE],
+        "setIdentifier": "blue", "providerSpecific": [{"name": "aws/weight", "value": "0"}]}]});
+    let endpoint = json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "DNSEndpoint",
+        "metadata": {"name": "blue", "namespace": "default"}, "spec": spec});
+    assert_eq!(world.host().create(kinds::DNS_ENDPOINT, &endpoint)["spec"], spec);
+    // KubeFed's schema accepts internationalized names.
+    world.host().create(kinds::INGRESS_RECORD, &ingress_record("default/books", &["bücher.example.com"], 300));
+}
+
+#[test]
+fn kubectl_get_shows_why_a_record_is_not_served() {
+    let world = galactic();
+    world.host().create(kinds::SERVICE_RECORD, &service_record("test/lost", "missing", &json!({})));
+    world.host().create(kinds::INGRESS_RECORD, &ingress_record("test/typo", &["www.exmaple.com"], 300));
+    world.api(1).ingress("test/typo", "www.exmaple.com", &[ONE]);
+    let _mcdns = Mcdns::start(&world);
+    for (record, cause) in
+        [("sdr nginx", " Complete "), ("sdr lost", " DomainMissing "), ("idr typo", " OutsideZones ")]
+    {
+        wait_for(&format!("kubectl get {record} shows{cause}"), || {
+            let table = kubectl(&world, &format!("get {record} --namespace test"));
+            if table.contains(cause) { Ok(()) } else { Err(table) }
+        });
+    }
 }
 
 /// Joined clusters whose region and availability zone the test writes into their status, and a Domain with a generated

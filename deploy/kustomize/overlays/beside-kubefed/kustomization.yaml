@@ -148,6 +148,51 @@ patches:
 - patch: |-
     {
       "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "kubefedclusters.core.kubefed.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "dnsendpoints.multiclusterdns.kubefed.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "domains.multiclusterdns.kubefed.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "ingressdnsrecords.multiclusterdns.kubefed.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "servicednsrecords.multiclusterdns.kubefed.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
       "apiVersion": "v1",
       "kind": "Namespace",
       "metadata": {

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "1"
+    mcdns.io/crd-version: "2"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -42,9 +42,23 @@ spec:
       jsonPath: .metadata.annotations.mcdns\.io/cordon
       name: Cordoned
       type: string
+    - description: Whether a mass deletion is held
+      jsonPath: .status.conditions[?(@.type=="Held")].status
+      name: Held
+      type: string
+    - description: Deletions that are held until someone releases them
+      jsonPath: .status.conditions[?(@.type=="Held")].message
+      name: Hold
+      priority: 1
+      type: string
     - description: What the last probe found
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
+      priority: 1
+      type: string
+    - description: Its Kubernetes version, if KubeFed reports it
+      jsonPath: .status.kubernetesVersion
+      name: Version
       priority: 1
       type: string
     - description: Its API server
@@ -144,6 +158,9 @@ spec:
                   - status
                   type: object
                 type: array
+              kubernetesVersion:
+                description: Kubernetes version of the cluster, written by KubeFed.
+                type: string
               region:
                 description: Region, from node labels or set by hand.
                 nullable: true

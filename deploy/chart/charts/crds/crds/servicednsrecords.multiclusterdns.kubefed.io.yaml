@@ -3,28 +3,28 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "1"
+    mcdns.io/crd-version: "2"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
-  name: ingressdnsrecords.multiclusterdns.kubefed.io
+  name: servicednsrecords.multiclusterdns.kubefed.io
 spec:
   group: multiclusterdns.kubefed.io
   names:
     categories:
     - mcdns
-    kind: IngressDNSRecord
-    listKind: IngressDNSRecordList
-    plural: ingressdnsrecords
+    kind: ServiceDNSRecord
+    listKind: ServiceDNSRecordList
+    plural: servicednsrecords
     shortNames:
-    - idr
-    singular: ingressdnsrecord
+    - sdr
+    singular: servicednsrecord
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - description: Requested names
-      jsonPath: .spec.hosts
-      name: Hosts
+    - description: Apex of the zone that the names are in
+      jsonPath: .status.domain
+      name: Domain
       type: string
     - description: Whether a name with addresses is served
       jsonPath: .status.conditions[?(@.type=="Ready")].status
@@ -34,7 +34,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Serves
       type: string
-    - description: Complete, or what is missing
+    - description: Complete, or why names or targets are missing
       jsonPath: .status.conditions[?(@.type=="Degraded")].reason
       name: State
       type: string
@@ -50,7 +50,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Requests names for the Ingress with the same namespace and name.
+        description: Requests names for the Service with the same namespace and name.
         properties:
           apiVersion:
             description: Group and version of the object.
@@ -63,24 +63,42 @@ spec:
           spec:
             description: Desired state.
             properties:
-              hosts:
-                description: Full DNS names to publish.
-                items:
-                  maxLength: 254
-                  type: string
-                  x-kubernetes-validations:
-                  - message: a host is a DNS name such as www.example.com, with * only as its first label
-                    rule: self.matches(r'^([*][.])?\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$')
-                  - message: an IP address is not a host name
-                    rule: "!self.matches('^[0-9]+([.][0-9]+){3}[.]?$')"
-                maxItems: 4000
-                type: array
+              allowServiceWithoutEndpoints:
+                description: >-
+                  Use the load balancer of a cluster even if the Service has no ready endpoint
+                  there.
+                type: boolean
+              dnsPrefix:
+                description: Adds `<dnsPrefix>.<domain>` as a CNAME for the global name; none if empty.
+                maxLength: 254
+                type: string
+                x-kubernetes-validations:
+                - message: a prefix is one or more labels of letters, digits and hyphens, such as www
+                  rule: >-
+                    self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$') ||
+                    self.matches('[[:^ascii:]]')
+              domainRef:
+                description: Name of a Domain in the system namespace.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                type: string
+              externalName:
+                description: Replaces the first label of the names; empty means the name of this object.
+                maxLength: 254
+                type: string
+                x-kubernetes-validations:
+                - message: "it replaces the first label: letters, digits and hyphens, such as web"
+                  rule: >-
+                    self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$') ||
+                    self.matches('[[:^ascii:]]')
               recordTTL:
                 description: TTL in seconds; 0 means 180.
                 format: int64
                 maximum: 2147483647
                 minimum: 0
                 type: integer
+            required:
+            - domainRef
             type: object
           status:
             description: Observed state, written by mcdns.
@@ -123,9 +141,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               dns:
-                description: >-
-                  One entry per cluster, sorted bytewise by cluster; without region and
-                  availability zones.
+                description: One entry per cluster, sorted bytewise by cluster.
                 items:
                   description: Entry of one cluster in a record's status.
                   properties:
@@ -161,6 +177,9 @@ spec:
                       type: array
                   type: object
                 type: array
+              domain:
+                description: Copy of the Domain's `domain`; empty if there is no such Domain.
+                type: string
             type: object
         type: object
     served: true

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "1"
+    mcdns.io/crd-version: "2"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -38,9 +38,13 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
-    - description: Losses that are held until someone confirms them
-      jsonPath: .status.conditions[?(@.type=="Held")].message
+    - description: Whether a mass deletion is held
+      jsonPath: .status.conditions[?(@.type=="Held")].status
       name: Held
+      type: string
+    - description: Deletions that are held until someone releases them
+      jsonPath: .status.conditions[?(@.type=="Held")].message
+      name: Hold
       priority: 1
       type: string
     - description: When the object was created
@@ -69,7 +73,9 @@ spec:
             type: string
             x-kubernetes-validations:
             - message: a domain is a DNS name such as example.com
-              rule: self.matches(r'^\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$')
+              rule: >-
+                self.matches(r'^\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$') ||
+                self.matches('[[:^ascii:]]')
           kind:
             description: Kind of the object.
             type: string
@@ -82,7 +88,7 @@ spec:
             x-kubernetes-validations:
             - message: a name server is a host name such as ns1.example.com, or an IP address
               rule: >-
-                self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?|[0-9A-Fa-f:.]*)$')
+                self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?|[0-9A-Fa-f:.]*)$') || self.matches('[[:^ascii:]]')
           status:
             description: Observed state.
             properties:
