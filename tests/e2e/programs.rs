@@ -59,10 +59,13 @@ pub fn mcdns() -> PathBuf {
     program
 }
 
-/// Another version of it: what `MCDNS_E2E_OTHER_VERSION` names, else the same.
+/// Another version of it: what `MCDNS_E2E_OTHER_VERSION` names, else the last release. Fails if that is the same binary.
 #[track_caller]
 pub fn other_version() -> PathBuf {
-    env::var_os("MCDNS_E2E_OTHER_VERSION").map_or_else(mcdns, PathBuf::from)
+    let other = env::var_os("MCDNS_E2E_OTHER_VERSION").map_or_else(|| tools::LAST_RELEASE.path(), PathBuf::from);
+    let read = |file: &Path| std::fs::read(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    assert!(read(&other) != read(&mcdns()), "{} is the program under test, not another version", other.display());
+    other
 }
 
 /// The top of the repository.

@@ -1,7 +1,7 @@
 //! Two versions of the program beside each other, as during an upgrade and after a rollback.
 //!
-//! `cargo xtask e2e --other-version FILE versions::` plays this with another version. Without one, both replicas are the
-//! program under test, and it is about replicas that take turns alone.
+//! The other version is the last release, or the file that `cargo xtask e2e --other-version FILE` names. Because the
+//! release has to be built, `cargo xtask e2e` without arguments leaves these tests out and says so.
 
 use std::{path::Path, thread, time::Duration};
 
