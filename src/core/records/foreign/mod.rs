@@ -34,19 +34,20 @@ use crate::{
 #[derive(Debug, Default)]
 pub(super) struct Foreign {
     objects: BTreeMap<NamespacedName, Indexed>,
-    by_name: NameMap<BTreeMap<Rank, Vec<Given>>>,
+    /// In order of precedence. Most names have one entry, for which a tree would waste a node.
+    by_name: NameMap<Vec<Given>>,
     /// Names with entries, by the global name whose level they would be.
     beneath: NameMap<BTreeSet<OwnerName>>,
 }
 
 /// Orders DNSEndpoints by precedence: oldest first.
-type Rank = (Timestamp, NamespacedName);
+type Rank<'a> = (Timestamp, &'a NamespacedName);
 
 /// What is kept of one DNSEndpoint beside its entries.
 #[derive(Debug)]
 struct Indexed {
     created: Timestamp,
-    names: BTreeSet<OwnerName>,
+    names: Box<[OwnerName]>,
     /// Findings that do not depend on other objects, each with the name of its entry if that is valid.
     findings: Vec<(Option<OwnerName>, Diagnostic)>,
 }
@@ -55,9 +56,16 @@ struct Indexed {
 #[derive(Debug)]
 struct Given {
     object: NamespacedName,
+    created: Timestamp,
     /// Position in `spec.endpoints`.
     index: usize,
-    entry: Entry,
+    entry: Box<Entry>,
+}
+
+impl Given {
+    fn rank(&self) -> Rank<'_> {
+        (self.created, &self.object)
+    }
 }
 
 impl Foreign {
@@ -71,9 +79,8 @@ impl Foreign {
         routed: &mut BTreeSet<OwnerName>,
     ) {
         if let Some(before) = self.objects.remove(key) {
-            let rank = (before.created, key.clone());
             for name in before.names {
-                if self.remove(context, &name, &rank).iter().any(|given| given.entry.is_routed()) {
+                if self.remove(context, &name, (before.created, key)).iter().any(|given| given.entry.is_routed()) {
                     routed.insert(name.clone());
                 }
                 names.insert(name);
@@ -84,10 +91,11 @@ impl Foreign {
         }
     }
 
-    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: &Rank) -> Vec<Given> {
-        let Some(objects) = self.by_name.get_mut(name) else { return Vec::new() };
-        let entries = objects.remove(rank).unwrap_or_default();
-        if objects.is_empty() {
+    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: Rank<'_>) -> Vec<Given> {
+        let Some(all) = self.by_name.get_mut(name) else { return Vec::new() };
+        let own = all.partition_point(|given| given.rank() < rank)..all.partition_point(|given| given.rank() <= rank);
+        let entries = all.drain(own).collect();
+        if all.is_empty() {
             self.by_name.remove(name);
             for global in context.globals_above(name) {
                 if self.beneath.get_mut(&global).is_some_and(|names| names.remove(name) && names.is_empty()) {
@@ -99,14 +107,9 @@ impl Foreign {
     }
 
     /// Adds an object that is not in the index, and returns its names.
-    pub(super) fn insert(
-        &mut self,
-        context: Context<'_>,
-        key: &NamespacedName,
-        object: &Object,
-    ) -> &BTreeSet<OwnerName> {
+    pub(super) fn insert(&mut self, context: Context<'_>, key: &NamespacedName, object: &Object) -> &[OwnerName] {
         let created = object.created.unwrap_or(Timestamp(i64::MAX));
-        let mut indexed = Indexed { created, names: BTreeSet::new(), findings: Vec::new() };
+        let mut indexed = Indexed { created, names: Box::default(), findings: Vec::new() };
         let packed = if let Fact::ForeignRrsets(packed) = &object.fact { &packed[..] } else { &[] };
         let mut admitted = Vec::new();
         for (index, (written, routing)) in unpack_endpoints(packed).enumerate() {
@@ -122,13 +125,15 @@ impl Foreign {
         }
         // Within one object, other types win against a CNAME.
         admitted.sort_by_key(|(_, (_, entry))| entry.slot() == Slot::Name);
+        indexed.names =
+            admitted.iter().map(|(_, (name, _))| name).collect::<BTreeSet<_>>().into_iter().cloned().collect();
         for (index, (name, entry)) in admitted {
             for global in context.globals_above(&name) {
                 self.beneath.entry(global).or_default().insert(name.clone());
             }
-            let entries = self.by_name.entry(name.clone()).or_default().entry((created, key.clone())).or_default();
-            entries.push(Given { object: key.clone(), index, entry });
-            indexed.names.insert(name);
+            let entries = self.by_name.entry(name).or_insert_with(|| Vec::with_capacity(1));
+            let position = entries.partition_point(|given| given.rank() <= (created, key));
+            entries.insert(position, Given { object: key.clone(), created, index, entry: Box::new(entry) });
         }
         &self.objects.entry(key.clone()).or_insert(indexed).names
     }
@@ -154,7 +159,7 @@ impl Foreign {
     }
 
     fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &Given> + use<'_> {
-        self.by_name.get(name).into_iter().flat_map(BTreeMap::values).flatten()
+        self.by_name.get(name).into_iter().flatten()
     }
 
     fn merge<'a>(&'a self, name: &OwnerName, taken: &[(Slot, Holder<'a>)]) -> Merged<'a> {
@@ -250,7 +255,7 @@ impl Engine {
             return Vec::new();
         }
         let accepted = self.published().merge_foreign(owner).accepted;
-        let entries = || accepted.iter().map(|given| &given.entry);
+        let entries = || accepted.iter().map(|given| &*given.entry);
         let routed: BTreeSet<_> = entries().filter(|entry| entry.is_routed()).map(|entry| entry.written_type).collect();
         let set = |entry: &Entry| RoutedSet {
             rrset: entry.rrset.clone(),
