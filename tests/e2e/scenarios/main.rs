@@ -15,6 +15,7 @@ mod install;
 mod kubefed;
 mod members;
 mod outages;
+mod proxies;
 mod publishing;
 mod quick_start;
 mod refusals;
