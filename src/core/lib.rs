@@ -14,6 +14,7 @@
 //! bad object never hurts another; the same input gives the same bytes.
 
 pub mod answer;
+pub mod bounded;
 pub mod check;
 pub mod dns;
 pub mod health;
@@ -21,6 +22,7 @@ pub mod model;
 pub mod plan;
 pub mod proxy;
 pub mod records;
+pub mod redact;
 pub mod steering;
 pub mod text;
 pub mod units;
