@@ -83,7 +83,7 @@ formats! {
     Payload: u16 = number(), listeners::payload, display;
     Ipv4Prefix: u8 = number(), |text| server::prefix(text, 32), display;
     Ipv6Prefix: u8 = number(), |text| server::prefix(text, 128), display;
-    Size: u64 = quantity(r"^[0-9]+\s*([KMG]iB)?\s*$"), parse::size, |size| parse::show_size(*size);
+    Size: u64 = quantity(r"^[0-9]+((\.[0-9]+)?\s*([KMG]iB|[KMGT]i|[kMGT]))?\s*$"), parse::size, |size| parse::show_size(*size);
 
     Time: Duration = duration(), parse::duration, |time| parse::show_duration(*time);
     Interval: Duration = duration(), kubernetes::some_time, Time::show;
@@ -159,7 +159,7 @@ fn path(path: &impl AsRef<Path>) -> String {
 }
 
 fn hidden<T>(_: &T) -> String {
-    "(hidden)".to_owned()
+    mcdns_core::redact::HIDDEN.to_owned()
 }
 
 /// Text is read as written, even where YAML sees a number or a boolean.

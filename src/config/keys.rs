@@ -8,6 +8,7 @@ use std::{collections::BTreeSet, fs};
 
 use data_encoding::BASE64;
 use mcdns_core::{
+    bounded,
     check::{Finding, FindingCode},
     dns::OwnerName,
 };
@@ -34,9 +35,6 @@ const ALGORITHMS: [(&str, Algorithm, usize); 8] = [
 
 /// The default of tsig-keygen, nsupdate and dig.
 const DEFAULT: &str = "hmac-sha256";
-
-/// Longest secret file that is read, in octets: a key statement with comments has a few hundred.
-const LONGEST_FILE: usize = 65_536;
 
 const SECRET_HELP: &str = "write base64, as `tsig-keygen` prints it";
 const EXAMPLE: &str = "write {name: transfer-key, algorithm: hmac-sha256, secretFile: FILE}";
@@ -149,16 +147,12 @@ fn read_secret(layers: &mut Layers<'_>, entry: &schema::TsigKey, name: Option<&O
     None
 }
 
-/// Reads a text file of [`LONGEST_FILE`] octets at most.
+/// Reads a secret file.
 pub(super) fn read_small(path: &str) -> Result<String, Misfit> {
     let path = parse::not_empty(path)?;
-    let help = "name a file that this user can read";
-    let octets = fs::read(&path)
-        .map_err(|error| Misfit::new(format!("the secret file {path} cannot be read: {error}"), help))?;
-    if octets.len() > LONGEST_FILE {
-        return Err(Misfit::new(format!("the secret file {path} is longer than {LONGEST_FILE} octets"), help));
-    }
-    String::from_utf8(octets).map_err(|_| Misfit::new(format!("the secret file {path} is not UTF-8 text"), help))
+    fs::File::open(&path).and_then(|file| bounded::text(file, bounded::SECRET_LIMIT)).map_err(|error| {
+        Misfit::new(format!("the secret file {path} cannot be read: {error}"), "name a file that this user can read")
+    })
 }
 
 /// The key statement of that name in the text of a secret file, or its base64 alone. The error says what is wrong and

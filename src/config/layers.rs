@@ -14,7 +14,7 @@ use mcdns_core::check::{Finding, FindingCode, nearest};
 use super::{
     field::{Field, Location, Values},
     formats::Format,
-    parse::Misfit,
+    parse::{self, Misfit},
     tree::{Content, Node},
 };
 
@@ -169,7 +169,8 @@ impl<'a> Layers<'a> {
         let Some((name, text)) = self.variable(field) else {
             return in_file.map(|value| Setting { value, origin: self.origin(field) });
         };
-        let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
+        // A variable of separators alone sets an empty list.
+        let items = parse::items(&text).into_iter().filter(|item| !item.replace(',', "").trim().is_empty());
         let value = items.filter_map(|item| parse(item).map_err(|misfit| self.refuse_variable(&name, misfit)).ok());
         Some(Setting { value: value.collect(), origin: Origin::Environment(name) })
     }
@@ -206,13 +207,20 @@ impl<'a> Layers<'a> {
         self.check(field, parse(self.text(field)?))
     }
 
-    /// Parses a list of the file, if present. Invalid items are reported and skipped.
+    /// Parses a list of the file, if present. Commas separate items, as in a variable. Invalid items are reported and
+    /// skipped.
     pub(super) fn parse_list<F: Format>(
         &mut self,
         field: &Field<Values<F>>,
         parse: impl Fn(&str) -> Result<F::Value, Misfit>,
     ) -> Option<Vec<F::Value>> {
-        self.has(field).then(|| field.items().iter().filter_map(|item| self.parse_with(item, &parse)).collect())
+        let mut values = Vec::new();
+        for item in field.items() {
+            for text in self.text(item).into_iter().flat_map(parse::items) {
+                values.extend(self.check(item, parse(text)));
+            }
+        }
+        self.has(field).then_some(values)
     }
 
     pub(super) fn path<T>(&self, field: &Field<T>) -> &str {

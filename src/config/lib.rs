@@ -32,6 +32,8 @@ mod tests;
 #[cfg(test)]
 mod tests_faults;
 #[cfg(test)]
+mod tests_inputs;
+#[cfg(test)]
 mod tests_publish;
 #[cfg(test)]
 mod tests_schema;
@@ -51,10 +53,12 @@ use std::{
 };
 
 use mcdns_core::{
+    bounded,
     check::{Finding, FindingCode},
     dns::OwnerName,
     model::LabelSelector,
     records::{EmptyLevels, StatusEntries},
+    redact,
 };
 use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, TransferLimits, ZonePolicy};
 use mcdns_state::HistoryLimits;
@@ -81,6 +85,8 @@ pub use zones::ZoneSettings;
 
 /// The version of the settings file that is read.
 const VERSION: &str = "1";
+/// Size limit of the settings file in bytes, before and after its aliases are expanded.
+const FILE_LIMIT: u32 = 4 << 20;
 /// The API group that DNSEndpoints are always read from, and written in by default.
 const OWN_GROUP: &str = "multiclusterdns.kubefed.io";
 
@@ -195,6 +201,18 @@ pub struct SettingsError {
     pub findings: Vec<Finding>,
 }
 
+impl SettingsError {
+    /// Findings quote the values that they refuse, so this hides the credentials in them.
+    fn new(mut findings: Vec<Finding>) -> Self {
+        for Finding { field, message, help, .. } in &mut findings {
+            for text in field.iter_mut().chain([message]).chain(help) {
+                *text = redact::urls(text);
+            }
+        }
+        Self { findings }
+    }
+}
+
 impl Settings {
     /// Reads the settings from the file, from `environment` (see [`std::env::vars_os`]) and from the flags.
     /// Provider sections are not validated; see [`Settings::resolve_with`].
@@ -230,11 +248,12 @@ impl Settings {
     }
 
     fn read_from(source: Source) -> Result<Self, SettingsError> {
-        let one = |finding| SettingsError { findings: vec![finding] };
+        let one = |finding| SettingsError::new(vec![finding]);
         let name: Arc<str> = source.file.as_ref().map(|path| path.to_string_lossy()).unwrap_or_default().into();
         let root = match &source.file {
             Some(path) => {
-                let text = fs::read_to_string(path).map_err(|error| {
+                let text = fs::File::open(path).and_then(|file| bounded::text(file, FILE_LIMIT.into()));
+                let text = text.map_err(|error| {
                     let help = "give --settings a YAML file that this user can read";
                     let message = format!("the settings cannot be read: {error}");
                     one(Finding::new(FindingCode::Unreadable, message).at(&name, 0, 0).help(help))
@@ -254,13 +273,14 @@ impl Settings {
         layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
+            layers.rows.iter_mut().for_each(|row| row.value = redact::urls(&row.value));
             Ok(Self { rows: layers.rows, source, ..settings })
         } else {
             layers.findings.sort_by(|left, right| {
                 let place = |finding: &Finding| (finding.place.is_none(), finding.place.clone());
                 place(left).cmp(&place(right))
             });
-            Err(SettingsError { findings: layers.findings })
+            Err(SettingsError::new(layers.findings))
         }
     }
 
@@ -383,6 +403,7 @@ impl Settings {
     fn read(layers: &mut Layers<'_>, document: &Document, flags: &Flags) -> Self {
         let Document { sources, serve, log, .. } = document;
         let mut keys;
+        let mut warnings = Vec::new();
         Self {
             state_dir: layers.optional(&document.state_dir, flag("--state-dir", flags.state_dir.clone())),
             directory: layers.optional(&sources.directory, flag("DIR", flags.directory.clone())),
@@ -394,7 +415,7 @@ impl Settings {
             ),
             grace: layers.value(&sources.kubernetes.health.grace, Duration::from_mins(1)),
             kubernetes: kubernetes::read(layers, &sources.kubernetes, flags),
-            skydns: skydns::read(layers, &sources.skydns, flags),
+            skydns: skydns::read(layers, &sources.skydns, flags, &mut warnings),
             advertise: layers.values(&serve.advertise, Vec::new(), None),
             listen: listeners::read(layers, &serve.listen, &flags.listen),
             server: server::read(layers, serve),
@@ -423,7 +444,7 @@ impl Settings {
             log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
             log_level: layers.value(&log.level, "info").map(str::to_owned),
             tracing: traces::read(layers, &document.tracing),
-            warnings: keys.warnings,
+            warnings: [warnings, keys.warnings].concat(),
             rows: Vec::new(),
             source: Source::default(),
         }

@@ -168,7 +168,8 @@ fn read_pem<F: Format>(layers: &mut Layers<'_>, field: &Field<F>, encrypted: boo
 pub(super) fn pem_file(text: &str, mark: &str, what: &str) -> Result<PathBuf, Misfit> {
     let path = PathBuf::from(parse::not_empty(text)?);
     let help = format!("name a PEM file with a {what} that this user can read");
-    let octets = fs::read(&path)
+    let octets = fs::File::open(&path)
+        .and_then(mcdns_core::bounded::pem)
         .map_err(|error| Misfit::new(format!("the {what} file {text} cannot be read: {error}"), help.clone()))?;
     if !String::from_utf8_lossy(&octets).contains(mark) {
         return Err(Misfit::new(format!("there is no {what} in {text}"), help));

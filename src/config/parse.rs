@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_core::{
     check::nearest,
-    dns::OwnerName,
+    dns::{OwnerName, to_ascii},
     units::{ByteSize, TimeSpan},
 };
 
@@ -100,9 +100,9 @@ pub fn seconds(text: &str) -> Result<u32, Misfit> {
     if value <= MAX { Ok(value) } else { Err(misfit()) }
 }
 
-/// A number of octets: `16777216`, `16MiB`.
+/// A number of octets: `16777216`, `16MiB`, `16Mi`.
 pub fn size(text: &str) -> Result<u64, Misfit> {
-    let help = "write octets, or a number with KiB, MiB or GiB: 16MiB";
+    let help = "write octets, or a number with KiB, MiB, GiB or a Kubernetes suffix: 16MiB, 16Mi";
     text.parse::<ByteSize>().map(|size| size.0).map_err(|error| Misfit::new(error.to_string(), help))
 }
 
@@ -145,20 +145,72 @@ pub fn switch(text: &str) -> Result<bool, Misfit> {
     }
 }
 
+/// The items of a comma-separated list. Text without any item is returned as it is, for its parser to refuse.
+pub(crate) fn items(text: &str) -> Vec<&str> {
+    let mut items = Vec::new();
+    let mut start = 0;
+    let has_password = text.contains('@');
+    for (comma, _) in text.match_indices(',') {
+        // A comma may be part of a password, so then only another URL starts an item.
+        if !has_password
+            || ["http://", "https://"].iter().any(|scheme| text[comma + 1..].trim_start().starts_with(scheme))
+        {
+            items.push(text[start..comma].trim());
+            start = comma + 1;
+        }
+    }
+    items.push(text[start..].trim());
+    items.retain(|item| !item.is_empty());
+    if items.is_empty() { vec![text] } else { items }
+}
+
 /// Any text but an empty one.
 pub fn not_empty(text: &str) -> Result<String, Misfit> {
     if text.is_empty() { Err(Misfit::new("is empty", "write a value, or remove the key")) } else { Ok(text.to_owned()) }
 }
 
-/// The apex of a zone.
+/// The apex of a zone. Unicode becomes punycode. Characters that no host name has must be escaped, as in `\044`.
 pub fn apex(text: &str) -> Result<OwnerName, Misfit> {
-    let help = "write a name such as example.com";
-    let name =
-        OwnerName::parse(text).map_err(|error| Misfit::new(format!("`{text}` is not a valid name: {error}"), help))?;
+    let text = text.trim();
+    strict_apex(text).map_err(|problem| {
+        // What is left without a scheme, a port, quotes and brackets.
+        let bare = text.split_once("://").map_or(text, |(_, rest)| rest);
+        let bare = bare.split([':', '/']).next().unwrap_or_default();
+        let bare = bare.trim_matches(|character: char| !character.is_alphanumeric() && character != '_');
+        let help = if text.split('/').next().is_some_and(|address| address.parse::<IpAddr>().is_ok()) {
+            "write the name of the reverse zone, such as 2.0.192.in-addr.arpa".to_owned()
+        } else if bare.contains([',', ';', ' ', '\t', '\n']) {
+            "list each zone separately".to_owned()
+        } else if bare.contains('.') && !text.contains('@') && strict_apex(bare).is_ok() {
+            format!("did you mean `{bare}`?")
+        } else {
+            "write a name such as example.com".to_owned()
+        };
+        Misfit::new(format!("`{text}` {problem}"), help)
+    })
+}
+
+fn strict_apex(text: &str) -> Result<OwnerName, String> {
+    let ascii = to_ascii(text);
+    let name = OwnerName::parse(&ascii).map_err(|error| format!("is not a valid name: {error}"))?;
     if name.is_wildcard() {
-        return Err(Misfit::new(format!("`{text}` is a wildcard, which cannot be an apex"), help));
+        return Err("is a wildcard, which cannot be an apex".to_owned());
     }
-    Ok(name)
+    if text.parse::<IpAddr>().is_ok() {
+        return Err("is an IP address, not a zone name".to_owned());
+    }
+    // RFC 2317 puts a slash into the names of classless reverse zones.
+    let is_reverse = name.labels().last() == Some(b"arpa");
+    let is_usual = |character: char| {
+        character.is_ascii_alphanumeric() || "-_.\\".contains(character) || character == '/' && is_reverse
+    };
+    // Punycode of symbols, such as typographic quotes, is as unlikely as the symbols in ASCII.
+    let is_symbol = |character: char| matches!(character, '«' | '»' | '\u{2010}'..='\u{205e}');
+    let mut unusual = text
+        .chars()
+        .filter(|character| is_symbol(*character))
+        .chain(ascii.chars().filter(|character| !is_usual(*character)));
+    unusual.next().map_or(Ok(name), |character| Err(format!("is not a valid zone name: it contains {character:?}")))
 }
 
 /// A host name, as a name server has.

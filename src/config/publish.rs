@@ -9,6 +9,7 @@ use mcdns_core::{
     dns::OwnerName,
     plan::{ManagerId, PlanOptions},
     records::EmptyLevels,
+    redact,
 };
 use serde_json::Value;
 
@@ -127,12 +128,7 @@ fn show(layers: &mut Layers<'_>, path: &str, node: &Node) {
             }
         }
         _ => {
-            let text = |node: &Node| match &node.content {
-                Content::Scalar(text) if text.contains("://") && text.contains('@') => Some("(hidden)".to_owned()),
-                Content::Scalar(text) => Some(text.clone()),
-                _ => None,
-            };
-            let texts: Vec<String> = node.values().iter().filter_map(text).collect();
+            let texts: Vec<String> = node.values().iter().filter_map(Node::text).map(redact::urls).collect();
             layers.row_path(path.to_owned(), node.line, texts.join(", "));
         }
     }

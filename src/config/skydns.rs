@@ -2,12 +2,15 @@
 
 use std::{fmt, path::PathBuf};
 
-use mcdns_core::dns::OwnerName;
+use mcdns_core::{
+    check::{Finding, FindingCode, Severity},
+    dns::OwnerName,
+};
 use mcdns_skydns::{LeaseLimits, reverse_zones};
 
 use super::{
     Flags,
-    layers::{Layers, Setting, list_flag},
+    layers::{Layers, Setting, join, list_flag},
     parse::{self, Misfit},
     schema,
 };
@@ -37,7 +40,7 @@ pub struct SkyDnsSettings {
     pub key: Setting<Option<PathBuf>>,
 }
 
-/// An apex, or a network with the zones of its addresses, as it was written.
+/// Apexes, or networks with the zones of their addresses, as they were written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SkyDnsZones {
     text: String,
@@ -51,9 +54,17 @@ impl fmt::Display for SkyDnsZones {
 }
 
 /// Reads everything under `sources.skydns`.
-pub(super) fn read(layers: &mut Layers<'_>, section: &schema::SkyDns, flags: &Flags) -> SkyDnsSettings {
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    section: &schema::SkyDns,
+    flags: &Flags,
+    warnings: &mut Vec<Finding>,
+) -> SkyDnsSettings {
+    // An invalid endpoint in a flag is reported when the source is opened.
+    let endpoints = flags.skydns.iter().flat_map(|text| parse::items(text));
+    let endpoints: Vec<_> = endpoints.map(|text| endpoint(text).unwrap_or_else(|_| text.to_owned())).collect();
     let settings = SkyDnsSettings {
-        endpoints: layers.values(&section.endpoints, Vec::new(), list_flag("--skydns", &flags.skydns)),
+        endpoints: layers.values(&section.endpoints, Vec::new(), list_flag("--skydns", &endpoints)),
         zones: layers.values(&section.zones, Vec::new(), list_flag("--skydns-zone", &flags.skydns_zones)),
         prefix: layers.value(&section.prefix, "/skydns".to_owned()),
         min_lease_ttl: layers.value(&section.min_lease_ttl, LeaseLimits::default().least),
@@ -65,6 +76,11 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::SkyDns, flags: &Fl
         key: layers.optional(&section.key, None),
     };
     settings.check(layers, section);
+    if settings.endpoints.value.iter().any(|endpoint| endpoint.contains('@')) {
+        let finding = Finding::new(FindingCode::RefusedSetting, "credentials in a URL are ignored");
+        let finding = finding.field(layers.path(&section.endpoints)).help("use username and passwordFile");
+        warnings.push(Finding { severity: Severity::Warning, ..settings.endpoints.origin.place(finding) });
+    }
     settings
 }
 
@@ -115,8 +131,14 @@ impl SkyDnsSettings {
     }
 }
 
-/// The apex of a zone, or a network such as `10.0.0.0/24`.
+/// A comma-separated list of apexes and networks, such as `example.org,10.0.0.0/24`.
 pub fn zones_of(text: &str) -> Result<SkyDnsZones, Misfit> {
+    let items = parse::items(text).into_iter().map(zones_of_item).collect::<Result<Vec<_>, _>>()?;
+    let text = join(&items, ToString::to_string);
+    Ok(SkyDnsZones { text, apexes: items.into_iter().flat_map(|item| item.apexes).collect() })
+}
+
+fn zones_of_item(text: &str) -> Result<SkyDnsZones, Misfit> {
     let apexes = match reverse_zones(text) {
         Some(Ok(apexes)) => apexes,
         Some(Err(error)) => return Err(Misfit::new(error.to_string(), "write a network such as 10.0.0.0/24")),

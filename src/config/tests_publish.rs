@@ -50,7 +50,7 @@ fn a_provider_is_told_what_was_written() {
         table.lines().find_map(|line| line.strip_prefix(&path)?.split_whitespace().next()).unwrap_or_default()
     };
     let keys = ["adopt", "route53.externalId", "route53.zoneTags.b", "route53.endpoint"];
-    assert_eq!(keys.map(value), ["false", "012345678901", "1.10", "(hidden)"], "{table}");
+    assert_eq!(keys.map(value), ["false", "012345678901", "1.10", "http://(hidden)@127.0.0.1"], "{table}");
 }
 
 #[test]

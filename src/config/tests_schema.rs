@@ -51,6 +51,7 @@ fn the_documented_example_fits() {
 #[case("serve: {listen: [{adress: '127.0.0.1:53'}]}", false)]
 #[case("serve: {zones: example.com}", false)]
 #[case("sources: {kubernetes: {health: {grace: 60}}}", false)]
+#[case("history: {disk: 1.5Gi, memory: 8Mi}", true)]
 #[case("history: {disk: 16MB}", false)]
 #[case("log: {level: loud}", false)]
 fn short_forms_fit_and_mistakes_do_not(#[case] text: &str, #[case] valid: bool) {

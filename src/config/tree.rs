@@ -5,12 +5,20 @@
 
 use std::{fmt, ops::Range, sync::Arc};
 
-use mcdns_core::check::{Finding, FindingCode};
+use mcdns_core::{
+    check::{Finding, FindingCode},
+    units::ByteSize,
+};
 use serde::{
     Deserialize, Deserializer,
     de::{self, MapAccess, SeqAccess, Visitor},
 };
 use serde_saphyr::Spanned;
+
+use crate::FILE_LIMIT;
+
+/// Most keys, values, lists and mappings in a file, counting each use of an alias.
+const NODE_LIMIT: usize = 250_000;
 
 /// A node of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,9 +56,13 @@ pub(super) struct Key {
 impl Node {
     /// Reads the text of a settings file; an empty one is an empty mapping.
     pub(super) fn parse(text: &str, file: &Arc<str>) -> Result<Self, Box<Finding>> {
-        // A byte order mark would move every place.
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        match serde_saphyr::from_str::<Option<Self>>(text) {
+        // The budget counts expanded aliases, so their number needs no limit of its own.
+        let budget = serde_saphyr::budget! {
+            max_total_scalar_bytes: FILE_LIMIT as usize,
+            max_nodes: NODE_LIMIT,
+            enforce_alias_anchor_ratio: false,
+        };
+        match serde_saphyr::from_str_with_options::<Option<Self>>(text, serde_saphyr::options! { budget: budget }) {
             Ok(Some(mut node)) => {
                 node.restore(text);
                 Ok(node)
@@ -65,6 +77,11 @@ impl Node {
                     return Err(Box::new(Finding::new(FindingCode::Syntax, message).at(file, line, column).help(help)));
                 }
                 let mut message = error.to_string();
+                if message.contains("budget breached") {
+                    let message = "the settings are too large or too deeply nested once their aliases are expanded";
+                    let help = format!("stay within {} and {NODE_LIMIT} values", ByteSize(FILE_LIMIT.into()));
+                    return Err(Box::new(Finding::new(FindingCode::Syntax, message).at(file, line, column).help(help)));
+                }
                 // The place is printed before the message already, and advice on how to change the parser helps no
                 // user.
                 let ends = [" at line ", ", set DuplicateKeyPolicy", "\n"].map(|end| message.find(end));

@@ -55,13 +55,14 @@ pub(super) fn read(
     keys: &BTreeSet<OwnerName>,
 ) -> Vec<ZoneSettings> {
     let mut zones: Vec<ZoneSettings> = Vec::new();
+    let mut apexes = BTreeSet::new();
     for entry in entries {
         let Some(zone) = read_zone(layers, entry, keys) else { continue };
-        if zones.iter().any(|other| other.apex == zone.apex) {
+        if apexes.insert(zone.apex.clone()) {
+            zones.push(zone);
+        } else {
             let misfit = Misfit::new(format!("`{}` is listed twice", zone.apex), "keep one of them");
             layers.refuse_at(&entry.apex, entry, misfit);
-        } else {
-            zones.push(zone);
         }
     }
     zones

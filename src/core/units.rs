@@ -7,13 +7,24 @@ use thiserror::Error;
 
 const MILLISECONDS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
 const BYTES: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("", 1)];
+/// The suffixes of Kubernetes quantities, which are read but not printed.
+const QUANTITIES: [(&str, u64); 8] = [
+    ("Ki", 1 << 10),
+    ("Mi", 1 << 20),
+    ("Gi", 1 << 30),
+    ("Ti", 1 << 40),
+    ("k", 1_000),
+    ("M", 1_000_000),
+    ("G", 1_000_000_000),
+    ("T", 1_000_000_000_000),
+];
 
 /// A duration written as integers with units (`500ms`, `1h30m`, `7d`) or as a number of seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "Literal")]
 pub struct TimeSpan(pub Duration);
 
-/// A size written as a number of bytes, `KiB`, `MiB` or `GiB`.
+/// A size written as a number of bytes, `KiB`, `MiB` or `GiB`, or as a Kubernetes quantity (`8Mi`, `1.5Gi`, `500M`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "Literal")]
 pub struct ByteSize(pub u64);
@@ -50,6 +61,18 @@ fn milliseconds(mut text: &str) -> Option<u64> {
     Some(total)
 }
 
+/// A fraction needs a unit, and is rounded up to whole bytes as in Kubernetes.
+fn bytes(text: &str) -> Option<u64> {
+    let factor = |unit: &str| scale(1, unit.trim(), &BYTES).or_else(|| scale(1, unit.trim(), &QUANTITIES));
+    let (whole, rest) = split_number(text)?;
+    let Some(digits) = rest.strip_prefix('.') else { return whole.checked_mul(factor(rest)?) };
+    let (fraction, unit) = split_number(digits)?;
+    let factor = factor(unit).filter(|factor| *factor > 1)?;
+    let divisor = 10_u128.checked_pow(u32::try_from(digits.len() - unit.len()).ok()?)?;
+    let part = (u128::from(fraction) * u128::from(factor)).div_ceil(divisor);
+    whole.checked_mul(factor)?.checked_add(part.try_into().ok()?)
+}
+
 impl FromStr for TimeSpan {
     type Err = UnitError;
 
@@ -63,8 +86,7 @@ impl FromStr for ByteSize {
     type Err = UnitError;
 
     fn from_str(text: &str) -> Result<Self, UnitError> {
-        let bytes = split_number(text).and_then(|(number, unit)| scale(number, unit.trim(), &BYTES));
-        bytes.map(Self).ok_or_else(|| UnitError { text: text.to_owned(), quantity: "size" })
+        bytes(text).map(Self).ok_or_else(|| UnitError { text: text.to_owned(), quantity: "size" })
     }
 }
 
