@@ -1,6 +1,6 @@
 //! Writes an answer, RRset by RRset, into a buffer with a limit.
 //!
-//! Owner names are always compressed, names in RDATA only if the answer does not fit otherwise: see [`packed`].
+//! Owner names are always compressed, names in RDATA only in referrals and if the answer does not fit otherwise: see [`packed`].
 
 mod packed;
 

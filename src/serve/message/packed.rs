@@ -1,4 +1,4 @@
-//! Compressed names in RDATA (RFC 1035 section 4.1.4), for answers that do not fit otherwise.
+//! Compressed names in RDATA (RFC 1035 section 4.1.4), for referrals and for answers that do not fit otherwise.
 //!
 //! An answer is copied as it is stored, because nothing is cheaper and most answers fit. One that does not is written again
 //! from the start, and names in the data of NS, MX, PTR and SOA records then end in a pointer to an earlier copy of the same
@@ -7,7 +7,7 @@
 
 use mcdns_core::{answer::EncodedRrset, dns::RecordType};
 
-use super::{Message, Section, pointer_to};
+use super::{Message, Owner, Section, pointer_to};
 use crate::{
     request::HEADER,
     wire::{FARTHEST, RECORD_HEAD},
@@ -27,14 +27,40 @@ impl Message<'_> {
         self.limit = 0;
     }
 
+    /// Like [`Message::put`], but compresses names in RDATA even if the message is not packed.
+    pub(crate) fn put_compressed(
+        &mut self,
+        section: Section,
+        rrset: EncodedRrset<'_>,
+        owner: Owner<'_>,
+    ) -> Option<usize> {
+        if owner.at > FARTHEST {
+            return self.put_far(section, rrset, owner);
+        }
+        self.compress_up_to(self.limit(), section, rrset, owner.at)
+    }
+
     /// Appends a whole RRset whose owner is at `owner`; `None`, with nothing written, if it does not fit or the message is
     /// not packed.
     #[cold]
     #[inline(never)]
     pub(super) fn put_packed(&mut self, section: Section, rrset: EncodedRrset<'_>, owner: usize) -> Option<usize> {
+        self.compress_up_to(self.packed, section, rrset, owner)
+    }
+
+    fn compress_up_to(
+        &mut self,
+        limit: usize,
+        section: Section,
+        rrset: EncodedRrset<'_>,
+        owner: usize,
+    ) -> Option<usize> {
         let start = self.at;
-        let mut packer = Packer { out: self.out.get_mut(..self.packed)?, at: start, places: [0; PLACES], known: 0 };
-        packer.note_question();
+        let mut packer = Packer { out: self.out.get_mut(..limit)?, at: start, places: [0; PLACES], known: 0 };
+        // After an alias, the owner is not part of the question.
+        if packer.note_name(HEADER) < owner {
+            packer.note_name(owner);
+        }
         let (front, names) = match rrset.record_type() {
             RecordType::NS | RecordType::PTR => (0, 1),
             RecordType::MX => (2, 1),
@@ -110,13 +136,13 @@ impl Packer<'_> {
         Some(rest)
     }
 
-    /// The name of the question has no pointers.
-    fn note_question(&mut self) {
-        let mut at = HEADER;
-        while let Some(&length) = self.out.get(at).filter(|&&length| length != 0) {
+    /// Notes the labels of the name at `at`, up to its end or a pointer, and returns that offset.
+    fn note_name(&mut self, mut at: usize) -> usize {
+        while let Some(&length) = self.out.get(at).filter(|length| (1..POINTER).contains(*length)) {
             self.note(at);
             at += 1 + usize::from(length);
         }
+        at
     }
 
     fn note(&mut self, at: usize) {
@@ -128,14 +154,16 @@ impl Packer<'_> {
 
     /// True if this name is at this offset, in the same case: names in RDATA keep theirs.
     fn has(&self, mut at: usize, mut name: &[u8]) -> bool {
-        while let Some(&length) = self.out.get(at) {
+        // A place may be in the name that is being written, and beyond that lies an earlier message.
+        let written = &self.out[..self.at];
+        while let Some(&length) = written.get(at) {
             if length >= POINTER {
                 // We wrote it, so it leads to an earlier place.
-                at = usize::from(u16::from_be_bytes([length & !POINTER, self.out[at + 1]]));
+                at = usize::from(u16::from_be_bytes([length & !POINTER, written[at + 1]]));
                 continue;
             }
             let end = at + 1 + usize::from(length);
-            match self.out.get(at..end).and_then(|label| name.strip_prefix(label)) {
+            match written.get(at..end).and_then(|label| name.strip_prefix(label)) {
                 Some(rest) if length > 0 => (at, name) = (end, rest),
                 found => return found.is_some(),
             }

@@ -487,6 +487,31 @@ fn an_answer_keeps_to_its_limit(#[case] payload: Option<u16>, #[case] transport:
     assert_eq!(cut > 0, transport == Transport::Udp);
 }
 
+#[test]
+fn names_of_servers_in_a_referral_are_compressed() {
+    let lines = "sub NS ns1.sub\nsub NS ns2.sub\nns1.sub A 192.0.2.1\nns2.sub A 192.0.2.2";
+    let zones = snapshot(&[("example.com", lines), ("example.org", "alias CNAME www.sub.example.com.")]);
+    // An NS record is 12 octets, a label of 4 and a pointer; an address is 16 octets, and the alias 12 and its target.
+    for (asked, alias) in [("www.sub.example.com", 0), ("alias.example.org", 12 + 21)] {
+        let request = query(asked, "A");
+        let answer = respond(&zones, &request, Transport::Udp).expect("an answer");
+        assert_eq!(answer.len(), request.len() + alias + 2 * 18 + 2 * 16, "{}", show(&answer));
+        assert!(show(&answer).contains("NS ns2.sub.example.com.\nadditional ns1.sub.example.com. 180 A 192.0.2.1"));
+    }
+}
+
+#[test]
+fn compression_ignores_what_an_earlier_answer_left_in_the_buffer() {
+    let zones = snapshot(&[("example.com", "one NS ns.ns.example.net.\ntwo NS ns.ns.ns.example.net.")]);
+    let mut responder = Responder::default();
+    for (asked, server) in [("one", "ns.ns"), ("two", "ns.ns.ns")] {
+        let request = query(&format!("{asked}.example.com"), "A");
+        let answer = responder.respond(&zones, &Policy::default(), &request, &client(Transport::Udp));
+        let shown = show(reply(answer).expect("an answer").octets);
+        assert!(shown.ends_with(&format!(" NS {server}.example.net.")), "{shown}");
+    }
+}
+
 /// RFC 9471 section 3.1: "When a name server generates a referral response, it MUST include all available glue
 /// records for in-domain name servers in the additional section or MUST set TC=1 if constrained by message size."
 #[test]
@@ -525,7 +550,14 @@ fn names_in_data_are_compressed_where_the_answer_does_not_fit_otherwise() {
         let request = query(&format!("{asked}.Example.com"), record_type);
         let [udp, tcp] = [Transport::Udp, Transport::Tcp].map(|transport| respond(&zone, &request, transport));
         let (udp, tcp) = (udp.expect("an answer"), tcp.expect("an answer"));
-        assert!(udp.len() <= 512 && tcp.len() > 512, "{asked} {record_type}: {} and {}", udp.len(), tcp.len());
+        // Referrals are always compressed.
+        let needs_packing = asked == "address";
+        assert!(
+            udp.len() <= 512 && (tcp.len() > 512) == needs_packing,
+            "{asked} {record_type}: {} and {}",
+            udp.len(),
+            tcp.len()
+        );
         assert_eq!(show(&udp), show(&tcp), "{asked} {record_type}");
     }
     // Addresses that belong to them have what room is left.
