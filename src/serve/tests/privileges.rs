@@ -6,6 +6,7 @@ mod support;
 
 use std::{
     fs,
+    io::{self, Write as _},
     net::{Ipv4Addr, UdpSocket},
     sync::Arc,
     time::Duration,
@@ -22,6 +23,8 @@ fn main() {
     names_that_nobody_has_are_refused();
     if rustix::process::geteuid().is_root() {
         a_server_that_gives_root_up_goes_on_as_somebody_else_in_all_threads();
+    } else {
+        let _ = writeln!(io::stderr(), "NOT RUN: the test that drops privileges must be started as root");
     }
     only_root_becomes_somebody_else();
 }

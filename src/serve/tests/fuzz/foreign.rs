@@ -54,9 +54,10 @@ fn dnspython_reads_every_answer() {
     });
     let answers = answers.into_inner();
     // bolero lists the targets, or reproduces a finding.
-    if answers.is_empty() {
+    if fuzzing::is_driven() && answers.is_empty() {
         return;
     }
+    assert!(fuzzing::is_driven() || answers.len() >= 1_000, "only {} of 3,000 requests were answered", answers.len());
     assert_eq!(read_by_dnspython(&answers), format!("read {}", answers.len()));
 }
 
