@@ -180,7 +180,9 @@ fn read(files: &CertificateFiles) -> Result<CertifiedKey, CertificateError> {
 }
 
 fn octets(file: &Path) -> Result<Vec<u8>, CertificateError> {
-    fs::read(file).map_err(|source| CertificateError::Read { file: file.to_owned(), source })
+    fs::File::open(file)
+        .and_then(mcdns_core::bounded::pem)
+        .map_err(|source| CertificateError::Read { file: file.to_owned(), source })
 }
 
 fn stamps(files: &CertificateFiles) -> [Option<Stamp>; 2] {
