@@ -16,7 +16,7 @@ use mcdns_core::{answer::Snapshot, dns::RecordType};
 
 use super::{Answer, Chain, Reply, Responder, is_for_itself};
 use crate::{
-    client::Client,
+    client::{Client, Transport},
     edns::{self, ReplyOptions, RequestOptions, Verdict},
     message::{Limit, Message},
     policy::{Condition, Policy},
@@ -148,7 +148,8 @@ impl Responder {
         let limit = self.limit_of(request, parts);
         let payload = self.options.udp_payload;
         let Self { name, scratch, out, .. } = self;
-        let needed = options.needed();
+        // A client cannot retry after TC on a stream, so there the records take precedence over the options.
+        let needed = if request.client.transport == Transport::Udp { options.needed() } else { 0 };
         let mut message = Message::start_with(out, request.octets, Some(&question), limit, parts.edns, needed);
         let mut chain = Chain { snapshot: request.snapshot, name, scratch, message: &mut message, zone: 0, source: 0 };
         let mut rcode = chain.follow(question.record_type);

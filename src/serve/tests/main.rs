@@ -7,6 +7,7 @@ mod encrypted;
 mod followers;
 mod foreign;
 mod fuzz;
+mod large_rrsets;
 mod notify;
 mod quic;
 mod random;

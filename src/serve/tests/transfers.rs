@@ -28,7 +28,7 @@ const APEX: &str = "example.com";
 type Line = String;
 
 /// Lets everybody in.
-fn open_policy() -> Policy {
+pub(crate) fn open_policy() -> Policy {
     let transfer = AccessList { rules: vec![AccessRule { networks: Vec::new(), keys: Vec::new() }] };
     Policy { other_zones: ZonePolicy { transfer, notify: Vec::new() }, ..Policy::default() }
 }
@@ -39,7 +39,7 @@ fn of<'s>(snapshot: &'s Snapshot, apex: &str) -> &'s Arc<AuthoritativeZone> {
 }
 
 /// Publishes a change, as the program does.
-fn publish(store: &SnapshotStore, names: BTreeMap<OwnerName, Option<Entry>>) {
+pub(crate) fn publish(store: &SnapshotStore, names: BTreeMap<OwnerName, Option<Entry>>) {
     let before = Arc::clone(&store.load());
     let old = of(&before, APEX);
     let soa = Some(Soa { serial: old.soa().serial.next(), ..old.soa().clone() });

@@ -91,7 +91,7 @@ impl Transfer {
         Some(Self { head, opt: opt.into(), records, names, signer: None, clock, done: false, _permit: permit })
     }
 
-    /// Signs every message (RFC 8945 section 5.3.1).
+    /// Signs every message that has room for a signature (RFC 8945 section 5.3.1).
     pub(crate) fn sign_with(&mut self, signer: Signer) {
         self.signer = Some(signer);
     }
@@ -108,27 +108,31 @@ impl Transfer {
         let Self { records, names, opt, .. } = self;
         let mut count = 0_u16;
         let done = records.each(|labels, record| {
-            let limit = if count == 0 { LONGEST } else { MESSAGE.saturating_sub(opt.len()) };
-            let fits = names.put(message, limit.saturating_sub(reserve), labels, record);
+            let limit = if count == 0 { LONGEST } else { MESSAGE.saturating_sub(opt.len() + reserve) };
+            let fits = names.put(message, limit, labels, record);
             count += u16::from(fits);
             fits
         });
-        if count == 0 {
-            // A record as long as a message leaves no room for a signature: the transfer ends without its last SOA, so
-            // that nobody takes it for complete.
-            tracing::warn!(zone = %self.records.zone().apex(), "a record is too long for a signed transfer");
-            message.clear();
-            self.done = true;
-            return false;
-        }
         message[6..8].copy_from_slice(&count.to_be_bytes());
         // A record that is nearly as long as a message goes without.
         if !self.opt.is_empty() && message.len() + self.opt.len() + reserve <= LONGEST {
             message[11] = 1;
             message.extend_from_slice(&self.opt);
         }
-        if let Some(signer) = &mut self.signer {
-            signer.sign(message, self.clock.now());
+        let is_covered = match &mut self.signer {
+            Some(signer) if message.len() + reserve > LONGEST => signer.defer(message),
+            Some(signer) => {
+                signer.sign(message, self.clock.now());
+                true
+            }
+            None => true,
+        };
+        if count == 0 || !is_covered {
+            // The transfer ends without its last SOA, so that nobody takes it for complete.
+            tracing::warn!(zone = %self.records.zone().apex(), "records are too long for a signed transfer");
+            message.clear();
+            self.done = true;
+            return false;
         }
         self.done = done;
         true

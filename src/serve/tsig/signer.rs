@@ -18,6 +18,9 @@ use crate::{message::count_additional, request::HEADER};
 /// situations is 300 seconds."
 const FUDGE: u16 = 300;
 
+/// RFC 8945 section 5.3.1: a client "MUST accept up to 99 intermediary messages without a TSIG".
+const MAX_UNSIGNED: usize = 99;
+
 /// Signs the messages of an answer, one after the other: the first over the request's MAC, each next one over that of
 /// the message before (RFC 8945 section 5.3.1).
 #[derive(Clone)]
@@ -32,6 +35,8 @@ pub struct Signer {
     place: Place,
     /// Fields that replace the current time and "no error".
     says: Option<Fields>,
+    /// Messages since the last signature, which the next MAC covers.
+    unsigned: Vec<Box<[u8]>>,
 }
 
 /// Which message of an answer comes next.
@@ -67,6 +72,15 @@ impl Signer {
         Some(end)
     }
 
+    /// Lets a message that is neither the first nor the last go without a signature. False if too many in a row have.
+    pub(crate) fn defer(&mut self, message: &[u8]) -> bool {
+        let may_defer = self.place == Place::Later && self.unsigned.len() < MAX_UNSIGNED;
+        if may_defer {
+            self.unsigned.push(message.into());
+        }
+        may_defer
+    }
+
     /// The key that the request was signed with.
     pub fn key(&self) -> &Arc<Key> {
         &self.key
@@ -76,7 +90,15 @@ impl Signer {
     /// is the truncated request MAC" (section 5.2.2.1), and we cut ours no shorter.
     pub(super) fn for_answer(key: Arc<Key>, algorithm: Algorithm, request: MacOctets) -> Self {
         let mac_length = key.least.max(request.as_slice().len());
-        Self { key, algorithm, mac_length, previous: Some(request), place: Place::First, says: None }
+        Self {
+            key,
+            algorithm,
+            mac_length,
+            previous: Some(request),
+            place: Place::First,
+            says: None,
+            unsigned: Vec::new(),
+        }
     }
 
     /// The same signer, but with these fields: an error.
@@ -97,7 +119,9 @@ impl Signer {
             Place::First => fields.variables(&self.key.name),
             Place::Later => fields.timers().to_vec(),
         };
-        let mac = self.algorithm.mac(&self.key.secret, &[&previous, message, &variables]).cut(self.mac_length);
+        let unsigned = std::mem::take(&mut self.unsigned).concat();
+        let mac =
+            self.algorithm.mac(&self.key.secret, &[&previous, &unsigned, message, &variables]).cut(self.mac_length);
         let record = fields.write(&self.key.name, mac.as_slice(), id);
         self.previous = Some(mac);
         self.place = Place::Later;
@@ -163,7 +187,15 @@ impl AnswerCheck {
     /// Like [`AnswerCheck::sign`], with another algorithm that the key allows.
     pub(super) fn sign_as(key: &Arc<Key>, algorithm: Algorithm, request: &mut Vec<u8>, now: u64) -> Self {
         let (key, mac_length) = (Arc::clone(key), key.least);
-        let mut signer = Signer { key, algorithm, mac_length, previous: None, place: Place::First, says: None };
+        let mut signer = Signer {
+            key,
+            algorithm,
+            mac_length,
+            previous: None,
+            place: Place::First,
+            says: None,
+            unsigned: Vec::new(),
+        };
         signer.sign(request, now);
         let request = signer.previous.unwrap_or_else(|| MacOctets::new(&[]));
         Self { key: signer.key, request }
