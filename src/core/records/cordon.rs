@@ -19,9 +19,13 @@ use super::{
     causes::Causes,
     clusters::ClusterState,
     engine::{Affected, Engine},
-    update::Update,
+    update::{NameChange, Update},
 };
-use crate::model::{ClusterName, Timestamp};
+use crate::{
+    answer::Entry,
+    dns::{OwnerName, RecordType},
+    model::{ClusterName, Timestamp},
+};
 
 /// Annotation of a KubeFedCluster that takes it out of all answers; its value is the reason, and `false` means no
 /// cordon.
@@ -52,6 +56,24 @@ impl Engine {
         Update { asked, records, all_records: true, causes: Causes::of_clusters(&clusters), ..update }
     }
 
+    /// The names that the latest update has left without addresses. A level that falls back to another is not one.
+    pub fn emptied_names<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
+        let has_addresses = |entry: Option<&Entry>| {
+            let mut types = entry.into_iter().flat_map(|entry| &entry.rrsets).map(|rrset| rrset.record_type);
+            types.any(|record_type| matches!(record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME))
+        };
+        let falls_back = |change: &NameChange| {
+            let mut globals = self.context().globals_above(&change.owner).into_iter();
+            let zone = self.snapshot().zone(&change.apex);
+            !self.shown(&change.owner, change.after.as_ref()).is_empty()
+                && globals.any(|global| has_addresses(zone.and_then(|zone| zone.entry(&global)).as_ref()))
+        };
+        let emptied = update.changes.iter().filter(|change| {
+            has_addresses(change.before.as_ref()) && !has_addresses(change.after.as_ref()) && !falls_back(change)
+        });
+        emptied.map(|change| &change.owner).collect()
+    }
+
     /// Restores what [`Engine::asked_cordons`] returned before a restart. To be called after the objects known then
     /// have been observed.
     pub fn remember_cordons(&mut self, asked: BTreeMap<ClusterName, bool>, now: Option<Timestamp>) -> Update {
@@ -73,7 +95,8 @@ impl Engine {
     pub(super) fn overrule_cordons(&mut self, heard: &BTreeSet<ClusterName>) -> bool {
         let asked = &mut self.clusters.asked_cordons;
         let before = asked.len();
-        asked.retain(|cluster, _| !heard.contains(cluster) || self.holds.is_lost(cluster));
+        let namespace = &self.options.system_namespace;
+        asked.retain(|cluster, _| !heard.contains(cluster) || self.holds.is_lost(cluster, namespace));
         asked.len() < before
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A Domain is *Ready* when its zone is served under its own name: it is neither outside the system namespace, nor
 //! without a usable `domain`, nor behind an older Domain of the same apex. It is *Held* while a bulk loss of objects in
-//! the host is held (`hold.rs`): an annotation on any Domain of the system namespace releases that, so every Domain has
+//! the host is held (`hold/`): an annotation on any Domain of the system namespace releases that, so every Domain has
 //! the condition. The KubeFedCluster has it for losses in a member.
 
 use std::{
@@ -14,9 +14,7 @@ use super::{engine::Engine, status::RecordCondition};
 use crate::{
     check::{Diagnostic, Finding, FindingCode},
     dns::OwnerName,
-    model::{
-        ClusterName, DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope,
-    },
+    model::{DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope},
 };
 
 impl Engine {
@@ -29,7 +27,7 @@ impl Engine {
             let about = ObjectKey::host(Kind::Domain, &key.namespace, &key.name);
             let mut own = vec![ready(&fact.domain, wrong.get(&about).copied())];
             if key.namespace == self.options.system_namespace {
-                own.extend(self.holds.condition(&Scope::Host, &key.name, &key.namespace));
+                own.extend(self.holds.domain_condition(&about, &self.model));
             }
             conditions.insert(key.clone(), (&**object, own));
         }
@@ -41,27 +39,19 @@ impl Engine {
         self.holds.is_held(&key.object_key())
     }
 
-    /// Every record for which [`Engine::is_held`] is true.
+    /// Every record for which [`Engine::is_held`] is true, except those that are still settling.
     pub fn held_records(&self) -> BTreeSet<RecordKey> {
         self.holds.of_host().filter_map(RecordKey::of).collect()
     }
 
-    /// Records that are back and still rank as held. Back as they were, they have not changed, but must be computed.
-    pub(super) fn returned(&self, accepted: &[Observation]) -> Vec<RecordKey> {
+    /// Records whose rank among rivals has changed although they have not: they are back, or were just put on hold.
+    pub(super) fn returned(&mut self, accepted: &[Observation]) -> Vec<RecordKey> {
+        let mut changed = self.holds.take_newly_held();
         let back = accepted.iter().filter(|one| one.object.is_some() && one.key.scope == Scope::Host);
         let records = back.filter_map(|one| RecordKey::of(&one.key));
         let is_behind = |key: &RecordKey| self.records.get(key).is_some_and(|state| state.claimant.is_held());
-        records.filter(|key| is_behind(key) && !self.is_held(key)).collect()
-    }
-
-    /// Condition `Held` of the members with a loss that is held.
-    pub fn held_members(&self) -> BTreeMap<ClusterName, RecordCondition> {
-        let namespace = &self.options.system_namespace;
-        let members = self.holds.members().into_iter().filter_map(|name| {
-            let condition = self.holds.condition(&Scope::Member(name.clone()), name, namespace)?;
-            Some((name.clone(), condition))
-        });
-        members.collect()
+        changed.extend(records.filter(|key| is_behind(key) && !self.is_held(key)));
+        changed
     }
 }
 

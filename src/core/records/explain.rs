@@ -10,7 +10,7 @@ use crate::{
     answer::{AuthoritativeZone, Negative, Outcome, QueryName},
     check::FindingCode,
     dns::{OwnerName, RecordType, rdata_target},
-    model::{Kind, NameTemplate, ObjectKey, RecordKey},
+    model::{NameTemplate, ObjectKey, RecordKey},
     steering::{Choice, Contribution},
 };
 
@@ -85,6 +85,15 @@ enum Role {
 impl Engine {
     /// Why `name` has the answer it has.
     pub fn explain(&self, name: &OwnerName) -> Explanation {
+        let mut explanation = self.explain_name(name);
+        explanation.hints.extend(self.endpoint_hints(name));
+        let shown = explanation.record.as_ref().map_or(&[][..], |record| &record.conditions);
+        let holds = self.held_conditions_at(name).into_iter().map(|condition| condition.to_string());
+        explanation.hints.extend(holds.filter(|hold| !shown.contains(hold)));
+        explanation
+    }
+
+    fn explain_name(&self, name: &OwnerName) -> Explanation {
         let zone = self.zones.zone_of(name).map(|index| &self.zones.list[index]);
         let published = self.published();
         let winner = published.winner(name);
@@ -140,7 +149,7 @@ impl Engine {
             let record = self.explain_record(name, winner.claimant());
             explanation.verdict = format!("{name} is the {} of {}", record.role, record.record);
             explanation.record = Some(record);
-        } else if let Some(owners) = self.foreign.owners(name) {
+        } else if let Some(owners) = self.endpoints_at(name) {
             let whose = if owners.contains(", ") { "which belong" } else { "which belongs" };
             explanation.verdict = format!("{name} comes from {owners}, {whose} to no record");
         } else if *name == zone.apex {
@@ -235,7 +244,7 @@ impl Engine {
         let role = self.role(name, &key);
         let origin = self.record_object(&key).and_then(|object| object.origin.clone());
         let mut conditions = self.record_status(&key).map_or_else(Vec::new, |status| status.conditions);
-        conditions.extend(self.held_condition(&key));
+        conditions.extend(self.held_conditions(&key));
         let contributions =
             self.context().compute(&key, true).map_or_else(Vec::new, |computed| computed.chosen.contributions);
         let clusters: Vec<ClusterExplanation> =
@@ -273,15 +282,6 @@ impl Engine {
             conditions: conditions.iter().map(RecordCondition::to_string).collect(),
             clusters,
         }
-    }
-
-    /// Condition `Held` if the record, or the Domain of its names, is gone and in force only because its loss is held.
-    fn held_condition(&self, key: &RecordKey) -> Option<RecordCondition> {
-        let namespace = &self.options.system_namespace;
-        let domain = self.name_template(key).map(|names| ObjectKey::host(Kind::Domain, namespace, names.domain_ref));
-        let condition = |key: &ObjectKey| self.holds.condition_of(key, &self.options.system_namespace, &self.model);
-        let of_record = condition(&key.object_key());
-        of_record.or_else(|| condition(&domain?))
     }
 
     /// Returns the template of a record whose names have levels.

@@ -33,7 +33,7 @@ impl Engine {
     pub fn remember(&mut self, memory: Memory) {
         self.clusters.first_unready = memory.first_unready;
         self.clusters.last_localities = memory.localities;
-        self.holds = memory.holds;
+        self.holds.recover(memory.holds);
     }
 }
 

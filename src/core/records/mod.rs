@@ -11,7 +11,7 @@
 //! | two objects claim one name | `claims.rs` |
 //! | precedence of static records, records and foreign RRsets; climbing and withheld levels | `compose.rs` |
 //! | RRsets of foreign DNSEndpoints | `foreign.rs` |
-//! | bulk loss is held | `hold.rs`, `departures.rs` |
+//! | the deletion guard | `hold/` |
 //! | what made a name change | `causes.rs` |
 //! | what is kept over a restart | `memory.rs` |
 //! | statuses and conditions | `status.rs` |
@@ -31,7 +31,6 @@ mod clusters;
 mod compose;
 mod compute;
 mod cordon;
-mod departures;
 mod digest;
 mod domains;
 mod endpoints;
@@ -59,7 +58,7 @@ pub use endpoints::EndpointRrset;
 pub use engine::Engine;
 pub use explain::{ClusterExplanation, Explanation, RecordExplanation};
 pub use foreign::foreign_rrset;
-pub use hold::{Holds, RELEASE_ANNOTATION};
+pub use hold::{DeletionGuard, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
 pub use memory::Memory;
 pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,

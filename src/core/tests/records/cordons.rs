@@ -21,6 +21,19 @@ fn cordoned(name: &str, place: &str, ready: ConditionStatus) -> Observation {
     cluster(name, fact)
 }
 
+#[test]
+fn a_cordon_reports_the_names_that_lose_their_last_cluster() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    let mut emptied = |cluster: &str| {
+        let update = federation.engine.ask_cordon(&cluster.into(), true, None);
+        federation.engine.emptied_names(&update).into_iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
+    assert_eq!(emptied("c2"), [""; 0], "its levels fall back to c1");
+    let names = emptied("c1");
+    assert_eq!(names.len(), 3, "{names:?}");
+    assert!(names.contains(&"nginx.test.galactic.svc.example.com".to_owned()), "{names:?}");
+}
+
 const BOTH: &str = "c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2";
 
 #[rstest]

@@ -1,4 +1,7 @@
-//! Bulk loss is held until objects are back or a person says that it is meant.
+//! Mass deletions are held until objects return or an operator releases them.
+
+mod replicas;
+mod rule;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -86,13 +89,6 @@ fn a_record_that_is_only_held_is_explained_as_such() {
     federation.observe((0..10).map(|index| gone(ingress_record(&format!("web{index}"), &[]).key)).collect());
     let held = conditions(&federation).into_iter().find(|one| one.starts_with("Held=True")).expect("a condition");
     assert!(held.contains("vanished at once") && held.contains("mcdns.io/release="), "{held}");
-}
-
-#[test]
-fn all_but_one_may_go() {
-    let (mut federation, ingresses) = federation(10);
-    federation.observe(all_gone(&ingresses[1..]));
-    assert_eq!(federation.served().len(), 1);
 }
 
 #[test]
@@ -201,50 +197,6 @@ fn a_restart_is_no_return() {
     assert_eq!(after.engine.next_deadline(), Some(Timestamp(61_000)));
 }
 
-/// What a watch reports when one command deletes everything.
-#[test]
-fn records_that_leave_one_after_another_are_restored_when_none_is_left() {
-    let record = |index: usize| ingress_record(&format!("web{index}"), &[&format!("web{index}.example.com")]);
-    // The pause before the last one, in seconds, and what is served after it.
-    for (pause, count) in [(10, 12), (11, 0)] {
-        let (mut federation, _) = federation(12);
-        let mut leave = |index: usize, seconds: i64| {
-            federation.now = Some(Timestamp(seconds * 1000));
-            federation.observe(vec![gone(record(index).key)]);
-            federation.served().len()
-        };
-        for index in 0..11 {
-            assert_eq!(leave(index, 100 + 10 * i64::try_from(index).expect("few")), 11 - index);
-        }
-        assert_eq!(leave(11, 200 + pause), count);
-        assert_eq!(federation.findings().contains(&"held".to_owned()), count > 0);
-        federation.observe(vec![released(&"0".repeat(16))]);
-        assert_eq!(federation.served().len(), count);
-        if count > 0 {
-            let release = checksum(&federation);
-            federation.observe(vec![released_by_domain(&release)]);
-            assert_eq!(federation.served(), Vec::<String>::new(), "a person agreed");
-        }
-    }
-}
-
-#[test]
-fn what_came_back_in_between_does_not_count_as_lost() {
-    let (mut federation, _) = federation(12);
-    federation.now = Some(Timestamp(1000));
-    let record = |index: usize| ingress_record(&format!("web{index}"), &[&format!("web{index}.example.com")]);
-    for index in 0..11 {
-        federation.observe(vec![gone(record(index).key)]);
-    }
-    for index in 0..3 {
-        federation.observe(vec![record(index)]);
-    }
-    federation.observe(vec![gone(record(11).key)]);
-    assert_eq!(federation.served().len(), 3);
-    federation.observe((0..3).map(|index| gone(record(index).key)).collect());
-    assert_eq!(federation.served().len(), 12);
-}
-
 /// A test that makes and deletes one record after another loses nothing.
 #[test]
 fn objects_that_were_never_there_together_are_no_loss() {
@@ -315,7 +267,8 @@ fn where_no_domain_is_left_a_cluster_speaks_for_the_host() {
     let (mut federation, _) = federation(10);
     federation.observe(vec![gone(domain("galactic", "example.com").key)]);
     let help = federation.engine.findings().into_iter().find_map(|finding| finding.help).expect("a held loss");
-    assert!(help.starts_with("if that is intended: kubectl annotate kubefedcluster NAME"), "{help}");
+    assert!(help.starts_with("if that is intended: kubectl annotate kubefedcluster c1 "), "{help}");
+    assert!(federation.engine.held_members()["c1"].message.contains("Domain"));
     let checksum = checksum(&federation);
     federation.observe(vec![released(&checksum)]);
     assert_eq!(federation.served(), Vec::<String>::new());
@@ -502,11 +455,13 @@ fn what_went_with_a_cluster_that_is_back_is_gone_after_a_while() {
 
 #[test]
 fn a_cluster_that_left_during_a_restart_is_not_counted() {
-    let (mut before, names) = twelve_clusters();
-    before.now = Some(Timestamp(100_000));
-    before.observe(vec![gone(key_of("c10"))]);
+    let (_, names) = twelve_clusters();
     let mut after = Federation { now: Some(Timestamp(200_000)), ..Federation::default() };
-    after.engine.remember(before.engine.memory());
+    // As version 1 of the state directory has a KubeFedCluster that is settling.
+    let hold = serde_json::json!({"scope": "Host", "kind": "Cluster", "keys": [key_of("c10")],
+        "checksum": "3ab34f48d1f5b96e", "until": 110_000, "reason": "leaving"});
+    let memory = serde_json::json!({"first_unready": {}, "holds": {"held": [hold], "used": [], "left": ["c10"]}});
+    after.engine.remember(serde_json::from_value(memory).expect("version 1"));
     let mut known = vec![domain("galactic", "example.com")];
     for name in &names {
         known.extend([

@@ -1,0 +1,269 @@
+//! Which objects count, and whether a deletion is held.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use super::{Counts, Group, Reason, group_of};
+use crate::{
+    dns::OwnerName,
+    model::{Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope},
+    records::{foreign::Foreign, record_state::RecordState},
+};
+
+/// The thresholds of the deletion guard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DeletionGuard {
+    /// Fewest deleted or dependent objects that are held; 0 turns the guard off.
+    pub min_objects: u32,
+    /// Share of a kind in one cluster that must be deleted.
+    pub percent: u32,
+    /// How long a deletion in the host waits for more to follow.
+    pub settle: Duration,
+    /// Deletions in the host that are at most this far apart count together.
+    pub window: Duration,
+}
+
+impl Default for DeletionGuard {
+    fn default() -> Self {
+        Self { min_objects: 10, percent: 80, settle: Duration::from_secs(1), window: Duration::from_secs(10) }
+    }
+}
+
+impl DeletionGuard {
+    pub(super) fn is_many(&self, count: usize) -> bool {
+        self.min_objects > 0 && count as u64 >= u64::from(self.min_objects)
+    }
+
+    fn is_most(&self, part: usize, total: usize) -> bool {
+        part as u64 * 100 >= total as u64 * u64::from(self.percent)
+    }
+}
+
+/// The model as it will be once the observations accepted so far are applied.
+pub(super) struct Draft<'a> {
+    pub(super) model: &'a Model,
+    pub(super) system_namespace: &'a Arc<str>,
+    pub(super) accepted: Vec<Observation>,
+    /// Clusters, including the host, that have lost an object.
+    pub(super) shrunk: BTreeSet<Scope>,
+    records: &'a BTreeMap<RecordKey, RecordState>,
+    foreign: &'a Foreign,
+    counts: &'a mut Counts,
+    /// Accepted changes in the host, and creations and deletions in members.
+    changed: BTreeMap<ObjectKey, Option<Arc<Object>>>,
+}
+
+/// A deletion to be judged.
+pub(super) struct Deletion<'a> {
+    pub(super) group: &'a Group,
+    /// The objects that are deleted and not held yet.
+    pub(super) keys: &'a BTreeSet<ObjectKey>,
+    /// The objects of the group that are held already.
+    pub(super) held: &'a BTreeSet<ObjectKey>,
+    /// How many objects were removed earlier in the same series.
+    pub(super) removed: usize,
+}
+
+impl Deletion<'_> {
+    fn contains(&self, key: &ObjectKey) -> bool {
+        self.keys.contains(key) || self.held.contains(key)
+    }
+}
+
+/// What depends on deleted Domains.
+struct DomainLoss {
+    /// Objects that would lose names.
+    affected: usize,
+    /// Objects that have names in any Domain.
+    total: usize,
+    /// No valid Domain would remain.
+    is_last: bool,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(
+        model: &'a Model,
+        records: &'a BTreeMap<RecordKey, RecordState>,
+        foreign: &'a Foreign,
+        counts: &'a mut Counts,
+        system_namespace: &'a Arc<str>,
+    ) -> Self {
+        let (accepted, shrunk, changed) = Default::default();
+        Self { model, system_namespace, accepted, shrunk, records, foreign, counts, changed }
+    }
+
+    pub(super) fn exists(&self, key: &ObjectKey) -> bool {
+        self.changed.get(key).map_or_else(|| self.model.contains(key), Option::is_some)
+    }
+
+    pub(super) fn accept(&mut self, observation: Observation) {
+        let Observation { key, object } = &observation;
+        if key.scope != Scope::World {
+            let is_change = self.exists(key) != object.is_some();
+            if is_change || key.scope == Scope::Host {
+                self.changed.insert(key.clone(), object.clone());
+            }
+            if is_change && self.is_guarded(key) {
+                let count = self.counts.entry(group_of(key)).or_default();
+                *count = if object.is_some() { *count + 1 } else { count.saturating_sub(1) };
+            }
+            if is_change && object.is_none() {
+                self.shrunk.insert(key.scope.clone());
+            }
+        }
+        self.accepted.push(observation);
+    }
+
+    pub(super) fn remove(&mut self, keys: impl IntoIterator<Item = ObjectKey>) {
+        keys.into_iter().for_each(|key| self.accept(Observation { key, object: None }));
+    }
+
+    /// False for objects that never count and are never held.
+    pub(super) fn is_guarded(&self, key: &ObjectKey) -> bool {
+        let is_system = || key.namespace == *self.system_namespace;
+        match key.kind {
+            Kind::Domain | Kind::Cluster => is_system(),
+            // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
+            Kind::ForeignRrsets => {
+                key.plain_name().1 != Some("webhook") && !(is_system() && key.name.starts_with("webhook-"))
+            }
+            _ => key.scope != Scope::World,
+        }
+    }
+
+    pub(super) fn count(&self, scope: &Scope, kind: Kind) -> usize {
+        self.counts.get(&(scope.clone(), kind)).copied().unwrap_or_default()
+    }
+
+    /// True if deleting the rest of the group could lead to a hold. Otherwise a deletion need not settle.
+    pub(super) fn could_hold(&self, guard: &DeletionGuard, group: &Group, removed: usize) -> bool {
+        guard.is_many(self.dependants(group).max(self.count(&group.0, group.1) + removed))
+    }
+
+    /// Returns why a deletion is held, if it is.
+    pub(super) fn judge(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<Reason> {
+        let (scope, kind) = deletion.group;
+        // Kubernetes is phasing out Endpoints, and they are ignored beside EndpointSlices.
+        if *kind == Kind::Endpoints && self.count(scope, Kind::EndpointSlice) > 0 {
+            return None;
+        }
+        let deleted = deletion.keys.len() + deletion.held.len() + deletion.removed;
+        let total = self.count(scope, *kind) + deletion.removed;
+        if guard.is_many(deleted) {
+            let (used, total_used) = self.without_ignored(deletion).unwrap_or((deleted, total));
+            if deleted >= total || guard.is_many(used) && guard.is_most(used, total_used) {
+                return Some(Reason::Many);
+            }
+        }
+        let is_needed = guard.is_many(self.dependants(deletion.group))
+            && match kind {
+                Kind::Domain => {
+                    let loss = self.domain_loss(|key| deletion.contains(key));
+                    loss.is_last || guard.is_many(loss.affected) && guard.is_most(loss.affected, loss.total)
+                }
+                // One Node is enough to locate a cluster.
+                Kind::Node => deleted >= total,
+                _ => guard.is_most(deleted, total),
+            };
+        is_needed.then_some(Reason::Needed)
+    }
+
+    /// True while enough objects depend on those that are held for their sake.
+    pub(super) fn is_needed(&self, guard: &DeletionGuard, group: &Group, held: &BTreeSet<ObjectKey>) -> bool {
+        guard.is_many(self.dependants(group))
+            && (group.1 != Kind::Domain || {
+                let loss = self.domain_loss(|key| held.contains(key));
+                loss.is_last || guard.is_many(loss.affected)
+            })
+    }
+
+    /// How many objects lose their names if the whole group is deleted.
+    fn dependants(&self, (scope, kind): &Group) -> usize {
+        let kinds: &[Kind] = match kind {
+            Kind::Domain => &[Kind::ServiceRecord, Kind::IngressRecord, Kind::ForeignRrsets],
+            Kind::Cluster => &[Kind::ServiceRecord, Kind::IngressRecord],
+            Kind::Member | Kind::Node => &[Kind::Service, Kind::Ingress],
+            _ => &[],
+        };
+        kinds.iter().map(|kind| self.count(scope, *kind)).sum()
+    }
+
+    /// Counts the deleted and all objects without those that give no names; `None` for kinds that have no such objects.
+    fn without_ignored(&self, deletion: &Deletion<'_>) -> Option<(usize, usize)> {
+        let kind = deletion.group.1;
+        matches!(kind, Kind::Domain | Kind::ServiceRecord | Kind::IngressRecord | Kind::ForeignRrsets).then(|| {
+            self.in_use(kind).fold((deletion.removed, deletion.removed), |(deleted, total), (key, _)| {
+                (deleted + usize::from(deletion.contains(&key)), total + 1)
+            })
+        })
+    }
+
+    fn domain_loss(&self, is_deleted: impl Fn(&ObjectKey) -> bool) -> DomainLoss {
+        // For each Domain name and each apex: true if it is lost.
+        let (mut names, mut apexes) = (BTreeMap::new(), BTreeMap::new());
+        for (key, object) in self.in_use(Kind::Domain) {
+            let is_lost = is_deleted(&key);
+            *apexes.entry(apex_of(object)).or_insert(true) &= is_lost;
+            names.insert(key.name, is_lost);
+        }
+        let loses = |name: &str| {
+            let above = std::iter::successors(OwnerName::parse(name).ok(), OwnerName::parent);
+            above.filter_map(|apex| apexes.get(&Some(apex)).copied()).reduce(|one, other| one && other)
+        };
+        let mut loss = DomainLoss { affected: 0, total: 0, is_last: names.values().all(|is_lost| *is_lost) };
+        let kinds = [Kind::ServiceRecord, Kind::IngressRecord, Kind::ForeignRrsets];
+        for (_, object) in kinds.into_iter().flat_map(|kind| self.in_use(kind)) {
+            let is_affected = match &object.fact {
+                Fact::ServiceRecord(record) => names.get(&record.domain_ref).copied(),
+                Fact::IngressRecord(record) => record.hosts.iter().filter_map(|host| loses(host)).max(),
+                Fact::ForeignRrsets(rrsets) => rrsets.iter().filter_map(|rrset| loses(&rrset.owner)).max(),
+                _ => None,
+            };
+            loss.total += usize::from(is_affected.is_some());
+            loss.affected += usize::from(is_affected == Some(true));
+        }
+        loss
+    }
+
+    /// The Domains, records or DNSEndpoints that the engine does not ignore.
+    fn in_use(&self, kind: Kind) -> impl Iterator<Item = (ObjectKey, &Object)> {
+        let model = self.model;
+        let known: Vec<(&NamespacedName, &Arc<Object>)> = match kind {
+            Kind::Domain => model.domains.iter().collect(),
+            Kind::ServiceRecord => {
+                model.services.iter().filter_map(|(name, facts)| Some((name, facts.record.as_ref()?))).collect()
+            }
+            Kind::IngressRecord => {
+                model.ingresses.iter().filter_map(|(name, facts)| Some((name, facts.record.as_ref()?))).collect()
+            }
+            _ => model.foreign.iter().collect(),
+        };
+        let known = known.into_iter().map(move |(name, object)| {
+            let NamespacedName { namespace, name } = name.clone();
+            (ObjectKey { scope: Scope::Host, kind, namespace, name }, &**object)
+        });
+        let changed = self.changed.iter().filter(move |(key, _)| key.kind == kind);
+        let changed = changed.filter_map(|(key, object)| Some((key.clone(), object.as_deref()?)));
+        let all = known.filter(|(key, _)| !self.changed.contains_key(key)).chain(changed);
+        all.filter(|(key, object)| self.is_guarded(key) && !self.is_ignored(key, object))
+    }
+
+    fn is_ignored(&self, key: &ObjectKey, object: &Object) -> bool {
+        match RecordKey::of(key) {
+            Some(record) => self.records.get(&record).is_some_and(|state| state.claims.is_empty()),
+            None if key.kind == Kind::Domain => apex_of(object).is_none(),
+            None => {
+                let name = NamespacedName { namespace: key.namespace.clone(), name: key.name.clone() };
+                self.model.is_output(&name) || self.foreign.has_no_names(&name)
+            }
+        }
+    }
+}
+
+fn apex_of(domain: &Object) -> Option<OwnerName> {
+    let Fact::Domain(fact) = &domain.fact else { return None };
+    OwnerName::parse_host(&fact.domain, false).ok()
+}

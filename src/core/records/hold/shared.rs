@@ -1,0 +1,212 @@
+//! Agreement between replicas.
+//!
+//! A replica that did not see a deletion cannot know the deleted objects. So replicas exchange their holds with the
+//! objects in them, and the checksums that were released. A hold that is missing from the exchange is not released:
+//! losing the shared copy deletes nothing.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Group, Holds, Reason, cluster_key, group_of, rule::Draft, status_kind};
+use crate::{
+    model::{Fact, HostWord, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope, Timestamp},
+    records::{Engine, Update},
+};
+
+/// Holds and releases, in the form that replicas exchange.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedHolds {
+    holds: Vec<SharedHold>,
+    released: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SharedHold {
+    group: Group,
+    checksum: String,
+    reason: Reason,
+    until: Option<Timestamp>,
+    objects: Vec<Observation>,
+    /// What only the held objects lead to: the objects in a KubeFedCluster's member, or the status of a record.
+    carried: Vec<Observation>,
+}
+
+impl SharedHolds {
+    /// The checksums of the holds.
+    pub fn checksums(&self) -> impl Iterator<Item = &str> {
+        self.holds.iter().map(|hold| &*hold.checksum)
+    }
+
+    /// One line for each hold: checksum, number, kind and cluster.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.holds.iter().map(|SharedHold { group: (scope, kind), checksum, objects, .. }| {
+            format!("{checksum} {} {} {}", objects.len(), kind.as_str(), super::report::place(scope))
+        })
+    }
+
+    /// The part for a server that watches members, or for one that sees only the host.
+    #[must_use]
+    pub fn for_server(mut self, host_only: bool) -> Self {
+        self.holds.retain(|hold| !host_only || hold.group.0 == Scope::Host && hold.group.1 != Kind::ServiceStatus);
+        for hold in &mut self.holds {
+            hold.carried.retain(|one| (one.key.scope == Scope::Host) == host_only);
+        }
+        self
+    }
+
+    /// Adds the releases of `other`, and those of its holds whose checksums are `wanted` and to which nothing has
+    /// returned.
+    #[must_use]
+    pub fn merged(mut self, other: Self, wanted: impl Fn(&str) -> bool) -> Self {
+        self.released.extend(other.released);
+        let added = other.holds.into_iter().filter(|hold| hold.until.is_none() && wanted(&hold.checksum));
+        let holds = self.holds.into_iter().chain(added).filter(|hold| !self.released.contains(&hold.checksum));
+        let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.group.clone(), hold)).collect();
+        Self { holds: by_group.into_values().collect(), released: self.released }
+    }
+}
+
+impl Engine {
+    /// The holds and releases of this replica. Objects from files are left out, because each replica has its own files.
+    pub fn shared_holds(&self) -> SharedHolds {
+        let (model, namespace) = (&self.model, &self.options.system_namespace);
+        let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
+        if self.holds.held.keys().any(|(scope, kind)| *scope != Scope::Host || *kind == Kind::Cluster) {
+            for observation in member_objects(model) {
+                in_members.entry(observation.key.scope.clone()).or_default().push(observation);
+            }
+        }
+        let in_member = |scope: &Scope| in_members.get(scope).into_iter().flatten();
+        let is_from_file = |key: &ObjectKey| model.host_object(key).is_some_and(|object| object.origin.is_some());
+        let holds = self.holds.visible(namespace).filter_map(|(group, hold)| {
+            let (mut objects, mut carried) = (Vec::new(), Vec::new());
+            if let Scope::Member(cluster) = &group.0 {
+                if is_from_file(&cluster_key(cluster, namespace)) {
+                    return None;
+                }
+                objects.extend(in_member(&group.0).filter(|one| hold.keys.contains(&one.key)).cloned());
+            }
+            for key in hold.keys.iter().filter(|key| key.scope == Scope::Host && !is_from_file(key)) {
+                objects.push(Observation { key: key.clone(), object: model.host_object(key).cloned() });
+                carried.extend(self.status_of(key));
+                if key.kind == Kind::Cluster {
+                    carried.extend(in_member(&Scope::Member(key.name.clone())).cloned());
+                }
+            }
+            let (group, checksum) = (group.clone(), hold.checksum.clone());
+            let shared = SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried };
+            (!shared.objects.is_empty()).then_some(shared)
+        });
+        SharedHolds { holds: holds.collect(), released: self.holds.released.clone() }
+    }
+
+    /// Takes over the holds and releases of other replicas. Call it after the first objects of the host are observed.
+    pub fn adopt_holds(&mut self, shared: SharedHolds, now: Option<Timestamp>) -> Update {
+        self.holds.released.extend(shared.released);
+        self.holds.local.incoming = shared.holds;
+        self.observe_with(&[], &HostWord::default(), now)
+    }
+
+    /// The load balancers that a record's status would list.
+    fn status_of(&self, record: &ObjectKey) -> Option<Observation> {
+        let key = ObjectKey { kind: status_kind(record.kind)?, ..record.clone() };
+        let clusters = self.record_status(&RecordKey::of(record)?)?.clusters.into_iter();
+        let entries = clusters.filter(|entry| !entry.items.is_empty()).map(|entry| (entry.cluster, entry.items));
+        Some(Observation { key, object: Some(Arc::new(Object::new(Fact::ServiceStatus(entries.collect())))) })
+    }
+}
+
+impl Holds {
+    pub(super) fn adopt(&mut self, draft: &mut Draft<'_>, now: Option<Timestamp>) {
+        let incoming = std::mem::take(&mut self.local.incoming);
+        if incoming.is_empty() {
+            return;
+        }
+        for SharedHold { group, checksum, reason, until, objects, carried } in incoming {
+            let is_over = self.released.contains(&checksum)
+                || self.local.ended.contains(&checksum)
+                || until.zip(now).is_some_and(|(until, now)| until <= now)
+                || matches!(&group.0, Scope::Member(name) if !draft.exists(&cluster_key(name, draft.system_namespace)));
+            if is_over {
+                continue;
+            }
+            let listed: BTreeSet<ObjectKey> = objects.iter().map(|one| one.key.clone()).collect();
+            let is_new = !self.held.contains_key(&group);
+            self.restore(objects.into_iter().filter(|one| group_of(&one.key) == group), reason, draft);
+            let Some(hold) = self.held.get_mut(&group) else { continue };
+            if is_new {
+                hold.until = until;
+            }
+            // The same checksum must work on every replica.
+            if hold.keys.is_subset(&listed) {
+                hold.checksum = checksum;
+            }
+            let is_carried = |one: &Observation| match &one.key.scope {
+                Scope::Member(cluster) => hold.keys.contains(&cluster_key(cluster, draft.system_namespace)),
+                _ => hold.keys.contains(&ObjectKey { kind: group.1, ..one.key.clone() }),
+            };
+            let carried: Vec<_> = carried.into_iter().filter(is_carried).collect();
+            self.restore(carried.into_iter(), Reason::Carried, draft);
+        }
+        // An annotation may have been read before the hold that it releases.
+        for (kind, objects) in [(Kind::Domain, &draft.model.domains), (Kind::Cluster, &draft.model.clusters)] {
+            for (name, object) in objects {
+                let key = ObjectKey::host(kind, &name.namespace, &name.name);
+                self.note_annotation(&Observation { key, object: Some(object.clone()) }, draft);
+            }
+        }
+    }
+
+    /// Holds those of the objects that are missing or settling here. One that exists has either returned, or its
+    /// deletion is yet to be reported.
+    fn restore(&mut self, objects: impl Iterator<Item = Observation>, reason: Reason, draft: &mut Draft<'_>) {
+        let mut groups: BTreeMap<Group, BTreeSet<ObjectKey>> = BTreeMap::new();
+        for observation in objects {
+            let key = observation.key.clone();
+            let is_valid = observation.object.as_ref().is_some_and(|object| object.fact.fits(key.kind));
+            if is_valid && draft.is_guarded(&key) && !draft.exists(&key) {
+                draft.accept(observation);
+            } else if !self.local.series.get_mut(&key.kind).is_some_and(|series| series.keys.remove(&key)) {
+                continue;
+            }
+            groups.entry(group_of(&key)).or_default().insert(key);
+        }
+        for (group, keys) in groups {
+            self.hold(&group, keys, reason);
+        }
+    }
+}
+
+/// All objects of all members.
+fn member_objects(model: &Model) -> Vec<Observation> {
+    let mut objects = Vec::new();
+    let mut add = |key, object: Arc<Object>| objects.push(Observation { key, object: Some(object) });
+    for (NamespacedName { namespace, name }, facts) in &model.services {
+        for (cluster, shard) in &facts.shards {
+            let own = [(Kind::Service, &shard.service), (Kind::Endpoints, &shard.endpoints)];
+            let own = own.into_iter().filter_map(|(kind, object)| Some((kind, name, object.as_ref()?)));
+            let slices = shard.slices.iter().map(|(name, object)| (Kind::EndpointSlice, name, object));
+            for (kind, name, object) in own.chain(slices) {
+                add(ObjectKey::member(cluster, kind, namespace, name), object.clone());
+            }
+        }
+    }
+    for (NamespacedName { namespace, name }, facts) in &model.ingresses {
+        for (cluster, object) in &facts.shards {
+            add(ObjectKey::member(cluster, Kind::Ingress, namespace, name), object.clone());
+        }
+    }
+    for (cluster, member) in &model.members {
+        if member.observed {
+            add(ObjectKey::observed_member(cluster), Arc::new(Object::new(Fact::Member)));
+        }
+        for (name, node) in &member.nodes {
+            add(ObjectKey::member(cluster, Kind::Node, "", name), Arc::new(Object::new(Fact::Node(node.clone()))));
+        }
+    }
+    objects
+}
