@@ -7,7 +7,8 @@ use kube::{
     Api,
     api::{DynamicObject, ListParams, Patch, PatchParams},
 };
-use mcdns_core::records::CORDON_ANNOTATION;
+use mcdns_core::{check::OneLine, dns::OwnerName, records::CORDON_ANNOTATION};
+use mcdns_runtime::plural;
 use serde_json::json;
 
 use crate::join::{ControlError, Place, objects};
@@ -44,6 +45,14 @@ pub async fn set(
     let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
     clusters.patch(cluster, &params, &Patch::Merge(&patch)).await.map_err(doing())?;
     Ok(before)
+}
+
+/// The warning for names that a cordon leaves without addresses; `None` if there are none.
+pub fn warning(cluster: &str, names: &[&OwnerName]) -> Option<String> {
+    let (cluster, count) = (OneLine(cluster), plural(names.len(), "name"));
+    let heading = format!("warning: {cluster} was the last cluster of {count}, now without addresses:");
+    let lines: Vec<String> = std::iter::once(heading).chain(names.iter().map(|name| format!("  {name}"))).collect();
+    (!names.is_empty()).then(|| lines.join("\n"))
 }
 
 /// True if this value of the annotation cordons.

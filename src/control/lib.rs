@@ -1,4 +1,4 @@
-//! What mcdns writes to Kubernetes, and nothing else: it watches nothing and decides nothing about names.
+//! What mcdns writes to Kubernetes, and nothing else: it decides nothing about names.
 //!
 //! ```text
 //!   sources: what stands ─────────┐           ┌── status of records
@@ -13,6 +13,7 @@
 //! * [`lease`] says which replica may write. All replicas observe and serve; losing the lease only stops writing.
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
 //! * [`events`] writes Kubernetes Events.
+//! * [`holds`] shares held deletions between replicas.
 //! * [`tokens`] renews the credentials for members.
 //!
 //! # Two versions side by side
@@ -33,6 +34,7 @@ pub mod controller;
 pub mod cordon;
 pub mod desired;
 pub mod events;
+pub mod holds;
 mod host;
 pub mod join;
 pub mod lease;

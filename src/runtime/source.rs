@@ -8,7 +8,7 @@ use mcdns_core::{
     answer::{AuthoritativeZone, OtherZone},
     check::{Diagnostic, zone::ZoneContents},
     model::{HostWord, Observation},
-    records::Options,
+    records::{HoldSummary, Options},
 };
 use tokio::sync::{mpsc, watch};
 
@@ -72,6 +72,8 @@ pub enum Change {
     Zones(Vec<(Arc<AuthoritativeZone>, Arc<str>, Note)>),
     /// Static records to copy to the state directory.
     Backup(Box<ZoneContents>, Note),
+    /// All deletions that the source itself holds back.
+    Holds(Vec<HoldSummary>),
     /// All zones that compute their own answers.
     ExternalZones(Vec<Arc<dyn OtherZone>>),
 }

@@ -1,13 +1,16 @@
 //! The state machine: equal inputs at equal times give equal commits.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_catalog::{Catalog, read_note};
 use mcdns_core::{
     answer::PatchError,
     check::{Diagnostic, Finding, FindingCode},
     model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
-    records::{Engine, Options, Update},
+    records::{DeletionGuard, Engine, HoldSummary, Options, SharedHolds, Update},
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{History, HistoryLimits, StateError};
@@ -27,6 +30,10 @@ pub enum Input {
     Source(SourceEvent),
     /// An operator cordons (true) or uncordons a cluster at this replica. An unknown cluster gives no update.
     Cordon(ClusterName, bool),
+    /// An operator releases the held objects with this checksum. An unknown checksum gives no update.
+    Release(String),
+    /// The holds and releases of all replicas.
+    SharedHolds(SharedHolds),
     /// The role of this replica has changed.
     Role(Role),
     /// Conditions that the engine does not compute have changed, for these records or for zones.
@@ -49,6 +56,8 @@ pub struct Role {
 pub struct Setup {
     /// Options of the engine; `None` if only whole zones are served.
     pub options: Option<Options>,
+    /// Thresholds for holding deletions.
+    pub deletion_guard: DeletionGuard,
     /// Limits of the history without a state directory.
     pub history: HistoryLimits,
     /// The state directory.
@@ -72,6 +81,10 @@ pub struct State {
     sources: SourceStatuses,
     overlay: Option<Overlay>,
     role: Role,
+    /// Holds of other replicas, until the first objects of the host are read.
+    shared_holds: Option<SharedHolds>,
+    /// Holds of sources that have a guard of their own.
+    source_holds: BTreeMap<SourceId, Vec<HoldSummary>>,
     /// The real options, until it is known which Domains exist. Meanwhile no zone is served from the settings alone: it
     /// would deny the names of the federation, and secondaries would transfer it.
     deferred_options: Option<Options>,
@@ -87,7 +100,7 @@ pub struct State {
 impl State {
     /// Recovers the state directory, applies the first events and serves the result from `store`.
     pub fn start(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
-        let Setup { options, history, state, events, overlay, replicated, expects_objects } = setup;
+        let Setup { options, deletion_guard, history, state, events, overlay, replicated, expects_objects } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let mut recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
         let defers = syncs && !recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster));
@@ -100,12 +113,15 @@ impl State {
             sources: SourceStatuses::default(),
             overlay,
             role: Role { leads: false, may_publish: !replicated },
+            shared_holds: None,
+            source_holds: BTreeMap::new(),
             awaits_addresses: syncs,
             expects_objects,
             paused: false,
             review_at: Some(now),
             records: 0,
         };
+        this.engine.set_deletion_guard(deletion_guard);
         let mut commit = Commit { initial: true, ..Commit::default() };
         if let Some((state, mut recovered)) = state {
             this.catalog.recover(state.clone(), &mut recovered);
@@ -146,6 +162,13 @@ impl State {
                 }
                 self.compute(now, &mut commit, |engine| engine.ask_cordon(&cluster, cordoned, Some(now)));
             }
+            Input::Release(checksum) => {
+                if !self.engine.holds().iter().any(|hold| hold.checksum == checksum) {
+                    return commit;
+                }
+                self.compute(now, &mut commit, |engine| engine.release_hold(&checksum, Some(now)).unwrap_or_default());
+            }
+            Input::SharedHolds(shared) => self.shared_holds = Some(shared),
             Input::Role(role) => self.role = role,
             Input::Refresh(records) => {
                 commit.statuses = records;
@@ -197,6 +220,7 @@ impl State {
             knows_zones,
             waits_for_addresses: self.has_no_address(),
             stale,
+            holds: self.holds(),
             findings: self.sources.counts.clone(),
             records: self.records,
             state: self.journal.state.clone(),
@@ -206,6 +230,11 @@ impl State {
     /// All objects, and what follows from them.
     pub fn engine(&self) -> &Engine {
         &self.engine
+    }
+
+    /// Held deletions of objects, and those that sources hold back.
+    pub fn holds(&self) -> Vec<HoldSummary> {
+        self.engine.holds().into_iter().chain(self.source_holds.values().flatten().cloned()).collect()
     }
 
     /// Which names changed, when and why.
@@ -294,7 +323,7 @@ impl State {
     fn apply_event(&mut self, event: SourceEvent, now: Timestamp, commit: &mut Commit) {
         for change in event.changes {
             // The rest of the event arrives only once, so a panic must not lose it.
-            let survived = faults::survive(|| self.apply(change, now, commit));
+            let survived = faults::survive(|| self.apply(event.source, change, now, commit));
             commit.failed |= survived.is_none();
         }
         if event.status.is_some_and(|status| self.sources.set(event.source, status, commit)) {
@@ -302,7 +331,7 @@ impl State {
         }
     }
 
-    fn apply(&mut self, change: Change, now: Timestamp, commit: &mut Commit) {
+    fn apply(&mut self, source: SourceId, change: Change, now: Timestamp, commit: &mut Commit) {
         match change {
             Change::Objects(observations, word) => {
                 self.compute(now, commit, |engine| match &word {
@@ -332,20 +361,21 @@ impl State {
                 );
             }
             Change::Backup(contents, note) => self.catalog.back_up(contents, note),
+            Change::Holds(holds) => drop(self.source_holds.insert(source, holds)),
             Change::ExternalZones(zones) => self.catalog.set_external_zones(&mut self.engine, zones),
         }
     }
 
     /// Runs the engine, then serves and records the result.
     fn compute(&mut self, now: Timestamp, commit: &mut Commit, change: impl FnOnce(&mut Engine) -> Update) {
-        let lag = self.catalog.lags(&self.engine);
+        let (lag, holds) = (self.catalog.lags(&self.engine), self.engine.holds_revision());
         let mut update = change(&mut self.engine);
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
         report(self.catalog.commit(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
-        if !update.changes.is_empty() || update.all_records {
+        if !update.changes.is_empty() || update.all_records || holds != self.engine.holds_revision() {
             self.schedule_review(now);
         }
         commit.updates.push(update);
@@ -354,6 +384,10 @@ impl State {
     /// Does what time and the progress of the sources have made due.
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
+        // Before names count as complete, so that a held name is never denied.
+        if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
+            self.compute(now, commit, |engine| engine.adopt_holds(shared, Some(now)));
+        }
         if sync.names && self.is_incomplete() {
             self.catalog.set_complete(&mut self.engine);
         }

@@ -5,7 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::check::{Diagnostic, Severity};
+use mcdns_core::{
+    check::{Diagnostic, Severity},
+    records::HoldSummary,
+};
 use mcdns_serve::Condition;
 use mcdns_state::StateDirectory;
 
@@ -22,6 +25,8 @@ pub struct Status {
     pub waits_for_addresses: bool,
     /// One line for each thing that is out of date.
     pub stale: Vec<String>,
+    /// Held deletions of objects and of SkyDNS keys.
+    pub holds: Vec<HoldSummary>,
     /// The number of findings. Those of the engine are as of the last review.
     pub findings: BTreeMap<Severity, usize>,
     /// The number of records at the last review.

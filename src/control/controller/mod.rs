@@ -19,7 +19,7 @@ use mcdns_core::{
     model::{ClusterName, NamespacedName, RecordKey},
 };
 use mcdns_runtime::{
-    Commit, Input, Role, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, changed, sleep_until,
+    Commit, Input, Role, RuntimeHandle, Source, SourceId, SourceStatus, State, Subscriber, changed, sleep_until,
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -27,7 +27,8 @@ use tokio::{
 };
 
 use crate::{
-    Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, lease, member_conditions, tokens,
+    Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, holds, lease, member_conditions,
+    tokens,
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
 };
 use gate::Gate;
@@ -69,6 +70,8 @@ pub struct Controller {
     /// `None` with `hostOnly`.
     writing: Option<Writing>,
     host_lost: bool,
+    /// What the task that shares holds needs to know.
+    replica: watch::Sender<holds::Replica>,
     /// What was last reported to the runtime.
     reported: (Role, Vec<String>),
 }
@@ -100,6 +103,7 @@ impl Controller {
             leadership,
             writing: None,
             host_lost: false,
+            replica: watch::Sender::default(),
             reported: (Role::default(), Vec::new()),
         }
     }
@@ -161,6 +165,12 @@ impl Controller {
         (reports, KeptEndpoints::new(client, leadership, namespace))
     }
 
+    /// Shares holds with the other replicas. Returns the source that watches the host, with its first objects delayed
+    /// until their holds are known.
+    pub fn share_holds<S: Source>(&self, client: kube::Client, settings: &Settings, source: S) -> holds::AfterHolds<S> {
+        holds::share(client, settings, self.runtime.clone(), self.replica.subscribe(), source)
+    }
+
     /// The Lease, for publishers.
     pub fn leadership(&self) -> Arc<dyn mcdns_publish::Leadership> {
         Arc::new(leadership::Lease(self.leadership.clone()))
@@ -218,7 +228,18 @@ impl Subscriber for Controller {
         let opened = self.gate.try_open(Instant::now());
         let leadership = self.leadership.borrow().clone();
         let role = Role { leads: leadership.may_write().is_some(), may_publish: self.gate.is_open_for_zones() };
+        let replica = holds::Replica {
+            revision: state.engine().holds_revision(),
+            may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
+            leads: role.leads,
+        };
+        let holds_changed = self.replica.borrow().revision != replica.revision;
+        self.replica.send_if_modified(|before| std::mem::replace(before, replica) != replica);
         if let Some(writing) = &mut self.writing {
+            // At once: the writer keeps the DNSEndpoints of a released record that it does not know was held.
+            if holds_changed || commit.initial {
+                writing.update_held(state);
+            }
             let updates = if was_open { &commit.updates[..] } else { &[] };
             for update in updates {
                 writing.writer.touch(update.records.iter().cloned(), Urgency::Answers);
@@ -294,6 +315,9 @@ impl Writing {
         if !members.is_empty() {
             self.writer.members(members);
         }
+    }
+
+    fn update_held(&mut self, state: &State) {
         let held = state.engine().held_records();
         if held != self.held {
             self.writer.hold(held.difference(&self.held).cloned());

@@ -59,6 +59,10 @@ impl DesiredRecords {
             &self.groups,
             published.into_iter().flatten().map(published_condition).collect(),
         );
+        if engine.is_settling(key) {
+            // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
+            return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
+        }
         match state.findings_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {
             Some(refusal) => Some(refused_record(objects, key, &refusal.reason(), &refusal.summary())),
             None => objects,

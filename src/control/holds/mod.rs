@@ -1,0 +1,209 @@
+//! Shares held deletions and their release between replicas, through one `ConfigMap`.
+//!
+//! ```text
+//!   read ──► adopt ──► compare with own holds ──► write if different ──► wait for either to change
+//! ```
+//!
+//! The leader makes the `ConfigMap` equal to its own holds. Unlike any other object, followers write it too, but only to
+//! add a release or a hold that the leader did not see. Every write names the version that was read.
+
+mod store;
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::records::SharedHolds;
+use mcdns_runtime::{Change, Input, RuntimeHandle, Source, SourceEvent, SourceId, SourceStatus, changed};
+use tokio::{
+    sync::watch,
+    task::JoinSet,
+    time::{Instant, sleep, timeout, timeout_at},
+};
+
+use self::store::Store;
+pub use self::store::StoreError;
+
+/// Time limit of one exchange.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the first objects of the host wait for the holds.
+const FIRST_READ: Duration = Duration::from_secs(5);
+/// Shortest time between two exchanges.
+const PAUSE: Duration = Duration::from_millis(500);
+/// Further pause after a failure.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// The state of this replica, as far as sharing depends on it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Replica {
+    /// Changes with the holds of the engine.
+    pub(crate) revision: u64,
+    /// It has read the whole federation, and is allowed to write.
+    pub(crate) may_write: bool,
+    pub(crate) leads: bool,
+}
+
+/// Reads the shared holds once.
+///
+/// # Errors
+///
+/// The host refuses or does not answer, or the `ConfigMap` is damaged.
+pub async fn read(client: kube::Client, namespace: &str, settings: &Settings) -> Result<SharedHolds, StoreError> {
+    Ok(Store::new(client, namespace, settings).read().await?.holds)
+}
+
+/// A source whose first objects wait for the shared holds, so that a new replica never denies a held name.
+pub struct AfterHolds<S> {
+    source: S,
+    /// Becomes true after the first read; `None` once the first objects have passed.
+    has_read: Option<watch::Receiver<bool>>,
+    waiting: Option<(SourceEvent, Instant)>,
+    _task: JoinSet<()>,
+}
+
+impl<S: Source> Source for AfterHolds<S> {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        let Some(mut has_read) = self.has_read.clone() else { return self.source.next() };
+        Box::pin(async move {
+            loop {
+                if let Some((_, deadline)) = self.waiting {
+                    // Without the holds, answers are still better than none.
+                    let _ = timeout_at(deadline, has_read.wait_for(|has_read| *has_read)).await;
+                }
+                if let Some((event, _)) = self.waiting.take() {
+                    self.has_read = None;
+                    return event;
+                }
+                let event = self.source.next().await;
+                if !event.changes.iter().any(|change| matches!(change, Change::Objects(all, _) if !all.is_empty())) {
+                    return event;
+                }
+                self.waiting = Some((event, Instant::now() + FIRST_READ));
+            }
+        })
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
+        self.source.reload(settings)
+    }
+}
+
+pub(crate) fn share<S>(
+    client: kube::Client,
+    settings: &Settings,
+    runtime: RuntimeHandle,
+    replica: watch::Receiver<Replica>,
+    source: S,
+) -> AfterHolds<S> {
+    let has_read = watch::Sender::new(false);
+    let (receiver, mut task) = (has_read.subscribe(), JoinSet::new());
+    let sharing = Sharing {
+        store: Store::new(client, &settings.system_namespace.value, settings),
+        host_only: settings.kubernetes.host_only.value,
+        runtime,
+        replica,
+        has_read,
+        known: BTreeSet::new(),
+        has_synced: false,
+    };
+    task.spawn(sharing.run());
+    AfterHolds { source, has_read: Some(receiver), waiting: None, _task: task }
+}
+
+struct Sharing {
+    store: Store,
+    host_only: bool,
+    runtime: RuntimeHandle,
+    replica: watch::Receiver<Replica>,
+    has_read: watch::Sender<bool>,
+    /// Checksums that this replica does not add as a follower: the leader has seen them, or they date from its start.
+    known: BTreeSet<String>,
+    has_synced: bool,
+}
+
+impl Sharing {
+    async fn run(mut self) {
+        let mut reported = None;
+        loop {
+            let replica = *self.replica.borrow_and_update();
+            let result = timeout(TIMEOUT, self.exchange(replica)).await;
+            let result = result.unwrap_or_else(|_| Err(StoreError::Unavailable("the host does not answer".to_owned())));
+            if matches!(result, Err(StoreError::Refused(_) | StoreError::Damaged(_))) {
+                self.has_read.send_replace(true);
+            }
+            let problem = result.as_ref().err().and_then(|error| self.problem(error));
+            if problem != reported {
+                let stale = problem.iter().inspect(|problem| tracing::warn!("{problem}")).cloned().collect();
+                self.runtime.report(SourceId("shared holds"), SourceStatus { stale, ..SourceStatus::default() });
+                reported = problem;
+            }
+            sleep(PAUSE).await;
+            let is_urgent = matches!(result, Err(StoreError::Conflict)) || !*self.has_read.borrow();
+            let remote = async {
+                let is_watched = match &result {
+                    Ok(version) => self.store.changed(version).await,
+                    Err(_) => is_urgent,
+                };
+                if !is_watched {
+                    sleep(RETRY).await;
+                }
+            };
+            tokio::select! {
+                () = remote => {}
+                () = changed(&mut self.replica) => {}
+            }
+        }
+    }
+
+    /// The line for `/readyz`. A `ConfigMap` that cannot be reached matters only while objects are held.
+    fn problem(&self, error: &StoreError) -> Option<String> {
+        let matters = match error {
+            StoreError::Conflict => false,
+            StoreError::Damaged(_) | StoreError::TooLarge => true,
+            StoreError::Refused(_) | StoreError::Unavailable(_) => {
+                self.runtime.status().holds.iter().any(|hold| hold.kind == "objects")
+            }
+        };
+        matters.then(|| format!("holds are not shared with other replicas: ConfigMap {}: {error}", self.store.name))
+    }
+
+    /// Returns the version that was read.
+    async fn exchange(&mut self, replica: Replica) -> Result<String, StoreError> {
+        let stored = self.store.read().await?;
+        self.known.extend(stored.holds.checksums().map(str::to_owned));
+        if stored.holds != SharedHolds::default() {
+            let input = Input::SharedHolds(stored.holds.clone().for_server(self.host_only));
+            self.runtime.command(input, |_, _| ()).await;
+        }
+        self.has_read.send_replace(true);
+        if !replica.may_write {
+            return Ok(stored.version);
+        }
+        let Some(own) = self.runtime.view(|state| state.engine().shared_holds()).await else {
+            return Ok(stored.version);
+        };
+        let checksums: Vec<String> = own.checksums().map(str::to_owned).collect();
+        // What is missing at the start may have been deleted long ago, one object at a time.
+        if !std::mem::replace(&mut self.has_synced, true) {
+            self.known.extend(checksums.iter().cloned());
+        }
+        let wanted = if replica.leads {
+            own.merged(stored.holds.clone(), |_| false)
+        } else {
+            stored.holds.clone().merged(own, |checksum| !self.known.contains(checksum))
+        };
+        if wanted != stored.holds {
+            let result = self.store.write(&stored, &wanted).await;
+            if matches!(result, Err(StoreError::TooLarge)) {
+                // Releases must still reach the replicas that saw the deletion themselves.
+                let releases = stored.holds.clone().merged(wanted, |_| false);
+                if releases != stored.holds {
+                    self.store.write(&stored, &releases).await?;
+                }
+            }
+            result?;
+        }
+        self.known.extend(checksums);
+        Ok(stored.version)
+    }
+}

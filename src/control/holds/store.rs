@@ -1,0 +1,181 @@
+//! The `ConfigMap` with the holds of all replicas.
+
+use std::{
+    io::{self, Read as _, Write as _},
+    time::Duration,
+};
+
+use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use futures::StreamExt as _;
+use k8s_openapi::{ByteString, api::core::v1::ConfigMap};
+use kube::{
+    Api,
+    api::{ListParams, PostParams, WatchEvent, WatchParams},
+};
+use mcdns_config::Settings;
+use mcdns_core::records::SharedHolds;
+use thiserror::Error;
+
+use crate::MANAGER;
+
+/// Key of the holds. Another format needs another key.
+const DATA_KEY: &str = "holds.v1.json.gz";
+/// Key of the list for people.
+const SUMMARY_KEY: &str = "summary";
+/// A `ConfigMap` holds 1 MiB; the rest is for the summary.
+const MAX_COMPRESSED: usize = 960 << 10;
+const MAX_UNCOMPRESSED: usize = 32 << 20;
+const MAX_SUMMARY_LINES: usize = 100;
+/// How long a watch lasts. After that the holds are compared again.
+const WATCH_SECONDS: u32 = 60;
+
+/// Why holds cannot be read or written.
+#[derive(Debug, Error)]
+pub enum StoreError {
+    /// The host refused a request.
+    #[error("{0}; mcdns needs to create ConfigMaps in the system namespace, and to list, watch and update this one")]
+    Refused(String),
+    /// The host did not answer, or not with a result.
+    #[error("{0}")]
+    Unavailable(String),
+    /// Another replica wrote first.
+    #[error("another replica has changed it")]
+    Conflict,
+    /// The contents cannot be parsed.
+    #[error("its contents cannot be read: {0}; delete it, and the leader writes it again")]
+    Damaged(io::Error),
+    /// The held objects do not fit.
+    #[error("the held objects exceed {} KiB compressed or {} MiB in all", MAX_COMPRESSED >> 10, MAX_UNCOMPRESSED >> 20)]
+    TooLarge,
+}
+
+impl From<kube::Error> for StoreError {
+    fn from(error: kube::Error) -> Self {
+        match error {
+            kube::Error::Api(status) if status.code == 409 => Self::Conflict,
+            kube::Error::Api(status) if matches!(status.code, 403 | 404) => Self::Refused(status.message),
+            error => Self::Unavailable(error.to_string()),
+        }
+    }
+}
+
+pub(super) struct Store {
+    api: Api<ConfigMap>,
+    pub(super) name: String,
+}
+
+/// The `ConfigMap` as it was read.
+pub(super) struct Stored {
+    object: Option<ConfigMap>,
+    /// The resource version from which to watch.
+    pub(super) version: String,
+    pub(super) holds: SharedHolds,
+}
+
+impl Store {
+    pub(super) fn new(client: kube::Client, namespace: &str, settings: &Settings) -> Self {
+        let name = format!("{}-holds", settings.kubernetes.lease_name.value);
+        Self { api: Api::namespaced(client, namespace), name }
+    }
+
+    /// Lists instead of getting, because a missing object has no version to watch from.
+    pub(super) async fn read(&self) -> Result<Stored, StoreError> {
+        let list = self.api.list(&ListParams::default().fields(&self.selector())).await?;
+        let object = list.items.into_iter().find(|object| object.metadata.name.as_ref() == Some(&self.name));
+        let data = object.as_ref().and_then(|object| object.binary_data.as_ref()?.get(DATA_KEY));
+        let holds = data.map(|data| decode(&data.0)).transpose().map_err(StoreError::Damaged)?.unwrap_or_default();
+        Ok(Stored { object, version: list.metadata.resource_version.unwrap_or_default(), holds })
+    }
+
+    /// Replaces exactly the version that was read.
+    pub(super) async fn write(&self, before: &Stored, holds: &SharedHolds) -> Result<(), StoreError> {
+        let mut object = before.object.clone().unwrap_or_default();
+        object.metadata.name = Some(self.name.clone());
+        object.binary_data.get_or_insert_default().insert(DATA_KEY.to_owned(), ByteString(encode(holds)?));
+        let summary = holds.lines().take(MAX_SUMMARY_LINES).map(|line| line + "\n").collect();
+        object.data.get_or_insert_default().insert(SUMMARY_KEY.to_owned(), summary);
+        let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
+        match before.object {
+            Some(_) => self.api.replace(&self.name, &params, &object).await?,
+            None => self.api.create(&params, &object).await?,
+        };
+        Ok(())
+    }
+
+    /// Waits for a change after `version`, or until the watch ends. Returns false if it failed.
+    pub(super) async fn changed(&self, version: &str) -> bool {
+        let params = WatchParams::default().fields(&self.selector()).timeout(WATCH_SECONDS).disable_bookmarks();
+        let event = async {
+            let Ok(events) = self.api.watch(&params, version).await else { return false };
+            !matches!(std::pin::pin!(events).next().await, Some(Err(_) | Ok(WatchEvent::Error(_))))
+        };
+        tokio::time::timeout(Duration::from_secs(u64::from(WATCH_SECONDS) + 10), event).await.unwrap_or(true)
+    }
+
+    fn selector(&self) -> String {
+        format!("metadata.name={}", self.name)
+    }
+}
+
+fn encode(holds: &SharedHolds) -> Result<Vec<u8>, StoreError> {
+    let json = serde_json::to_vec(holds).ok().filter(|json| json.len() <= MAX_UNCOMPRESSED);
+    let data = json.and_then(|json| {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        encoder.write_all(&json).and_then(|()| encoder.finish()).ok()
+    });
+    data.filter(|data| data.len() <= MAX_COMPRESSED).ok_or(StoreError::TooLarge)
+}
+
+fn decode(data: &[u8]) -> io::Result<SharedHolds> {
+    let mut json = Vec::new();
+    GzDecoder::new(data).take(MAX_UNCOMPRESSED as u64).read_to_end(&mut json)?;
+    Ok(serde_json::from_slice(&json)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use mcdns_core::{
+        model::{Fact, IngressRecordFact, Kind, Object, ObjectKey, Observation, Timestamp},
+        records::{Engine, Options},
+    };
+
+    use super::*;
+
+    /// A hold of records with UIDs that do not compress.
+    fn held(count: u32) -> SharedHolds {
+        let record = |index: u32| {
+            let hosts = vec![format!("web-{index}.example.com")];
+            let uid = u128::from(index + 1).wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645);
+            let object = Object {
+                uid: Some(format!("{uid:032x}").into()),
+                created: Some(Timestamp(i64::from(index) * 1000)),
+                ..Object::new(Fact::IngressRecord(IngressRecordFact { hosts, ttl: 0 }))
+            };
+            let key = ObjectKey::host(Kind::IngressRecord, "shop", &format!("web-{index}"));
+            Observation { key, object: Some(Arc::new(object)) }
+        };
+        let records: Vec<_> = (0..count).map(record).collect();
+        let mut engine = Engine::new(Options::default());
+        engine.observe(&records, None);
+        engine.observe(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
+        engine.shared_holds()
+    }
+
+    #[test]
+    fn ten_thousand_records_fit_and_more_than_a_config_map_is_refused() {
+        let holds = held(10_000);
+        assert_eq!(holds.checksums().count(), 1);
+        assert!(decode(&encode(&holds).expect("they fit")).expect("valid") == holds);
+        assert!(matches!(encode(&held(35_000)), Err(StoreError::TooLarge)));
+    }
+
+    #[test]
+    fn damaged_data_is_an_error_and_not_an_empty_list() {
+        let data = encode(&held(10)).expect("they fit");
+        for data in [&data[..data.len() / 2], b"", b"{}"] {
+            assert!(decode(data).is_err());
+        }
+    }
+}
