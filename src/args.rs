@@ -25,6 +25,7 @@ use crate::{
 
 mod examples;
 mod members;
+mod release;
 mod skydns;
 
 use examples::{
@@ -32,7 +33,8 @@ use examples::{
     RUN_EXAMPLES, SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
 };
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
-pub use skydns::{Release, SkyDns};
+pub use release::Release;
+pub use skydns::SkyDns;
 
 pub use plan::{Plan, PlanOutput};
 

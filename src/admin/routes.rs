@@ -10,7 +10,11 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_control::cordon::warning as cordon_warning;
+use mcdns_core::{
+    check::OneLine,
+    dns::{OwnerName, RecordType},
+};
 use mcdns_runtime::{Input, faults, plural};
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +36,8 @@ pub(crate) fn router(admin: Arc<Admin>) -> Router {
     let changes = Router::new()
         .route("/plan", post(apply_plan))
         .route("/cordon/{cluster}", post(cordon).delete(uncordon))
-        .route("/skydns/release/{word}", post(release::release))
+        .route("/release/{checksum}", post(release::release))
+        .route("/skydns/release/{word}", post(release::release_keys))
         .route_layer(middleware::from_fn(require_loopback));
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
@@ -41,6 +46,7 @@ pub(crate) fn router(admin: Arc<Admin>) -> Router {
         .route("/explain", get(explain))
         .route("/history", get(history))
         .route("/findings", get(findings))
+        .route("/holds", get(release::list))
         .route("/plan", get(plan))
         .merge(changes)
         .with_state(admin)
@@ -81,6 +87,9 @@ async fn ready(State(admin): State<Arc<Admin>>) -> Response {
         _ => format!("ready: {} at generation {generation}", plural(zones, "zone")),
     }];
     lines.extend(status.stale.iter().map(|stale| format!("stale: {stale}")));
+    // A hold never makes a replica unready: all replicas have it, and they are answering correctly.
+    let holds = release::summaries(&admin, &status);
+    lines.extend(holds.iter().map(|hold| format!("held: {}; mcdns release {}", OneLine(&hold.message), hold.checksum)));
     if let Some(state) = status.state.as_ref().map(|state| state.status()) {
         lines.extend(
             state.problems.iter().map(|problem| format!("state: {}: {}", problem.path.display(), problem.reason)),
@@ -143,7 +152,7 @@ async fn with_name<T: Serialize + Send + 'static>(
 }
 
 /// The runtime's reply, or 503 without one.
-fn available(reply: Option<impl IntoResponse>) -> Response {
+pub(crate) fn available(reply: Option<impl IntoResponse>) -> Response {
     reply.ok_or((StatusCode::SERVICE_UNAVAILABLE, "the server is stopping or had an internal error\n")).into_response()
 }
 
@@ -197,9 +206,22 @@ async fn set_cordon(admin: &Admin, cluster: String, cordoned: bool) -> Response 
             );
         };
         tracing::warn!(cluster, cordoned, names = update.changes.len(), "cordon changed at the admin port");
-        (StatusCode::OK, cordon_message(&cluster, cordoned, persistent, update.changes.len()))
+        let mut text = cordon_message(&cluster, cordoned, persistent, update.changes.len());
+        text.extend(cordon_warning(&cluster, &state.engine().emptied_names(update)).map(|warning| warning + "\n"));
+        (StatusCode::OK, text)
     });
-    available(reply.await)
+    acknowledge(admin, reply.await).await
+}
+
+/// The reply to a command; a success only once its effects are stored.
+pub(crate) async fn acknowledge(admin: &Admin, reply: Option<(StatusCode, String)>) -> Response {
+    if let Some((StatusCode::OK, text)) = &reply
+        && let Err(why) = admin.runtime.persist().await
+    {
+        let text = format!("{text}this is in effect, but it is not stored and a restart would undo it: {why}\n");
+        return (StatusCode::INSUFFICIENT_STORAGE, text).into_response();
+    }
+    available(reply)
 }
 
 /// The confirmation of a cordon request. A `persistent` cordon survives a restart.

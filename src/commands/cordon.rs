@@ -4,7 +4,7 @@ use anyhow::Result;
 use mcdns_control::cordon;
 use mcdns_core::check::OneLine;
 
-use super::{Outcome, admin_port, kube_clients, small_runtime};
+use super::{Outcome, admin_port, kube_clients, live, small_runtime};
 use crate::{
     args::{Cordon, Host, Uncordon},
     output::Output,
@@ -20,11 +20,20 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
         return at_replica(admin, &arguments.cluster, true, output);
     }
     let reason = arguments.reason.as_deref().unwrap_or_default();
+    // First, because the cordon removes the cluster's targets from the statuses that this reads.
+    let emptied = live::emptied_by_cordon(&arguments.host, &arguments.cluster, settings, output);
     let before = at_host(&arguments.host, &arguments.cluster, Some(reason), settings)?;
     output.say(&match before.as_deref() {
         None | Some("false") => format!("{} is cordoned", arguments.cluster),
         Some(_) => format!("{} was already cordoned", arguments.cluster),
     });
+    let warning = match emptied {
+        Ok(names) => cordon::warning(&arguments.cluster, &names.iter().collect::<Vec<_>>()),
+        Err(error) => Some(format!("warning: cannot tell which names lose their last cluster: {error:#}")),
+    };
+    if let Some(warning) = warning {
+        output.say(&warning);
+    }
     Ok(Outcome::Fine)
 }
 

@@ -8,22 +8,23 @@ use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr, ToSocketAddrs},
     sync::Arc,
+    time::Duration,
 };
 
 use anyhow::{Context, Result, bail};
 use http::Request;
 use kube::Client;
 use mcdns_api::KubeFedCluster;
-use mcdns_control::join::Failure;
+use mcdns_control::{holds, join::Failure};
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode},
     dns::OwnerName,
     health::Health,
     model::{
-        ClusterName, Endpoint, EndpointsFact, Fact, Kind, LoadBalancerItem, NamespacedName, Object, ObjectKey,
-        Observation, RecordKey, RecordKind, Scope,
+        ClusterName, Endpoint, EndpointsFact, Fact, HostAddressesFact, Kind, LoadBalancerItem, NamespacedName, Object,
+        ObjectKey, Observation, RecordKey, RecordKind, Scope,
     },
-    records::{Engine, Explanation, Options},
+    records::{Engine, Explanation, Options, SharedHolds},
     steering::Choice,
 };
 use mcdns_runtime::now;
@@ -43,6 +44,8 @@ use crate::{
 
 /// Objects per page.
 const PAGE: usize = 500;
+/// How long a cordon may be delayed to find out what it does.
+const CORDON_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// True if the arguments ask for a live host, where they could mean something else.
 pub(super) fn is_meant(host: &Host) -> bool {
@@ -57,6 +60,8 @@ struct Read {
     clusters: BTreeMap<String, KubeFedCluster>,
     /// Conditions in the statuses of records, each as `RecordCondition` is displayed, by [`RecordKey`].
     conditions: BTreeMap<String, Vec<String>>,
+    /// Deleted objects that the replicas still serve.
+    holds: SharedHolds,
 }
 
 /// Explains a name from a live host; also returns what it was computed from.
@@ -75,7 +80,8 @@ pub(super) fn explain(
     let mut explanation = loaded.engine.explain(name);
     if let Some(record) = &mut explanation.record {
         if let Some(written) = conditions.remove(&record.record) {
-            record.conditions = written;
+            record.conditions.retain(|condition| condition.starts_with("Held="));
+            record.conditions.splice(0..0, written);
         }
         let absent = Choice::Absent.to_string();
         for cluster in record.clusters.iter_mut().filter(|cluster| cluster.reason.starts_with(&absent)) {
@@ -97,16 +103,54 @@ pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<L
 }
 
 fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
-    let Read { observations, mut diagnostics, .. } = read;
+    let Read { observations, mut diagnostics, holds, .. } = read;
     let (options, more) = options(host, settings);
     diagnostics.extend(more.into_iter().map(Diagnostic::from));
     let mut engine = Engine::new(options);
     engine.observe(&observations, Some(now()));
+    adopt(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
     engine.observe(&resolved, Some(now()));
     // A host cluster may not have a federation yet.
     diagnostics.extend(engine.diagnostics().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
     Ok(Loaded::new(engine, diagnostics, BTreeMap::new()))
+}
+
+/// Adds the held objects, with the targets that the statuses of held records would have.
+fn adopt(engine: &mut Engine, holds: SharedHolds) {
+    let mut observations = Vec::new();
+    for Observation { key, object } in engine.adopt_holds(holds.for_server(true), Some(now())).accepted {
+        let Some(Fact::ServiceStatus(entries)) = object.as_ref().map(|object| &object.fact) else { continue };
+        for (cluster, items) in entries {
+            let is_ingress = key.kind == Kind::IngressStatus;
+            observations.extend(backends(is_ingress, cluster, &key.namespace, &key.name, items.clone()));
+        }
+    }
+    engine.observe(&observations, Some(now()));
+}
+
+/// The names that a cordon of this cluster would leave without addresses.
+pub(super) fn emptied_by_cordon(
+    host: &Host,
+    cluster: &str,
+    settings: &Settings,
+    output: Output,
+) -> Result<Vec<OwnerName>> {
+    let progress = output.progress("reading the host cluster");
+    let read = async { tokio::time::timeout(CORDON_TIMEOUT, read_host(host, settings, None)).await };
+    let read = small_runtime()?.block_on(read);
+    progress.finish_and_clear();
+    let read = read.context("listing the records took too long")??;
+    let mut engine = Engine::new(options(host, settings).0);
+    engine.observe(&read.observations, Some(now()));
+    adopt(&mut engine, read.holds);
+    // Load balancers may not resolve on this machine, and it only matters that each has some address.
+    let resolved = Fact::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
+    let resolved: Vec<_> =
+        engine.host_names().map(|name| observed(ObjectKey::host_addresses(name), resolved.clone())).collect();
+    engine.observe(&resolved, Some(now()));
+    let update = engine.ask_cordon(&cluster.into(), true, Some(now()));
+    Ok(engine.emptied_names(&update).into_iter().cloned().collect())
 }
 
 /// Reads a host and computes what follows, without resolving host names. Also returns the KubeFedClusters as written.
@@ -157,36 +201,41 @@ fn options(host: &Host, settings: &Settings) -> (Options, Vec<Finding>) {
 
 fn read(host: &Host, settings: &Settings, only: Option<Kind>, output: Output) -> Result<Read> {
     let progress = output.progress("reading the host cluster");
-    let objects = list_all(host, settings, only);
+    let read = small_runtime()?.block_on(read_host(host, settings, only));
     progress.finish_and_clear();
-    read_objects(&objects?)
+    read
 }
 
 /// Lists the host objects of all kinds, or of `only` one.
-fn list_all(host: &Host, settings: &Settings, only: Option<Kind>) -> Result<Vec<Value>> {
+async fn read_host(host: &Host, settings: &Settings, only: Option<Kind>) -> Result<Read> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let mut resources: Vec<_> =
         objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.kind == kind)).collect();
     // Clusters come first, so that an access error names them.
     resources.sort_by_key(|row| row.kind != Kind::Cluster);
-    small_runtime()?.block_on(async {
-        let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
-        let mut objects = Vec::new();
-        let mut known = 0;
-        for resource in resources {
-            let Some(path) = resource.listing_path(&namespace) else { continue };
-            let found = list(&client, &path, resource.api_versions[0], resource.kind.as_str()).await?;
-            known += usize::from(found.is_some());
-            objects.extend(found.into_iter().flatten());
+    let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
+    let mut objects = Vec::new();
+    let mut known = 0;
+    for resource in resources {
+        let Some(path) = resource.listing_path(&namespace) else { continue };
+        let found = list(&client, &path, resource.api_versions[0], resource.kind.as_str()).await?;
+        known += usize::from(found.is_some());
+        objects.extend(found.into_iter().flatten());
+    }
+    if known == 0 {
+        bail!(
+            "the cluster has none of the federation CRDs\n  help: is this the host cluster? Choose another \
+             context with --context; the CRDs are in deploy/crds"
+        );
+    }
+    let mut read = read_objects(&objects)?;
+    if only.is_none() {
+        match holds::read(client, &namespace, settings).await {
+            Ok(holds) => read.holds = holds,
+            Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
         }
-        if known == 0 {
-            bail!(
-                "the cluster has none of the federation CRDs\n  help: is this the host cluster? Choose another \
-                 context with --context; the CRDs are in deploy/crds"
-            );
-        }
-        Ok(objects)
-    })
+    }
+    Ok(read)
 }
 
 fn read_objects(objects: &[Value]) -> Result<Read> {
@@ -222,7 +271,7 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     for diagnostic in &mut diagnostics {
         diagnostic.finding.place = None;
     }
-    Ok(Read { observations, diagnostics, clusters, conditions })
+    Ok(Read { observations, diagnostics, clusters, conditions, holds: SharedHolds::default() })
 }
 
 /// All objects of a kind, page by page; none if the host does not know it.
@@ -288,18 +337,27 @@ fn told(record: &Value) -> Vec<Observation> {
         if items.is_empty() {
             continue;
         }
-        let mut add =
-            |kind, fact| observations.push(observed(ObjectKey::member(&cluster, kind, &namespace, &name), fact));
-        if record["kind"] == "IngressDNSRecord" {
-            add(Kind::Ingress, Fact::LoadBalancer(items));
-            continue;
-        }
-        add(Kind::Service, Fact::LoadBalancer(items));
-        // A target in a status has a ready backend; its address does not matter here.
-        let backend = Endpoint { address: Some(IpAddr::from([0, 0, 0, 0])), ready: true };
-        add(Kind::Endpoints, Fact::Endpoints(EndpointsFact { service: name.clone(), endpoints: Box::new([backend]) }));
+        observations.extend(backends(record["kind"] == "IngressDNSRecord", &cluster, &namespace, &name, items));
     }
     observations
+}
+
+/// The objects in a member that give a record these load balancers.
+fn backends(
+    is_ingress: bool,
+    cluster: &ClusterName,
+    namespace: &str,
+    name: &Arc<str>,
+    items: Vec<LoadBalancerItem>,
+) -> Vec<Observation> {
+    let object = |kind, fact| observed(ObjectKey::member(cluster, kind, namespace, name), fact);
+    if is_ingress {
+        return vec![object(Kind::Ingress, Fact::LoadBalancer(items))];
+    }
+    // A target in a status has a ready backend; its address does not matter here.
+    let backend = Endpoint { address: Some(IpAddr::from([0, 0, 0, 0])), ready: true };
+    let endpoints = EndpointsFact { service: name.clone(), endpoints: Box::new([backend]) };
+    vec![object(Kind::Service, Fact::LoadBalancer(items)), object(Kind::Endpoints, Fact::Endpoints(endpoints))]
 }
 
 fn observed(key: ObjectKey, fact: Fact) -> Observation {

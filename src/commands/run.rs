@@ -1,10 +1,10 @@
 //! `mcdns run`: connects the sources and publishers of the settings to the runtime.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, env, net::SocketAddr, sync::Arc};
 
 use anyhow::{Result, ensure};
 use mcdns_admin::webhook_metrics::collect_webhook;
-use mcdns_core::model::Kind;
+use mcdns_core::{model::Kind, records::DeletionGuard};
 use mcdns_publish::{Destination, Leadership};
 use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
 use mcdns_sources::inputs::{
@@ -70,7 +70,8 @@ async fn add_sources(
     settings: &Settings,
 ) -> Result<(Option<Arc<dyn Leadership>>, BTreeMap<String, u64>)> {
     let (directory, has_keys) = (settings.directory.value.as_deref(), !settings.skydns.endpoints.value.is_empty());
-    let by_default = directory.is_none() && (!has_keys || settings.kubernetes.is_mentioned);
+    let is_standalone = has_keys || settings.webhook.is_on() && !has_host(builder);
+    let by_default = directory.is_none() && (!is_standalone || settings.kubernetes.is_mentioned);
     let kubernetes = settings.kubernetes.enabled.value.unwrap_or(by_default);
     ensure!(
         kubernetes || directory.is_some() || has_keys || settings.webhook.is_on() || !settings.zones.is_empty(),
@@ -90,6 +91,13 @@ async fn add_sources(
     let records = StaticRecords::open(settings, state);
     let components = &mut builder.components;
     components.setup.options = Some(records.0.options());
+    let guard = &settings.deletion_guard;
+    components.setup.deletion_guard = DeletionGuard {
+        min_objects: guard.min_objects.value,
+        percent: guard.percent.value,
+        settle: guard.settle.value,
+        window: guard.window.value,
+    };
     components.add_source(records);
     if let Some(keys) = SkyDnsSource::open(&settings.skydns)? {
         builder.admin.releases = Some(keys.0.releases());
@@ -131,6 +139,16 @@ async fn add_sources(
         builder.components.sources.push(Box::new(webhook));
     }
     Ok((leadership, ignored))
+}
+
+/// True if there is a default way to a host cluster, or if the state directory has a federation.
+fn has_host(builder: &Builder) -> bool {
+    let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
+    let mut recovered = builder.components.setup.state.iter().flat_map(|(_, recovered)| &recovered.objects);
+    is_set("KUBECONFIG")
+        || is_set("KUBERNETES_SERVICE_HOST")
+        || env::home_dir().is_some_and(|home| home.join(".kube/config").exists())
+        || recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster))
 }
 
 fn describe(destination: &Destination) -> String {

@@ -26,6 +26,12 @@ async fn keys_that_are_meant_to_go_are_released_by_the_command_that_the_finding_
     assert_eq!(program.data("n1.example.org A"), ["192.0.2.1"]);
 
     let admin = program.admin.to_string();
+    let listed = run(&["release", "--admin", &admin]).expect_code(0).stdout;
+    assert!(
+        listed.starts_with(&format!("{}  skydns: all 12 keys", command.trim_start_matches("release "))),
+        "{listed}"
+    );
+    assert!(program.page("/readyz").1.contains(&format!("; mcdns {command}\n")));
     let wrong = run(&["release", "0123456789abcdef", "--admin", &admin]).expect_code(2);
     assert!(wrong.stderr.contains("409") && wrong.stderr.contains("held"), "{}", wrong.told());
     assert_eq!(program.data("n1.example.org A"), ["192.0.2.1"]);

@@ -56,6 +56,7 @@ pub mod kinds {
     pub const INGRESS: Kind = kind("apis/networking.k8s.io/v1", "ingresses");
     pub const NODE: Kind = Kind { group: CORE, plural: "nodes", namespaced: false };
     pub const NAMESPACE: Kind = Kind { group: CORE, plural: "namespaces", namespaced: false };
+    pub const CONFIG_MAP: Kind = kind(CORE, "configmaps");
     pub const SECRET: Kind = kind(CORE, "secrets");
     pub const SERVICE_ACCOUNT: Kind = kind(CORE, "serviceaccounts");
     pub const DNS_ENDPOINT_OF_EXTERNAL_DNS: Kind = kind("apis/externaldns.k8s.io/v1alpha1", "dnsendpoints");

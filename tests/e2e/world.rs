@@ -387,6 +387,8 @@ impl Inner {
             }
             server.api.finish_namespaces()?;
         }
+        // Not all ConfigMaps: the API server has its own.
+        self.host.api.try_request(&http::Method::DELETE, &format!("/api/v1/namespaces/{SYSTEM}/configmaps"), None)?;
         // What scenarios change about the installation itself.
         self.chart.install(&self.host.api);
         Ok(())

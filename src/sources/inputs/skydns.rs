@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use mcdns_config::SkyDnsSettings;
-use mcdns_core::{answer::OtherZone, dns::Serial};
+use mcdns_core::{answer::OtherZone, check::FindingCode, dns::Serial, records::HoldSummary};
 use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, changed, now};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use tokio::sync::watch;
@@ -38,7 +38,11 @@ impl SkyDnsSource {
         let zones = state.zones.iter().map(|zone| -> Arc<dyn OtherZone> { Arc::new(zone.clone()) }).collect();
         let mut status = SourceStatus::with_findings(state.findings.clone());
         status.stale.extend((state.standing != Standing::Fresh).then(|| format!("SkyDNS keys: {}", state.standing)));
-        SourceEvent::new(SourceId("skydns"), vec![Change::ExternalZones(zones)], Some(status))
+        let finding = state.findings.iter().find(|finding| finding.code == FindingCode::Held);
+        let hold = state.held.as_ref().zip(finding);
+        let holds = hold.map(|(checksum, finding)| HoldSummary::new("skydns", checksum, finding.message.clone()));
+        let changes = vec![Change::ExternalZones(zones), Change::Holds(holds.into_iter().collect())];
+        SourceEvent::new(SourceId("skydns"), changes, Some(status))
     }
 }
 
