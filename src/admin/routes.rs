@@ -170,7 +170,7 @@ async fn apply_plan(State(admin): State<Arc<Admin>>, Query(query): Query<PlanQue
 
 async fn answer_plan(admin: &Admin, query: PlanQuery) -> Response {
     match admin.runtime.publishing() {
-        Some(publishing) => Json(crate::plan::answer(publishing, &query).await).into_response(),
+        Some(publishing) => Json(crate::plan::respond(&admin.runtime, publishing, &query).await).into_response(),
         None => (StatusCode::NOT_FOUND, "nothing is published: the settings have no publish.to\n").into_response(),
     }
 }

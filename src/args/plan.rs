@@ -11,8 +11,8 @@ use super::socket_address;
 /// With DIR, it computes from that directory and compares with each publisher's current records; nothing is changed.
 /// Without DIR, it queries the running server at its admin address, which can apply exactly the plan that was reviewed.
 ///
-/// Exit code 1: a change is held, a name belongs to another manager or cannot be published, or a publisher cannot be
-/// read.
+/// Exit code 1: a change is held, a name belongs to another manager or cannot be published, the input has an
+/// error, or a publisher cannot be read.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = PLAN_EXAMPLES)]
 pub struct Plan {
