@@ -18,7 +18,7 @@ use merge::Merged;
 
 use super::{
     Engine,
-    compose::{Holder, Slot},
+    compose::Slot,
     compute::Refusal,
     engine::{Context, Published},
     wire::NameMap,
@@ -162,10 +162,6 @@ impl Foreign {
         self.by_name.get(name).into_iter().flatten()
     }
 
-    fn merge<'a>(&'a self, name: &OwnerName, taken: &[(Slot, Holder<'a>)]) -> Merged<'a> {
-        merge::merge(name, self.entries(name), taken)
-    }
-
     /// Known DNSEndpoints that belong to the record of this name, in any API group: they stop being foreign when the
     /// record appears.
     pub(super) fn of_record(model: &BTreeMap<NamespacedName, Arc<Object>>, record: &RecordKey) -> Vec<NamespacedName> {
@@ -231,7 +227,7 @@ impl<'a> Published<'a> {
 
     fn merge_foreign(self, name: &OwnerName) -> Merged<'a> {
         if self.foreign.by_name.contains_key(name) {
-            self.foreign.merge(name, &self.taken(name))
+            merge::merge(name, self.foreign.entries(name), &self.taken(name))
         } else {
             Merged::default()
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Foreign, Given, merge::Note, subject};
+use super::{Given, merge::Note, subject};
 use crate::{
     check::{Diagnostic, Finding, FindingCode, Severity, mistakes, shorten},
     dns::OwnerName,
@@ -12,13 +12,6 @@ use crate::{
 
 /// The most lines that [`Engine::endpoint_hints`] returns.
 const MAX_HINTS: usize = 10;
-
-impl Foreign {
-    /// The DNSEndpoints that a name's RRsets come from if nothing else claims it, as text for people.
-    pub(in crate::records) fn owners(&self, name: &OwnerName) -> Option<String> {
-        list_objects(&self.merge(name, &[]).accepted)
-    }
-}
 
 impl Engine {
     /// The findings of all DNSEndpoints.
