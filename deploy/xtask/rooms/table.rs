@@ -133,6 +133,7 @@ pub(super) const ROOMS: &[Room] = &[
             "src/api",
             "src/skydns",
             "src/backoff",
+            "src/etcd",
             "src/catalog",
             "src/config",
             "src/runtime",
@@ -216,6 +217,15 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "it only computes delays",
     },
     Room {
+        folder: "src/etcd",
+        may_use: Rooms::These(&["src/core"]),
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[KUBERNETES, PRESENTATION, Never { crates: &["aws-*"], reason: "it talks to etcd only" }],
+        reaches_never: &[],
+        reason: "the SkyDNS source and the etcd provider share this client",
+    },
+    Room {
         folder: "src/config",
         may_use: Rooms::These(&["src/core", "src/serve", "src/skydns", "src/state"]),
         tests_may_use: NOBODY,
@@ -261,7 +271,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "providers/*",
-        may_use: Rooms::These(&["src/core", "src/publish", "src/skydns", "src/backoff"]),
+        may_use: Rooms::These(&["src/etcd", "src/core", "src/publish", "src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, PRESENTATION],
