@@ -127,7 +127,10 @@ pub(crate) async fn name(
         return Ok(None);
     }
     let reading = understand(registry, apex, &near.all());
-    let unowned = reading.current.names.get(owner).is_some_and(|standing| standing.ownership == Ownership::Unowned);
+    let unowned = reading.current.names.get(owner).is_some_and(|standing| {
+        standing.ownership != Ownership::Ours
+            && standing.all_sets().any(|(_, ownership)| *ownership == Ownership::Unowned)
+    });
     Ok((!unowned).then_some(reading))
 }
 

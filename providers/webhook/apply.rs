@@ -260,8 +260,16 @@ impl Webhook {
             // A new set may have others beside it.
             None => stands.is_none_or(|stands| stands.ownership != Ownership::Ours),
             Some(before) => {
-                let there = |set: &RecordSet| stands.is_some_and(|now| now.all_sets().any(|(other, _)| other == set));
-                stands.is_some_and(|now| now.ownership == before.ownership) && before.group.sets().iter().all(there)
+                let is_ours = |ownership: &Ownership| *ownership == Ownership::Ours;
+                stands.is_some_and(|now| {
+                    let is_replaceable = |ownership: &Ownership| {
+                        !matches!(ownership, Ownership::Foreign(_)) || now.former_owner(ownership).is_some()
+                    };
+                    let there = |set: &RecordSet| {
+                        now.all_sets().any(|(other, ownership)| other == set && is_replaceable(ownership))
+                    };
+                    is_ours(&now.ownership) == is_ours(&before.ownership) && before.group.sets().iter().all(there)
+                })
             }
         };
         let marks_stand = step.remove.iter().chain(&step.keep).all(|mark| held.has(mark));

@@ -1,5 +1,6 @@
 //! The publishing loop with the in-memory publisher.
 
 mod battery;
+mod ownership;
 mod publish_loop;
 mod restart;

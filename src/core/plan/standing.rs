@@ -45,7 +45,7 @@ pub struct Standing {
     pub group: Group,
     /// Whose they are.
     pub ownership: Ownership,
-    /// Sets of the name that belong to others if `group` is ours; no change touches them.
+    /// Sets of the name with another ownership. A change leaves those beside its `before` alone.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<Beside>,
     /// Why the marks should be rewritten although the sets are right: an old format, or a missing mark.
@@ -146,19 +146,13 @@ impl fmt::Display for Ownership {
 }
 
 impl Standing {
-    /// A name whose sets each have their own ownership. Ours become the group, and the rest is `beside`; if none is
-    /// ours, all of them are the group, which is foreign if one of them is.
+    /// A name whose sets each have their own ownership. The group has ours, else those of the first other owner, else
+    /// the unowned ones; the rest is `beside`.
     pub fn of_sets(owner: OwnerName, sets: impl IntoIterator<Item = (RecordSet, Ownership)>) -> Self {
-        let (ours, others): (Vec<_>, Vec<_>) =
-            sets.into_iter().partition(|(_, ownership)| *ownership == Ownership::Ours);
-        let plain = |sets: Vec<(RecordSet, Ownership)>| sets.into_iter().map(|(set, _)| set);
-        if ours.is_empty() {
-            let foreign = others.iter().map(|(_, ownership)| ownership);
-            let ownership = foreign.min().cloned().unwrap_or(Ownership::Unowned);
-            return Self::new(Group::new(owner, plain(others)), ownership);
-        }
-        let beside = others.into_iter().map(|(set, ownership)| Beside { set, ownership });
-        Self { beside: beside.collect(), ..Self::new(Group::new(owner, plain(ours)), Ownership::Ours) }
+        let sets: Vec<Beside> = sets.into_iter().map(|(set, ownership)| Beside { set, ownership }).collect();
+        let ownership = sets.iter().map(|one| &one.ownership).min().cloned().unwrap_or(Ownership::Unowned);
+        let (group, beside): (Vec<_>, Vec<_>) = sets.into_iter().partition(|one| one.ownership == ownership);
+        Self { beside, ..Self::new(Group::new(owner, group.into_iter().map(|one| one.set)), ownership) }
     }
 
     /// A name whose sets all have the same ownership.

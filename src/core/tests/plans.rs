@@ -141,6 +141,7 @@ fn policies_are_filters_and_a_change_of_type_is_one_step(#[case] policy: Policy,
 #[case::unowned_and_equal("foo A 5.5.5.5", "replace foo")]
 #[case::owned_by_somebody("foo A 1.1.1.1 [other]", "skip foo")]
 #[case::partly_owned_by_somebody("foo A 1.1.1.1; foo AAAA 2001:db8::1 [other]", "skip foo")]
+#[case::beside_another_owners_type("foo A 1.1.1.1; foo TXT a [other]", "replace foo")]
 #[case::beside_ours("foo A 5.5.5.5 [ours]; foo AAAA 2001:db8::1", "replace foo")]
 fn adoption_takes_what_nobody_owns(#[case] now: &str, #[case] expected: &str) {
     assert_eq!(steps(&planned(now, "foo A 5.5.5.5; foo AAAA 2001:db8::2", Policy::Sync, true)), expected);

@@ -227,6 +227,11 @@ async fn what_external_dns_made_is_adopted_and_neither_changes_the_others_record
         place.leaves_alone(&theirs(), &own);
 
         let mut mcdns = place.mcdns(&ownership, &OURS, !marks_apex);
+        // mcdns reproduces neither the alias nor the weighted sets, so replacing them needs a release.
+        let plan = mcdns.zone.preview(&mcdns.wishes, now()).await.expect("a plan");
+        let held: Vec<String> = plan.held_names().map(ToString::to_string).collect();
+        assert_eq!(held, ["lb.example.com", "weighted.example.com"], "{arguments:?}");
+        mcdns.zone.release(&plan.held[0].checksum);
         mcdns.converge().await;
         let (records, data) = (place.records(), place.data());
         assert!(untouched.iter().all(|line| records.contains(line)), "{arguments:?}: {untouched:#?} {records:#?}");
