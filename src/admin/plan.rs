@@ -50,12 +50,6 @@ pub struct PlanAnswer {
     pub findings: bool,
 }
 
-/// Answers `/plan` of the admin port.
-pub async fn answer(publishing: &Publishing, query: &PlanQuery) -> PlanAnswer {
-    let (stopped, _) = RuntimeHandle::new();
-    respond(&stopped, publishing, query).await
-}
-
 /// Answers `/plan` of the admin port, with the findings of the runtime.
 pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &PlanQuery) -> PlanAnswer {
     let to = query.to.as_deref();
