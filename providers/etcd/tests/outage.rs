@@ -143,6 +143,18 @@ async fn what_others_change_is_put_right_at_once() {
 }
 
 #[tokio::test]
+async fn types_that_coredns_cannot_serve_do_not_block_the_addresses() {
+    let server = Server::start().await;
+    let others = ["www 60 MX 10 mail.example.net.", "www 60 AAAA ::ffff:192.0.2.9", "www 60 HINFO pc linux"];
+    let published = Published::start(&plain(&server.endpoint()), &[&others[..], &["www 60 A 192.0.2.1"]].concat());
+    until_keys(&server, "published", |keys| keys.len() == 1 && has_host(keys, "192.0.2.1")).await;
+    published.want(&[&others[..], &["www 60 A 192.0.2.2"]].concat(), &["www"]);
+    until_keys(&server, "updated", |keys| keys.len() == 1 && has_host(keys, "192.0.2.2")).await;
+    let report = published.until("reported", |report| report.changes == 2).await;
+    assert_eq!(report.condition([&name("www.example.com")]).status, "False");
+}
+
+#[tokio::test]
 async fn an_outage_and_a_restart_hold_up_changes_and_lose_none() {
     let mut server = Server::start().await;
     let published = Published::start(&plain(&server.endpoint()), &["www 60 A 192.0.2.1"]);
