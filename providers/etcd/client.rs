@@ -1,24 +1,17 @@
-//! The client of etcd: connections, paged reading, transactions, and the meaning of errors.
+//! Paged reading, transactions, and the meaning of errors.
 
-use std::{fmt, fs, path::Path, sync::Arc, time::Duration};
+use std::time::Duration;
 
-use etcd_client::{
-    Certificate, Client, Compare, ConnectOptions, GetOptions, Identity, KeyValue, PutOptions, TlsOptions, Txn, TxnOp,
-    TxnOpResponse,
-};
-use mcdns_core::check::causes;
+use etcd_client::{Client, Compare, GetOptions, KeyValue, PutOptions, Txn, TxnOp, TxnOpResponse, TxnResponse};
+use mcdns_etcd_client::{Cluster, Error, Options, Password};
 use mcdns_publish::PublishError;
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::mpsc;
 
 use crate::settings::Settings;
 
 /// Time limit for a connection and for a request: twice that of CoreDNS and external-dns, since a transaction may have
 /// to wait behind others.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Time between keep-alive pings on a silent connection, the default of etcd's own client …
-const KEEP_ALIVE: Duration = Duration::from_secs(10);
-/// … and how long to wait for the answer.
-const KEEP_ALIVE_PATIENCE: Duration = Duration::from_secs(5);
 /// Keys in a page. etcd up to 3.4 goes through all keys of a range for each page, so few large pages are faster …
 const PAGE: i64 = 10_000;
 /// … but after a page with more octets than this, the next ones are smaller.
@@ -68,39 +61,23 @@ pub(crate) enum Trouble {
 }
 
 /// A connection that is made when needed, and again after an error.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct Connection {
-    settings: Arc<Settings>,
-    client: Arc<Mutex<Option<Client>>>,
+    pub(crate) cluster: Cluster,
 }
 
 impl Connection {
-    pub(crate) fn new(settings: Arc<Settings>) -> Self {
-        Self { settings, client: Arc::default() }
-    }
-
-    pub(crate) async fn client(&self) -> Result<Client, Trouble> {
-        let mut client = self.client.lock().await;
-        if let Some(client) = &*client {
-            return Ok(client.clone());
-        }
-        let connected = connect(&self.settings).await?;
-        tracing::debug!("connected to etcd");
-        Ok(client.insert(connected).clone())
-    }
-
-    /// Makes the next call connect again, with the current passwords and certificates.
-    async fn forget(&self) {
-        *self.client.lock().await = None;
-    }
-
-    /// Classifies an error; one of the connection closes it.
-    pub(crate) async fn trouble(&self, error: etcd_client::Error) -> Trouble {
-        let trouble = understand(&error);
-        if matches!(trouble, Trouble::Error(_) | Trouble::Denied(_)) {
-            self.forget().await;
-        }
-        trouble
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let options = Options {
+            endpoints: settings.endpoints.clone(),
+            user: settings.user.clone().map(|(name, file)| (name, Password::File(file))),
+            ca: settings.ca_file.clone(),
+            identity: settings.identity.clone(),
+            server_name: settings.server_name.clone(),
+            timeout: PATIENCE,
+            probe_key: mcdns_skydns::Prefix::new(&settings.prefix).range(),
+        };
+        Self { cluster: Cluster::new(options) }
     }
 
     /// All keys of a range, at one revision (0: the newest), page by page; each page is passed on as it arrives.
@@ -111,7 +88,6 @@ impl Connection {
         revision: i64,
         pages: &mpsc::Sender<Option<Vec<Stored>>>,
     ) -> Result<(i64, u64), Trouble> {
-        let mut client = self.client().await?.kv_client().max_decoding_message_size(MESSAGE);
         let (mut from, end) = range.clone();
         let (mut revision, mut cluster, mut limit) = (revision, 0, PAGE);
         loop {
@@ -119,10 +95,11 @@ impl Connection {
             if let Some(end) = &end {
                 options = options.with_range(end.clone());
             }
-            let mut page = match client.get(from.clone(), Some(options)).await {
-                Ok(page) => page,
-                Err(error) => return Err(self.trouble(error).await),
+            let (key, options) = (&from, &options);
+            let get = |client: Client| async move {
+                client.kv_client().max_decoding_message_size(MESSAGE).get(key.clone(), Some(options.clone())).await
             };
+            let mut page = self.cluster.call(get).await?;
             let header = page.header();
             if revision == 0 {
                 revision = header.map_or(0, etcd_client::ResponseHeader::revision);
@@ -156,11 +133,7 @@ impl Connection {
             TxnOp::get(from.clone(), Some(options))
         };
         let gets: Vec<TxnOp> = ranges.iter().map(get).collect();
-        let mut client = self.client().await?.kv_client().max_decoding_message_size(MESSAGE);
-        let answer = match client.txn(Txn::new().and_then(gets)).await {
-            Ok(answer) => answer,
-            Err(error) => return Err(self.trouble(error).await),
-        };
+        let answer = self.run(&Txn::new().and_then(gets)).await?;
         let mut reading = Reading::default();
         for part in answer.op_responses() {
             if let TxnOpResponse::Get(mut part) = part {
@@ -171,7 +144,8 @@ impl Connection {
         Ok(reading)
     }
 
-    /// Runs a transaction. Returns its revision; none if its comparisons fail.
+    /// Runs a transaction. Returns its revision; none if its comparisons fail, as they may if a member failed after
+    /// applying it.
     pub(crate) async fn commit(&self, transaction: &Transaction, lease: i64) -> Result<Option<i64>, Trouble> {
         let put = |(key, value): &(Vec<u8>, String)| {
             let options = (lease != 0).then(|| PutOptions::new().with_lease(lease));
@@ -181,20 +155,15 @@ impl Connection {
         let deletes = transaction.deletes.iter().map(|key| TxnOp::delete(key.clone(), None));
         let operations: Vec<TxnOp> = puts.chain(deletes).collect();
         let txn = Txn::new().when(transaction.compares.clone()).and_then(operations);
-        let mut client = self.client().await?.kv_client();
-        match client.txn(txn).await {
-            Ok(answer) if answer.succeeded() => {
-                Ok(Some(answer.header().map_or(0, etcd_client::ResponseHeader::revision)))
-            }
-            Ok(_) => Ok(None),
-            Err(error) => Err(self.trouble(error).await),
-        }
+        let answer = self.run(&txn).await?;
+        Ok(answer.succeeded().then(|| answer.header().map_or(0, etcd_client::ResponseHeader::revision)))
     }
-}
 
-impl fmt::Debug for Connection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Connection").field("endpoints", &self.settings.endpoints).finish_non_exhaustive()
+    async fn run(&self, txn: &Txn) -> Result<TxnResponse, Error> {
+        let run = |client: Client| async move {
+            client.kv_client().max_decoding_message_size(MESSAGE).txn(txn.clone()).await
+        };
+        self.cluster.call(run).await
     }
 }
 
@@ -210,94 +179,30 @@ impl Trouble {
     }
 }
 
-async fn connect(settings: &Settings) -> Result<Client, Trouble> {
-    let mut connection = ConnectOptions::new()
-        .with_connect_timeout(PATIENCE)
-        .with_timeout(PATIENCE)
-        .with_keep_alive(KEEP_ALIVE, KEEP_ALIVE_PATIENCE)
-        .with_keep_alive_while_idle(true)
-        // A member without a leader may have outdated data.
-        .with_require_leader(true)
-        .with_auto_token_refresh(true);
-    if let Some((user, file)) = &settings.user {
-        let password = String::from_utf8_lossy(&read_file(file)?).trim_end_matches(['\r', '\n']).to_owned();
-        connection = connection.with_user(user, password);
-    }
-    if settings.is_secure() {
-        connection = connection.with_tls(tls(settings)?);
-    }
-    let connecting = Client::connect(&settings.endpoints, Some(connection));
-    match tokio::time::timeout(2 * PATIENCE, connecting).await {
-        Ok(connected) => connected.map_err(|error| understand(&error)),
-        Err(_) => Err(unavailable("etcd does not answer")),
-    }
-}
-
-fn tls(settings: &Settings) -> Result<TlsOptions, Trouble> {
-    let mut options = TlsOptions::new();
-    options = match &settings.ca_file {
-        Some(ca) => options.ca_certificate(Certificate::from_pem(read_file(ca)?)),
-        None => options.with_native_roots(),
-    };
-    if let Some((certificate, key)) = &settings.identity {
-        options = options.identity(Identity::from_pem(read_file(certificate)?, read_file(key)?));
-    }
-    if let Some(name) = &settings.server_name {
-        options = options.domain_name(name);
-    }
-    Ok(options)
-}
-
-/// Reads a file; if it is missing, a person has to act.
-fn read_file(path: &Path) -> Result<Vec<u8>, Trouble> {
-    let denied = |error| {
-        let words = format!("{} cannot be read: {error}", path.display());
-        Trouble::Error(PublishError::Denied { words })
-    };
-    fs::read(path).map_err(denied)
-}
-
 pub(crate) fn unavailable(words: &str) -> Trouble {
     Trouble::Error(PublishError::Unavailable { words: words.to_owned() })
 }
 
-/// Classifies an error, with etcd's own words, which contain no secrets.
-fn understand(error: &etcd_client::Error) -> Trouble {
-    /// Numbers of gRPC (`google.rpc.Code`).
-    const INVALID_ARGUMENT: i32 = 3;
-    const NOT_FOUND: i32 = 5;
-    const PERMISSION_DENIED: i32 = 7;
-    const RESOURCE_EXHAUSTED: i32 = 8;
-    const FAILED_PRECONDITION: i32 = 9;
-    const UNAUTHENTICATED: i32 = 16;
-    let etcd_client::Error::GRpcStatus(status) = error else {
-        return unavailable(&words_of(error));
-    };
-    let message = status.message();
-    let words = format!("etcd says {:?}: {message}", status.code());
-    match i32::from(status.code()) {
-        PERMISSION_DENIED => Trouble::Denied(words),
-        UNAUTHENTICATED => Trouble::Error(PublishError::Denied { words }),
-        // For a missing user name or a wrong password, etcd returns an error about the form of the request.
-        INVALID_ARGUMENT | FAILED_PRECONDITION if message.contains("user") || message.contains("auth") => {
-            Trouble::Error(PublishError::Denied { words })
+impl From<Error> for Trouble {
+    fn from(error: Error) -> Self {
+        /// Numbers of gRPC (`google.rpc.Code`).
+        const INVALID_ARGUMENT: i32 = 3;
+        const NOT_FOUND: i32 = 5;
+        const RESOURCE_EXHAUSTED: i32 = 8;
+        let words = error.to_string();
+        match error {
+            Error::File { .. } => Self::Error(PublishError::Denied { words }),
+            _ if error.is_unauthenticated() => Self::Error(PublishError::Denied { words }),
+            _ if error.is_forbidden() => Self::Denied(words),
+            Error::Status { code: INVALID_ARGUMENT, .. } => Self::Refused(words),
+            Error::Status { code: NOT_FOUND, .. } if words.contains("lease") => Self::NoLease(words),
+            Error::Status { code: RESOURCE_EXHAUSTED, .. } if words.contains("too many requests") => {
+                Self::Error(PublishError::Throttled { after: None, words })
+            }
+            // A message that is larger than the server accepts.
+            Error::Status { code: RESOURCE_EXHAUSTED, .. } if words.contains("larger than max") => Self::Refused(words),
+            _ => Self::Error(PublishError::Unavailable { words }),
         }
-        INVALID_ARGUMENT => Trouble::Refused(words),
-        NOT_FOUND if message.contains("lease") => Trouble::NoLease(words),
-        RESOURCE_EXHAUSTED if message.contains("too many requests") => {
-            Trouble::Error(PublishError::Throttled { after: None, words })
-        }
-        // A message that is larger than the server accepts.
-        RESOURCE_EXHAUSTED if message.contains("larger than max") => Trouble::Refused(words),
-        _ => Trouble::Error(PublishError::Unavailable { words }),
-    }
-}
-
-/// An error with its causes, which that of the client does not name itself.
-fn words_of(error: &etcd_client::Error) -> String {
-    match error {
-        etcd_client::Error::TransportError(error) => causes(error),
-        error => causes(error),
     }
 }
 

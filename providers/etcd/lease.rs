@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use etcd_client::{LeaseClient, LeaseGrantOptions};
+use etcd_client::{Client, LeaseGrantOptions};
 use mcdns_core::{dns::RecordType, plan::ManagerId};
 use mcdns_skydns::Target;
 use tokio::{task::JoinHandle, time::Instant};
@@ -85,27 +85,25 @@ impl Lease {
 
     async fn renew(&self, length: Duration) -> Result<(), Trouble> {
         let began = Instant::now();
-        let mut client = self.connection.client().await?.lease_client();
-        let renewed = tokio::time::timeout(length / 6, client.keep_alive(self.id)).await;
-        match renewed {
-            // The first answer has already been received.
-            Ok(Ok(_)) => {}
-            Ok(Err(etcd_client::Error::LeaseKeepAliveError(_))) => self.grant(length, &mut client).await?,
-            Ok(Err(error)) => return Err(self.connection.trouble(error).await),
-            Err(_) => return Err(unavailable("etcd does not answer about the lease")),
-        }
+        let renew = |client| self.renew_or_grant(client, length);
+        let renewed = tokio::time::timeout(length / 6, self.connection.cluster.call(renew)).await;
+        renewed.map_err(|_| unavailable("etcd does not answer about the lease"))??;
         *self.renewed.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
         Ok(())
     }
 
-    async fn grant(&self, length: Duration, client: &mut LeaseClient) -> Result<(), Trouble> {
+    async fn renew_or_grant(&self, mut client: Client, length: Duration) -> Result<(), etcd_client::Error> {
+        match client.lease_keep_alive(self.id).await {
+            Err(etcd_client::Error::LeaseKeepAliveError(_)) => {}
+            // The first answer has already been received.
+            renewed => return renewed.map(drop),
+        }
         let seconds = i64::try_from(length.as_secs()).unwrap_or(i64::MAX);
-        let options = LeaseGrantOptions::new().with_id(self.id);
-        match client.grant(seconds, Some(options)).await {
+        match client.lease_grant(seconds, Some(LeaseGrantOptions::new().with_id(self.id))).await {
             Ok(_) => tracing::info!(lease = self.id, "the lease of published keys was granted"),
             // Another replica was faster.
             Err(etcd_client::Error::GRpcStatus(status)) if status.message().contains("already exists") => {}
-            Err(error) => return Err(self.connection.trouble(error).await),
+            Err(error) => return Err(error),
         }
         Ok(())
     }

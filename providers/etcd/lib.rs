@@ -34,6 +34,7 @@ use mcdns_core::{
     dns::{OwnerName, RecordType},
     plan::{CurrentZone, Group, ManagerId, WantedName},
 };
+use mcdns_etcd_client::Position;
 use mcdns_publish::{ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable};
 use mcdns_skydns::Prefix;
 use serde_json::Value;
@@ -43,7 +44,7 @@ use lease::Lease;
 use names::Names;
 use read::Reader;
 use settings::Settings;
-use state::{Position, State, Zone};
+use state::{State, Zone};
 use wire::{Wire, apex_names};
 
 /// Names in one call of [`Publisher::apply`]: some tens of transactions, so that several can run concurrently.
@@ -106,7 +107,7 @@ impl Etcd {
             manager: manager.clone(),
             name_servers: settings.name_servers.clone(),
         };
-        let connection = Connection::new(settings.clone());
+        let connection = Connection::new(&settings);
         let lease = Lease::new(&connection, settings.lease, name, manager);
         Ok(Self {
             name: name.to_owned(),

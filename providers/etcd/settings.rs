@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{dns::OwnerName, units::TimeSpan};
+use mcdns_core::{bounded, dns::OwnerName, redact, units::TimeSpan};
 use mcdns_publish::{Overlap, read_section};
 use serde::Deserialize;
 use serde_json::Value;
@@ -194,10 +194,12 @@ impl Settings {
 impl OneOrMany {
     /// One text may have several, with commas between them.
     fn endpoints(&self) -> Vec<String> {
-        match self {
-            Self::One(one) => one.split(',').map(|part| part.trim().to_owned()).collect(),
-            Self::Many(many) => many.clone(),
-        }
+        let texts = match self {
+            Self::One(one) => std::slice::from_ref(one),
+            Self::Many(many) => many,
+        };
+        let parts = texts.iter().flat_map(|text| text.split(',')).map(str::trim);
+        parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
     }
 }
 
@@ -212,12 +214,13 @@ impl Text {
 
 impl ProviderFile {
     fn open(path: &Path, zones: &[OwnerName]) -> Result<Self, String> {
-        let text = fs::read_to_string(path).map_err(|error| {
-            format!(
-                "configFile: {} cannot be read: {error}; help: name a file with [Global] etcd-endpoints and zones",
-                path.display()
-            )
-        })?;
+        let text =
+            fs::File::open(path).and_then(|file| bounded::text(file, bounded::SECRET_LIMIT)).map_err(|error| {
+                format!(
+                    "configFile: {} cannot be read: {error}; help: name a file with [Global] etcd-endpoints and zones",
+                    path.display()
+                )
+            })?;
         let file = Self::parse(&text).map_err(|(line, why)| format!("configFile: {}:{line}: {why}", path.display()))?;
         if file.zones.is_empty() {
             return Err(format!("configFile: {} has no zones; help: zones = example.com", path.display()));
@@ -247,7 +250,7 @@ impl ProviderFile {
                 continue;
             }
             let Some((key, value)) = line.split_once('=') else {
-                return Err(at(format!("`{line}` is not a setting; help: write key = value")));
+                return Err(at(format!("`{}` is not a setting; help: write key = value", redact::urls(line))));
             };
             if !is_global {
                 continue;
@@ -264,7 +267,7 @@ impl ProviderFile {
                 "etcd-key-file" => file.key_file = path(value),
                 "etcd-ca-file" => file.ca_file = path(value),
                 "zones" => {
-                    let zones = list().map(|zone| OwnerName::parse(zone).map_err(|error| (zone, error)));
+                    let zones = list().map(|zone| zone.parse::<OwnerName>().map_err(|error| (zone, error)));
                     let zones: Result<_, _> = zones.collect();
                     file.zones = zones.map_err(|(zone, error)| at(format!("zone `{zone}`: {error}")))?;
                 }
@@ -299,13 +302,16 @@ fn check_endpoints(endpoints: &[String]) -> Result<(), String> {
     if endpoints.is_empty() {
         return Err(format!("endpoints: is missing; {help}"));
     }
+    // A comma in a password splits its URL, so no part is quoted.
+    if endpoints.iter().any(|endpoint| endpoint.contains('@')) {
+        return Err("endpoints: a URL contains credentials; help: use username and passwordFile".to_owned());
+    }
     for endpoint in endpoints {
         let rest = endpoint.strip_prefix("http://").or_else(|| endpoint.strip_prefix("https://"));
         let host = rest.map(|rest| rest.strip_suffix('/').unwrap_or(rest));
-        let is_host = |host: &str| !host.is_empty() && !host.starts_with(':') && !host.contains(['/', '@', ' ', '?']);
+        let is_host = |host: &str| !host.is_empty() && !host.starts_with(':') && !host.contains(['/', ' ', '?']);
         if !host.is_some_and(is_host) {
-            // A password in the URL must not be shown.
-            let shown = endpoint.rsplit('@').next().unwrap_or_default();
+            let shown = redact::urls(endpoint);
             return Err(format!("endpoints: `{shown}` is not a valid etcd endpoint; {help}"));
         }
     }
@@ -399,8 +405,11 @@ mod tests {
             let error = read(&section).expect_err("it is refused").join("\n");
             assert!(error.contains(key) && error.contains("help: "), "{section}: {error}");
         }
-        let error = read(&json!({"endpoints": ["http://user:secret@a"]})).expect_err("it is refused");
-        assert!(!error[0].contains("secret"), "{error:?}");
+        for url in ["http://user:secret@a", "user:secret,secret@a", "http://a?password=secret"] {
+            let error = read(&json!({"endpoints": url})).expect_err("it is refused");
+            assert!(!error[0].contains("secret"), "{error:?}");
+        }
+        assert_eq!(read(&json!({"endpoints": ["http://a:1,http://b:2,"]})).expect("settings").endpoints.len(), 2);
         let three = json!({"endpoints": ["a"], "username": "x", "maxTxnOps": 0});
         assert_eq!(read(&three).expect_err("it is refused").len(), 3, "all are told");
     }

@@ -6,20 +6,13 @@ use std::{
 };
 
 use mcdns_core::dns::OwnerName;
+use mcdns_etcd_client::Position;
 use tokio::sync::{RwLock, watch};
 
 use crate::{names::Names, wire::Wire};
 
 /// Number of own revisions that are remembered while nobody watches.
 const OWN_REVISIONS: usize = 4_096;
-
-/// The revision and cluster of a reading.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Position {
-    pub(crate) revision: i64,
-    /// etcd's cluster id; another cluster has other revisions.
-    pub(crate) cluster: u64,
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct State {

@@ -6,28 +6,24 @@
 //!          └── compacted, or another cluster: the zone has to be read
 //! ```
 //!
-//! A watch of etcd does not resume by itself. Changes made by this program are recognised by their revisions and not
-//! reported.
+//! Changes made by this program are recognised by their revisions and not reported.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use etcd_client::{ResponseHeader, WatchOptions, WatchResponse};
+use etcd_client::Event;
 use futures::{StreamExt as _, stream::BoxStream};
 use mcdns_backoff::Backoff;
 use mcdns_core::dns::OwnerName;
+use mcdns_etcd_client::{Error, Position, Update};
 use mcdns_publish::{Drift, PublishError};
 use mcdns_skydns::is_target_label;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
-    time::{Instant, MissedTickBehavior, interval, timeout},
+    time::Instant,
 };
 
-use crate::{
-    Etcd,
-    client::{Trouble, unavailable},
-    state::Position,
-};
+use crate::Etcd;
 
 /// Changes that wait to be processed.
 const WAITING: usize = 64;
@@ -35,10 +31,6 @@ const WAITING: usize = 64;
 const SINGLY: usize = 16;
 /// … but not more often than this, so that a busy neighbour costs little.
 const WHOLE: Duration = Duration::from_secs(30);
-/// How long opening may take.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// Time between progress requests, which reveal a watch that has died silently.
-const PULSE: Duration = Duration::from_secs(30);
 /// Delays between attempts to reopen the watch.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
 
@@ -91,8 +83,8 @@ impl Watcher {
                 match self.follow(&mut position).await {
                     Ok(Watched::Left) => return,
                     Ok(Watched::Forgotten) => break,
-                    Err(trouble) => {
-                        let words = trouble.error().to_string();
+                    Err(error) => {
+                        let words = error.to_string();
                         tracing::debug!(zone = %self.apex, words, "changes of keys cannot be watched; trying again");
                     }
                 }
@@ -108,86 +100,41 @@ impl Watcher {
         }
     }
 
-    async fn follow(&mut self, position: &mut Position) -> Result<Watched, Trouble> {
-        let connection = self.etcd.connection.clone();
+    async fn follow(&mut self, position: &mut Position) -> Result<Watched, Error> {
         let key = self.etcd.wire.prefix.key(&self.apex).unwrap_or_default();
         let end = [&*key, b"0"].concat();
-        let mut client = connection.client().await?.watch_client().max_decoding_message_size(usize::MAX);
-        let options =
-            WatchOptions::new().with_range(end).with_start_revision(position.revision + 1).with_progress_notify();
-        let silence = || unavailable("etcd does not answer about the watch");
-        let opened = timeout(PATIENCE, client.watch(key, Some(options))).await.map_err(|_| silence())?;
-        let mut stream = match opened {
-            Ok(stream) => stream,
-            Err(error) => return Err(connection.trouble(error).await),
-        };
-        let mut pulse = interval(PULSE);
-        pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        pulse.reset();
-        let (mut answered, mut is_open) = (true, false);
+        let mut updates = self.etcd.connection.cluster.watch(key, end, *position);
         loop {
-            let message = tokio::select! {
-                message = stream.message() => message,
+            let update = tokio::select! {
+                Some(update) = updates.next() => update?,
                 () = self.tell.closed() => return Ok(Watched::Left),
-                _ = pulse.tick() => {
-                    if !std::mem::replace(&mut answered, false) {
-                        return Err(silence());
+            };
+            match update {
+                Update::Opened => {}
+                Update::Changes { events, revision } => {
+                    if !self.tell(&events).await {
+                        return Ok(Watched::Left);
                     }
-                    let asked = timeout(PATIENCE, stream.request_progress()).await.map_err(|_| silence())?;
-                    if let Err(error) = asked {
-                        return Err(connection.trouble(error).await);
-                    }
-                    continue;
+                    position.revision = revision;
                 }
-            };
-            answered = true;
-            let message = match message {
-                Ok(Some(message)) => message,
-                Ok(None) => return Err(unavailable("etcd has ended the watch")),
-                Err(error) => return Err(connection.trouble(error).await),
-            };
-            if message.compact_revision() > 0 {
-                tracing::info!(zone = %self.apex, "etcd has compacted changes of keys; the zone is read again");
-                return Ok(Watched::Forgotten);
-            }
-            if message.canceled() {
-                return Err(unavailable(&format!("etcd has ended the watch: {}", message.cancel_reason())));
-            }
-            let (revision, cluster) =
-                message.header().map_or((0, 0), |header: &ResponseHeader| (header.revision(), header.cluster_id()));
-            if !is_open && (revision < position.revision || cluster != position.cluster) {
-                // etcd was restored from a backup, or is a new cluster.
-                tracing::warn!(
-                    zone = %self.apex,
-                    revision,
-                    "etcd's revision went back or its cluster changed; the zone is read again"
-                );
-                return Ok(Watched::Forgotten);
-            }
-            is_open = true;
-            if !self.tell(&message).await {
-                return Ok(Watched::Left);
-            }
-            if let Some(last) = message.events().iter().filter_map(|event| Some(event.kv()?.mod_revision())).max() {
-                position.revision = position.revision.max(last);
-            } else if message.watch_id() >= 0 && !message.created() {
-                // All changes up to this revision have been received; the answer to a progress request (watch -1) does
-                // not guarantee that.
-                position.revision = position.revision.max(revision);
+                Update::Reset(reason) => {
+                    tracing::warn!(zone = %self.apex, reason, "the watch cannot resume; the zone is read again");
+                    return Ok(Watched::Forgotten);
+                }
             }
         }
     }
 
-    /// Reports changes by others in a message; false if the receiver is gone.
-    async fn tell(&mut self, message: &WatchResponse) -> bool {
-        let revisions = message.events().iter().filter_map(|event| Some(event.kv()?.mod_revision()));
+    /// Reports changes by others; false if the receiver is gone.
+    async fn tell(&mut self, events: &[Event]) -> bool {
+        let revisions = events.iter().filter_map(|event| Some(event.kv()?.mod_revision()));
         let Some(newest) = revisions.max() else { return true };
         // Wait for writes in progress, so that their revisions are known as ours.
         let quiet = self.etcd.state.writing.clone().write_owned().await;
         let own = self.etcd.state.own_revisions(&self.apex, newest);
         drop(quiet);
         let mut names = BTreeSet::new();
-        for pair in message.events().iter().filter_map(|event| event.kv()) {
+        for pair in events.iter().filter_map(Event::kv) {
             if !own.contains(&pair.mod_revision()) {
                 names.extend(self.names_of(pair.key()));
             }

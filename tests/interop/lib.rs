@@ -7,6 +7,7 @@
 
 mod coredns;
 mod etcd;
+mod etcd_cluster;
 mod gate;
 mod query;
 mod served;
@@ -20,6 +21,7 @@ use std::{
 
 pub use coredns::CoreDns;
 pub use etcd::{Etcd, Security};
+pub use etcd_cluster::EtcdCluster;
 pub use gate::Gate;
 pub use query::{Answer, Asked, ask};
 pub use served::Served;
@@ -83,7 +85,7 @@ fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 
 /// A Debian program, where administrators' programs are looked for too.
 #[track_caller]
-fn installed(name: &str) -> PathBuf {
+pub fn installed(name: &str) -> PathBuf {
     let found = tools::process::find(name);
     found.unwrap_or_else(|| panic!("{name} is missing; `cargo xtask interop` installs what the tests need"))
 }

@@ -6,52 +6,44 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use etcd_client::{Client, EventType, GetOptions, KeyValue, WatchOptions, WatchResponse, WatchStream};
-use futures::FutureExt as _;
+use etcd_client::{Client, Event, EventType, GetOptions, KeyValue};
+use futures::{FutureExt as _, StreamExt as _};
 use mcdns_backoff::Backoff;
-use mcdns_core::check::causes;
-use mcdns_skydns::{Lease, Revision};
+use mcdns_etcd_client::{Cluster, Error, Position, Update};
+use mcdns_skydns::Lease;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
-    time::{Instant, MissedTickBehavior, interval, sleep_until, timeout},
+    time::{Instant, sleep},
 };
 
 use super::{
-    Options, Released, Standing, State, Wish,
-    client::{Error, PATIENCE, connect},
+    Released, Standing, State, Wish,
     leases::{self, Ends},
     mirror::{Change, Mirror},
 };
 
 /// Keys per page of a list: few enough for one message, although etcd allows 1.5 MiB for each value.
 const PAGE: i64 = 1_000;
-/// No limit on the length of messages, because etcd puts all changes of a revision into one.
+/// No limit on the length of messages.
 const MESSAGE: usize = usize::MAX;
 /// Most changes that are processed at once if many are waiting.
 const AT_ONCE: usize = 4_096;
-/// How often etcd is asked for a sign of life, to detect a watch that has died silently.
-const PULSE: Duration = Duration::from_secs(30);
 /// Delays between connection attempts.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
 /// Most lease updates that may wait.
 const WAITING: usize = 16;
 
-/// How to continue after a watch.
-enum Watched {
-    /// etcd no longer has the changes after our revision: all keys have to be listed.
-    Forgotten,
-}
-
-/// The state of one connection.
-struct Session<'a> {
-    client: Client,
-    mirror: &'a mut Mirror,
-    states: &'a watch::Sender<State>,
-    wishes: &'a mut mpsc::Receiver<Wish>,
-    leases: Leases,
-    /// ID of the first cluster that was seen; another cluster has other revisions.
-    cluster: u64,
+/// The keys, and the channels to their users.
+struct Follower {
+    cluster: Cluster,
+    mirror: Mirror,
+    states: watch::Sender<State>,
+    wishes: mpsc::Receiver<Wish>,
+    /// ID of the cluster that the keys were listed from.
+    cluster_id: u64,
+    /// When contact was lost.
+    lost_since: Option<SystemTime>,
 }
 
 /// The task that asks about leases, and the leases that it was given.
@@ -62,109 +54,86 @@ struct Leases {
     ends: mpsc::Receiver<Ends>,
 }
 
-/// Follows the keys until nobody needs them any more.
+/// Follows the keys until the task is aborted.
 pub(super) async fn follow(
-    options: Options,
-    mut mirror: Mirror,
+    cluster: Cluster,
+    mirror: Mirror,
     states: watch::Sender<State>,
-    mut wishes: mpsc::Receiver<Wish>,
+    wishes: mpsc::Receiver<Wish>,
 ) {
+    let mut follower = Follower { cluster, mirror, states, wishes, cluster_id: 0, lost_since: None };
     let mut pause = BACKOFF.first;
-    let mut lost_since = None;
-    let mut cluster = 0;
+    let mut must_list = true;
     loop {
         let started = Instant::now();
-        let Some(connected) = meanwhile(connect(&options), &mut mirror, &states, &mut wishes).await else { return };
-        let error = match connected {
-            Ok(client) => {
-                let leases = Leases::start(&client);
-                let mut session =
-                    Session { client, mirror: &mut mirror, states: &states, wishes: &mut wishes, leases, cluster };
-                let error = session.run(&mut lost_since).await;
-                cluster = session.cluster;
-                error
-            }
-            Err(error) => error,
+        let result = if must_list { follower.list().await } else { follower.watch().await };
+        let Err(error) = result else {
+            // A list is followed by a watch, and a watch ends when it needs a new list.
+            must_list = !must_list;
+            continue;
         };
-        let reason = causes(&error);
-        if lost_since.is_none() {
+        follower.report(error.to_string());
+        // After a while without problems, the pause starts from its minimum again.
+        pause = if started.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
+        follower.meanwhile(sleep(pause)).await;
+    }
+}
+
+impl Follower {
+    /// Reports that etcd cannot be read.
+    fn report(&mut self, reason: String) {
+        if self.lost_since.is_none() {
             tracing::warn!(error = reason, "keys of SkyDNS cannot be followed; what is known stays in force");
         } else {
             tracing::debug!(error = reason, "keys of SkyDNS cannot be followed yet");
         }
-        let since = *lost_since.get_or_insert_with(SystemTime::now);
-        let standing = if mirror.is_read() {
+        let since = *self.lost_since.get_or_insert_with(SystemTime::now);
+        let standing = if self.mirror.is_read() {
             Standing::Stale { since, reason }
         } else {
             Standing::Unread { reason: Some(reason) }
         };
-        states.send_replace(mirror.state(standing));
-        // After a while without problems, the pause starts from its minimum again.
-        pause = if started.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
-        let end = Instant::now() + pause;
-        if meanwhile(sleep_until(end), &mut mirror, &states, &mut wishes).await.is_none() {
-            return;
-        }
+        self.states.send_replace(self.mirror.state(standing));
     }
-}
 
-/// Awaits something that needs no etcd, and meanwhile handles releases; `None` once nobody needs the keys any more.
-async fn meanwhile<T>(
-    something: impl Future<Output = T>,
-    mirror: &mut Mirror,
-    states: &watch::Sender<State>,
-    wishes: &mut mpsc::Receiver<Wish>,
-) -> Option<T> {
-    let mut something = pin!(something);
-    loop {
-        tokio::select! {
-            done = &mut something => return Some(done),
-            wish = wishes.recv() => {
-                if grant(mirror, wish?) {
-                    states.send_modify(|state| *state = mirror.state(state.standing.clone()));
+    /// Awaits a future, and meanwhile handles releases.
+    async fn meanwhile<T>(&mut self, future: impl Future<Output = T>) -> T {
+        let mut future = pin!(future);
+        loop {
+            tokio::select! {
+                done = &mut future => return done,
+                Some(wish) = self.wishes.recv() => {
+                    if grant(&mut self.mirror, wish) {
+                        self.states.send_modify(|state| *state = self.mirror.state(state.standing.clone()));
+                    }
                 }
             }
         }
     }
-}
 
-impl Session<'_> {
-    /// Lists if necessary, and watches until something fails.
-    async fn run(&mut self, lost_since: &mut Option<SystemTime>) -> Error {
-        let mut list = !self.mirror.is_read();
-        loop {
-            if list && let Err(error) = self.list().await {
-                return error;
-            }
-            match self.watch(lost_since).await {
-                Ok(Watched::Forgotten) => list = true,
-                Err(error) => return error,
-            }
-        }
-    }
-
-    fn publish(&mut self) {
-        self.leases.want(self.mirror);
-        self.states.send_replace(self.mirror.state(Standing::Fresh));
+    /// The end of the range of keys: the prefix with its last octet, a slash, incremented.
+    fn range_end(&self) -> Vec<u8> {
+        let mut end = self.mirror.range();
+        end.pop();
+        end.push(b'/' + 1);
+        end
     }
 
     /// Reads all keys, at one revision.
     async fn list(&mut self) -> Result<(), Error> {
-        let mut client = self.client.kv_client().max_decoding_message_size(MESSAGE);
-        let mut from = self.mirror.range();
-        // The end of the range is the prefix with its last octet, a slash, incremented.
-        let mut end = from.clone();
-        end.pop();
-        end.push(b'/' + 1);
-        let mut revision = 0;
+        let (cluster, mut from) = (self.cluster.clone(), self.mirror.range());
+        let mut position = Position { revision: 0, cluster: 0 };
         let mut all = Vec::new();
         loop {
-            let options = GetOptions::new().with_range(end.clone()).with_limit(PAGE).with_revision(revision);
-            let mut page = client.get(from.clone(), Some(options)).await?;
-            let header = page.header();
-            if revision == 0 {
-                revision = header.map_or(0, etcd_client::ResponseHeader::revision);
-                self.cluster = header.map_or(0, etcd_client::ResponseHeader::cluster_id);
+            let options =
+                GetOptions::new().with_range(self.range_end()).with_limit(PAGE).with_revision(position.revision);
+            let (key, options) = (&from, &options);
+            let get = |client: Client| async move {
+                client.kv_client().max_decoding_message_size(MESSAGE).get(key.clone(), Some(options.clone())).await
+            };
+            let mut page = self.meanwhile(cluster.call(get)).await?;
+            if let (0, Some(header)) = (position.revision, page.header()) {
+                position = Position { revision: header.revision(), cluster: header.cluster_id() };
             }
             let more = page.more();
             let keys = page.take_kvs();
@@ -176,133 +145,71 @@ impl Session<'_> {
                 break;
             }
         }
-        tracing::info!(keys = all.len(), revision, "keys of SkyDNS were read");
-        self.mirror.replace(all, revision);
+        tracing::info!(keys = all.len(), revision = position.revision, "keys of SkyDNS were read");
+        self.mirror.replace(all, position.revision);
+        self.cluster_id = position.cluster;
         Ok(())
     }
 
-    /// Processes changes as they arrive.
-    async fn watch(&mut self, lost_since: &mut Option<SystemTime>) -> Result<Watched, Error> {
-        let mut client = self.client.watch_client().max_decoding_message_size(MESSAGE);
-        let options =
-            WatchOptions::new().with_prefix().with_start_revision(self.mirror.revision + 1).with_progress_notify();
-        let opening = client.watch(self.mirror.range(), Some(options));
-        let mut stream = timeout(2 * PATIENCE, opening).await.map_err(|_| Error::Silence)??;
-        let created = timeout(2 * PATIENCE, stream.message()).await.map_err(|_| Error::Silence)??;
-        let created = created.ok_or_else(|| Error::Ended("it never began".to_owned()))?;
-        let header = created.header();
-        let (revision, cluster) = header.map_or((0, 0), |header| (header.revision(), header.cluster_id()));
-        if revision < self.mirror.revision || cluster != self.cluster {
-            tracing::warn!(
-                revision,
-                known = self.mirror.revision,
-                "etcd's revision went back or its cluster changed; all keys are read again"
-            );
-            return Ok(Watched::Forgotten);
-        }
-        if let Some(watched) = self.take(&created)? {
-            return Ok(watched);
-        }
-        if lost_since.take().is_some() {
-            tracing::info!("keys of SkyDNS are followed again");
-        }
-        self.publish();
-
-        let mut pulse = interval(PULSE);
-        pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        pulse.reset();
-        let mut answered = true;
+    /// Processes changes as they arrive. Returns `Ok` if all keys must be listed again.
+    async fn watch(&mut self) -> Result<(), Error> {
+        let position = Position { revision: self.mirror.revision, cluster: self.cluster_id };
+        let mut updates = self.cluster.watch(self.mirror.range(), self.range_end(), position);
+        let mut next = self.meanwhile(updates.next()).await;
+        let mut leases = Leases::start(&self.cluster);
+        // Changes that are waiting are published together.
+        let mut unpublished = 0;
         loop {
+            match next.take().transpose()? {
+                Some(Update::Opened) => {
+                    if self.lost_since.take().is_some() {
+                        tracing::info!("keys of SkyDNS are followed again");
+                    }
+                    unpublished += 1;
+                }
+                Some(Update::Changes { events, revision }) => {
+                    if !events.is_empty() {
+                        self.mirror.apply(events.iter().filter_map(change).collect());
+                    }
+                    self.mirror.revision = self.mirror.revision.max(revision);
+                    unpublished += events.len();
+                }
+                Some(Update::Reset(reason)) => {
+                    tracing::warn!(reason, known = self.mirror.revision, "all keys of SkyDNS are read again");
+                    return Ok(());
+                }
+                None => {}
+            }
+            if unpublished < AT_ONCE {
+                next = updates.next().now_or_never().flatten();
+            }
+            if matches!(next, Some(Ok(Update::Changes { .. }))) {
+                continue;
+            }
+            if std::mem::take(&mut unpublished) > 0 {
+                leases.want(&self.mirror);
+                self.states.send_replace(self.mirror.state(Standing::Fresh));
+            }
+            if next.is_some() {
+                continue;
+            }
             tokio::select! {
-                message = stream.message() => {
-                    answered = true;
-                    if let Some(watched) = self.take_all(message?, &mut stream)? {
-                        return Ok(watched);
-                    }
-                }
-                Some(ends) = self.leases.ends.recv() => {
+                update = updates.next() => next = update,
+                Some(ends) = leases.ends.recv() => {
                     self.mirror.set_leases(ends);
-                    self.publish();
+                    unpublished += 1;
                 }
-                wish = self.wishes.recv() => {
-                    let Some(wish) = wish else { std::future::pending().await };
-                    if grant(self.mirror, wish) {
-                        self.publish();
-                    }
-                }
-                _ = pulse.tick() => {
-                    if !std::mem::replace(&mut answered, false) {
-                        return Err(Error::Silence);
-                    }
-                    timeout(PATIENCE, stream.request_progress()).await.map_err(|_| Error::Silence)??;
-                }
+                Some(wish) = self.wishes.recv() => unpublished += usize::from(grant(&mut self.mirror, wish)),
             }
         }
-    }
-
-    /// Processes a message and those that are waiting behind it.
-    fn take_all(&mut self, message: Option<WatchResponse>, stream: &mut WatchStream) -> Result<Option<Watched>, Error> {
-        let mut next = Some(message);
-        let mut changed = false;
-        let mut taken = 0;
-        while let Some(message) = next.take() {
-            let message = message.ok_or_else(|| Error::Ended("the stream ended".to_owned()))?;
-            changed |= !message.events().is_empty();
-            taken += message.events().len();
-            if let Some(watched) = self.take(&message)? {
-                return Ok(Some(watched));
-            }
-            if taken < AT_ONCE {
-                // An error will occur again at the next read.
-                next = stream.message().now_or_never().and_then(Result::ok);
-            }
-        }
-        if changed {
-            self.publish();
-        }
-        Ok(None)
-    }
-
-    fn take(&mut self, message: &WatchResponse) -> Result<Option<Watched>, Error> {
-        if message.compact_revision() > 0 {
-            tracing::info!(
-                known = self.mirror.revision,
-                compacted = message.compact_revision(),
-                "etcd has forgotten changes of keys of SkyDNS; all are read again"
-            );
-            return Ok(Some(Watched::Forgotten));
-        }
-        if message.canceled() {
-            return Err(Error::Ended(message.cancel_reason().to_owned()));
-        }
-        let changes: Vec<Change> = message
-            .events()
-            .iter()
-            .filter_map(|event| {
-                let pair = event.kv()?;
-                Some(match event.event_type() {
-                    EventType::Put => put(pair.clone()),
-                    EventType::Delete => Change::Delete { key: pair.key().to_vec(), revision: pair.mod_revision() },
-                })
-            })
-            .collect();
-        if !changes.is_empty() {
-            self.mirror.apply(changes);
-        } else if message.watch_id() >= 0 && !message.created() {
-            // No change up to this revision is still to come. Answers to explicit progress requests (watch -1) do not
-            // guarantee that.
-            let revision: Revision = message.header().map_or(0, etcd_client::ResponseHeader::revision);
-            self.mirror.revision = self.mirror.revision.max(revision);
-        }
-        Ok(None)
     }
 }
 
 impl Leases {
-    fn start(client: &Client) -> Self {
+    fn start(cluster: &Cluster) -> Self {
         let (wanted, wants) = mpsc::unbounded_channel();
         let (sender, ends) = mpsc::channel(WAITING);
-        let task = tokio::spawn(leases::keep(wants, client.clone(), sender));
+        let task = tokio::spawn(leases::keep(wants, cluster.clone(), sender));
         Self { task, wanted, told: BTreeSet::new(), ends }
     }
 
@@ -336,6 +243,14 @@ fn grant(mirror: &mut Mirror, wish: Wish) -> bool {
     // If the requester has just gone, the result is in the state.
     let _ = wish.told.send(released);
     has_changed
+}
+
+fn change(event: &Event) -> Option<Change> {
+    let pair = event.kv()?;
+    Some(match event.event_type() {
+        EventType::Put => put(pair.clone()),
+        EventType::Delete => Change::Delete { key: pair.key().to_vec(), revision: pair.mod_revision() },
+    })
 }
 
 fn put(pair: KeyValue) -> Change {

@@ -11,6 +11,7 @@ use std::{
 
 use etcd_client::Client;
 use futures::{StreamExt as _, stream};
+use mcdns_etcd_client::Cluster;
 use mcdns_skydns::Lease;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -29,7 +30,7 @@ pub(super) type Ends = Vec<(Lease, Option<u64>)>;
 /// Queries the leases in `wanted` until nobody needs them any more.
 pub(super) async fn keep(
     mut wanted: mpsc::UnboundedReceiver<BTreeSet<Lease>>,
-    client: Client,
+    cluster: Cluster,
     ends: mpsc::Sender<Ends>,
 ) {
     let mut due: BTreeMap<Lease, Instant> = BTreeMap::new();
@@ -53,7 +54,7 @@ pub(super) async fn keep(
                 let now = Instant::now();
                 let batch: Vec<Lease> =
                     due.iter().filter(|(_, due)| **due <= now).map(|(lease, _)| *lease).take(BATCH).collect();
-                let left = ask(&client, batch).await;
+                let left = ask(&cluster, batch).await;
                 let unix = unix_now();
                 let told = left.iter().map(|(lease, left)| (*lease, left.map(|left| unix + left))).collect();
                 for (lease, left) in left {
@@ -69,13 +70,10 @@ pub(super) async fn keep(
 }
 
 /// The remaining time of each lease in seconds; `None` if the lease is gone or etcd cannot say.
-async fn ask(client: &Client, leases: Vec<Lease>) -> Vec<(Lease, Option<u64>)> {
-    let one = |lease| {
-        let mut client = client.lease_client();
-        async move {
-            let told = client.time_to_live(lease, None).await;
-            (lease, told.ok().and_then(|told| u64::try_from(told.ttl()).ok()).filter(|left| *left > 0))
-        }
+async fn ask(cluster: &Cluster, leases: Vec<Lease>) -> Vec<(Lease, Option<u64>)> {
+    let one = |lease| async move {
+        let told = cluster.call(|mut client: Client| async move { client.lease_time_to_live(lease, None).await }).await;
+        (lease, told.ok().and_then(|told| u64::try_from(told.ttl()).ok()).filter(|left| *left > 0))
     };
     stream::iter(leases).map(one).buffer_unordered(PARALLEL).collect().await
 }

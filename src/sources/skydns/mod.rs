@@ -8,7 +8,7 @@
 //! ```
 //!
 //! All keys are listed once, page by page at a single revision, and then watched from that revision on: answering a
-//! question reads nothing from etcd. A watch does not resume by itself; it is reopened where it ended. Only if etcd no
+//! question reads nothing from etcd. A watch that breaks is reopened where it ended, on any member. Only if etcd no
 //! longer has the changes since then (compaction), or is another cluster or a restored backup (with a smaller
 //! revision), are all keys listed and compared again.
 //!
@@ -202,7 +202,7 @@ pub fn open(options: Options) -> Result<Follower, OpenError> {
     let mirror = Mirror::new(&options.prefix, &options.zones, options.serial, options.leases)?;
     let (sender, states) = watch::channel(mirror.state(Standing::Unread { reason: None }));
     let (releases, wishes) = mpsc::channel(RELEASES);
-    let task = tokio::spawn(follow::follow(options, mirror, sender, wishes));
+    let task = tokio::spawn(follow::follow(client::cluster(options), mirror, sender, wishes));
     Ok(Follower { states, releases: Releases(releases), task })
 }
 
@@ -220,7 +220,7 @@ impl Follower {
 
 impl Releases {
     /// Releases what is held, if `word` matches [`State::held`]; this works once, whether etcd is reachable or not.
-    /// While all keys are being listed, it waits; if the caller stops waiting before that is done, nothing is released.
+    /// If the caller stops waiting before the request is handled, nothing is released.
     pub async fn release(&self, word: &str) -> Released {
         let (told, tells) = oneshot::channel();
         let wish = Wish { word: word.to_owned(), told };

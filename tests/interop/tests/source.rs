@@ -236,5 +236,6 @@ async fn what_can_never_work_is_refused_at_once() {
     for endpoint in ["localhost:2379", "ftp://localhost", "http://", "http://a:2379/path"] {
         assert!(wrong(&[endpoint]).contains(endpoint));
     }
+    assert!(!wrong(&["http://me:hush@a/path"]).contains("hush"));
     assert!(wrong(&["http://a", "https://b"]).contains("mixed"));
 }
