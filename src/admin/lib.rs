@@ -10,12 +10,14 @@
 //! | `/findings` | what is wrong, as JSON |
 //! | `/plan?output=&to=` | what `mcdns plan` prints; as POST with `checksum=` and `force=`, has that plan applied |
 //! | `POST /cordon/CLUSTER`, `DELETE /cordon/CLUSTER` | cordons a cluster at this replica, or uncordons it |
+//! | `/holds` | what `mcdns release` lists, as JSON |
+//! | `POST /release/CHECKSUM` | releases a hold of any kind |
 //! | `POST /skydns/release/WORD` | confirms a deletion of SkyDNS keys that is being held back |
 //!
 //! There are no passwords. In a Pod the port is open to others, for probes and metrics, so requests that change
 //! something are accepted from loopback only: whoever can reach that has passed the API server's authorisation
-//! (`kubectl exec`, `kubectl port-forward`) or is on the machine. Requests from a page in a browser on that machine are
-//! refused.
+//! (`kubectl exec`, `kubectl port-forward`) or is on the machine. The [listener](mcdns_sources::listener) refuses
+//! requests from a page in a browser, and limits connections.
 //!
 //! The port has its own thread. The first three paths read only the runtime's status, so a slow update delays no probe.
 
@@ -32,12 +34,7 @@ mod server_metrics;
 mod vitals;
 pub mod webhook_metrics;
 
-use std::{
-    io,
-    net::{SocketAddr, TcpListener},
-    sync::Arc,
-    thread,
-};
+use std::{io, net::TcpListener, sync::Arc, thread};
 
 use mcdns_runtime::{Commit, RuntimeHandle, State, Subscriber, faults};
 use mcdns_serve::Server;
@@ -85,11 +82,11 @@ impl Admin {
         });
         listener.set_nonblocking(true)?;
         let (admin, (close, closed)) = (Arc::new(self), oneshot::channel());
-        let service = routes::router(admin.clone()).into_make_service_with_connect_info::<SocketAddr>();
+        let router = routes::router(admin.clone());
         let serve = async move {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             tokio::select! {
-                result = axum::serve(listener, service) => result,
+                () = mcdns_sources::listener::serve(listener, router) => Ok(()),
                 _ = closed => Ok(()),
             }
         };

@@ -16,6 +16,7 @@ pub mod directory;
 pub mod hosts;
 pub mod inputs;
 pub mod kubernetes;
+pub mod listener;
 pub mod master_file;
 pub mod objects;
 pub mod resolution;
