@@ -5,7 +5,6 @@ use std::sync::Arc;
 use anyhow::Result;
 use futures::future::BoxFuture;
 use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer};
-use mcdns_api::EndpointItem;
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
     tokens::{self, SecretRef},
@@ -86,7 +85,7 @@ impl EndpointStore for Endpoints {
         self.0.not_here()
     }
 
-    fn write(&self, objects: Vec<(String, Vec<EndpointItem>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)> {
-        Box::pin(self.0.reconcile(objects))
+    fn write(&self, objects: Vec<(String, Vec<serde_json::Value>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)> {
+        Box::pin(self.0.reconcile_entries(objects))
     }
 }

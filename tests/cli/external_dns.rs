@@ -2,9 +2,9 @@
 
 mod program;
 
-use std::{fs, net::SocketAddr};
+use std::fs;
 
-use program::{Finished, Program, Scratch, eventually, finish, text};
+use program::{Finished, Program, Scratch, finish, text};
 use support::external_dns::{Connector, Endpoint};
 
 const FIRST: &[&str] = &[
@@ -53,22 +53,15 @@ impl Stage {
 
     fn publish_under(&self, policy: &str, endpoints: &[&str], owner: &str) -> Finished {
         let endpoints: Vec<Endpoint> = endpoints.iter().map(|line| Endpoint::parse(line)).collect();
-        let mut command = Connector::start(&endpoints).command_under(policy);
+        self.publish_endpoints(policy, &endpoints, owner)
+    }
+
+    fn publish_endpoints(&self, policy: &str, endpoints: &[Endpoint], owner: &str) -> Finished {
+        let mut command = Connector::start(endpoints).command_under(policy);
         command.args(["--provider=webhook", "--registry=txt", &format!("--txt-owner-id={owner}")]);
-        command.arg(format!("--webhook-provider-url=http://{}", webhook(self.program())));
+        command.arg(format!("--webhook-provider-url=http://{}", self.program().webhook()));
         finish(&mut command)
     }
-}
-
-/// Where the webhook listens, as the log says.
-fn webhook(program: &Program) -> SocketAddr {
-    eventually("the log says where the webhook is", || {
-        let log = program.log();
-        let line = log.lines().find(|line| line.contains("listening for external-dns"));
-        let after = line.and_then(|line| line.split_once("address="));
-        let address = after.and_then(|(_, rest)| rest.split_whitespace().next());
-        address.and_then(|address| address.trim_matches('"').parse().ok()).ok_or(log)
-    })
 }
 
 fn calls(program: &Program, path: &str, outcome: &str) -> u64 {
@@ -169,4 +162,27 @@ fn a_source_that_turned_empty_does_not_empty_the_zone() {
     let held = stage.publish(NOTHING, "theirs");
     assert_eq!(stage.program().data("n0.example.net A"), ["192.0.2.1"], "{}", held.told());
     assert_eq!(calls(stage.program(), "apply", "held"), 1);
+}
+
+#[test]
+fn blue_and_green_sets_converge_and_switch_by_weight() {
+    let stage = Stage::new("");
+    let publish = |blue, green| {
+        let mut alias = Endpoint::parse("example.net - A lb.example.com");
+        alias.properties.push(("alias".to_owned(), "true".to_owned()));
+        let endpoints = [
+            Endpoint::parse("www.example.net - A 192.0.2.1").one_of("blue", "aws/weight", blue),
+            Endpoint::parse("www.example.net - A 192.0.2.2").one_of("green", "aws/weight", green),
+            alias,
+        ];
+        stage.publish_endpoints("sync", &endpoints, "theirs").expect_code(0)
+    };
+    for (blue, green, address) in [("100", "0", "192.0.2.1"), ("0", "100", "192.0.2.2")] {
+        publish(blue, green);
+        assert_eq!(stage.program().data("www.example.net A"), [address]);
+        let again = publish(blue, green);
+        assert!(again.stderr.contains("All records are already up to date"), "{}", again.told());
+    }
+    stage.publish(NOTHING, "theirs").expect_code(0);
+    assert_eq!(stage.program().dig("a-www.example.net TXT").status, "NXDOMAIN");
 }

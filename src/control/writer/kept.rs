@@ -13,6 +13,7 @@ use futures::{StreamExt, stream};
 use kube::Client;
 use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
 use mcdns_core::check::causes;
+use serde::Serialize;
 use tokio::sync::watch;
 
 use crate::{
@@ -56,6 +57,14 @@ impl KeptEndpoints {
     /// Gives the objects of these names this content; an object without endpoints is deleted. Returns the names that
     /// succeeded, and the first error.
     pub async fn reconcile(&self, objects: Vec<(String, Vec<EndpointItem>)>) -> (Vec<String>, Option<String>) {
+        self.reconcile_entries(objects).await
+    }
+
+    /// Like [`KeptEndpoints::reconcile`], for entries with fields that [`EndpointItem`] lacks.
+    pub async fn reconcile_entries(
+        &self,
+        objects: Vec<(String, Vec<impl Serialize>)>,
+    ) -> (Vec<String>, Option<String>) {
         let work = stream::iter(objects).map(|(name, items)| async move {
             let outcome = if items.is_empty() { self.remove(&name).await } else { self.put(&name, items).await };
             (name, outcome)
@@ -73,10 +82,11 @@ impl KeptEndpoints {
         (done, wrong)
     }
 
-    async fn put(&self, name: &str, items: Vec<EndpointItem>) -> Result<(), ApiError> {
+    async fn put(&self, name: &str, items: Vec<impl Serialize>) -> Result<(), ApiError> {
         let metadata = Metadata::named(&self.namespace, name);
-        let object = serde_json::to_value(DnsEndpoint::new(metadata, items));
+        let object = serde_json::to_value(DnsEndpoint::new(metadata, Vec::new()));
         let mut object = object.map_err(|error| ApiError::Invalid { message: error.to_string() })?;
+        object["spec"]["endpoints"] = serde_json::json!(items);
         object["metadata"]["labels"] = serde_json::json!({ LABEL: "true" });
         self.host.apply(self.place(name), &object, self.limit()?).await.map(drop)
     }

@@ -1,9 +1,10 @@
 //! Records that external-dns publishes to mcdns.
 //!
 //! With Kubernetes they are stored as DNSEndpoints and also come back through the watch. Without it, the state directory
-//! holds them like any other observation.
+//! holds them like any other observation, but they are written before they are served.
 
 use std::{
+    collections::HashSet,
     io::ErrorKind,
     net::SocketAddr,
     sync::Arc,
@@ -11,14 +12,14 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_api::EndpointItem;
 use mcdns_config::Settings;
 use mcdns_core::{
     check::Finding,
     dns::OwnerName,
-    model::{Fact, ForeignRrset, Kind, Object, ObjectKey, Observation},
+    model::{Fact, ForeignRrset, Kind, Object, ObjectKey, Observation, unpack_endpoints},
 };
 use mcdns_runtime::{Change, RuntimeHandle, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
+use serde_json::Value;
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot, watch},
@@ -26,7 +27,7 @@ use tokio::{
 };
 
 use super::{OpenError, QUEUE, context};
-use crate::webhook::{self, FAMILY, KeepError, Keeper, Names, Options, Report, name_of, object_name};
+use crate::webhook::{self, FAMILY, KeepError, Keeper, Names, Options, Report, name_of, object_name, spec_endpoints};
 
 const ID: SourceId = SourceId("webhook");
 
@@ -45,8 +46,8 @@ pub trait EndpointStore: Send + Sync {
     /// Why this replica cannot write now.
     fn unavailable(&self) -> Option<String>;
 
-    /// Writes objects by name, and deletes empty ones. Returns the names that succeeded, and the first error.
-    fn write(&self, objects: Vec<(String, Vec<EndpointItem>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)>;
+    /// Writes `spec.endpoints` of objects by name, and deletes empty ones. Returns the names that succeeded, and the first error.
+    fn write(&self, objects: Vec<(String, Vec<Value>)>) -> BoxFuture<'_, (Vec<String>, Option<String>)>;
 }
 
 /// Where the records are stored.
@@ -168,7 +169,7 @@ impl Keeper for Records {
             let named = objects.filter_map(|(key, rrsets)| {
                 let owner = name_of(key, rrsets, &system_namespace)?;
                 // Outside these zones, only ownership records are stored.
-                let is_mark = rrsets.iter().all(|rrset| rrset.record_type == "TXT");
+                let is_mark = unpack_endpoints(rrsets).all(|(rrset, _)| rrset.record_type == "TXT");
                 let is_here = is_mark || zones.iter().any(|apex| owner.is_at_or_below(apex));
                 is_here.then(|| (owner, rrsets.to_vec()))
             });
@@ -180,7 +181,7 @@ impl Keeper for Records {
     fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>> {
         Box::pin(async move {
             let objects = match &self.storage {
-                WebhookStorage::Local => return self.observe(changed).await,
+                WebhookStorage::Local => return self.observe(self.commit(self.observations(changed)).await?).await,
                 WebhookStorage::ReadOnly => {
                     return Err(KeepError::NotHere("this replica never writes (hostOnly)".to_owned()));
                 }
@@ -189,10 +190,10 @@ impl Keeper for Records {
             if let Some(why) = objects.unavailable() {
                 return Err(KeepError::NotHere(why));
             }
-            let named: Vec<(String, Vec<EndpointItem>)> =
-                changed.iter().map(|(owner, rrsets)| (object_name(owner), rrsets.iter().map(item).collect())).collect();
+            let named = changed.iter().map(|(owner, rrsets)| (object_name(owner), spec_endpoints(rrsets))).collect();
             let (done, error) = objects.write(named).await;
-            let stored = changed.into_iter().filter(|(owner, _)| done.contains(&object_name(owner))).collect();
+            let (done, mut stored) = (HashSet::<String>::from_iter(done), self.observations(changed));
+            stored.retain(|observation| done.contains(&*observation.key.name));
             let observed = self.observe(stored).await;
             error.map_or(observed, |why| Err(KeepError::Failed(why)))
         })
@@ -200,19 +201,25 @@ impl Keeper for Records {
 }
 
 impl Records {
+    /// Makes a change durable. The engine has not seen it yet, so after a failure it is neither served nor listed.
+    async fn commit(&self, observations: Vec<Observation>) -> Result<Vec<Observation>, KeepError> {
+        let Some(state) = self.runtime.status().state else { return Ok(observations) };
+        let committed =
+            tokio::task::spawn_blocking(move || state.commit_observations(&observations).map(|()| observations));
+        committed.await.map_err(|_| stopping())?.map_err(|error| KeepError::Failed(error.to_string()))
+    }
+
     /// Waits until the stored names are served.
-    async fn observe(&self, changed: Names) -> Result<(), KeepError> {
-        let mut observations: Vec<Observation> =
-            changed.into_iter().map(|(owner, rrsets)| self.observation(&owner, rrsets)).collect();
-        // Emptying the zones was already allowed; split in two, it passes the engine's guard as well.
-        let last = observations.pop();
+    async fn observe(&self, observations: Vec<Observation>) -> Result<(), KeepError> {
         let (done, served) = oneshot::channel();
-        let parts = [observations, last.into_iter().collect()];
-        let changes = parts.into_iter().filter(|part| !part.is_empty()).map(|part| Change::Objects(part, None));
-        let mut event = SourceEvent::new(ID, changes.collect(), None);
+        let mut event = SourceEvent::new(ID, vec![Change::Objects(observations, None)], None);
         event.on_applied = Some(Box::new(|served| _ = done.send(served)));
         let served = async { self.events.send(event).await.is_ok() && served.await == Ok(true) };
         if tokio::time::timeout(TIMEOUT, served).await == Ok(true) { Ok(()) } else { Err(stopping()) }
+    }
+
+    fn observations(&self, changed: Names) -> Vec<Observation> {
+        changed.into_iter().map(|(owner, rrsets)| self.observation(&owner, rrsets)).collect()
     }
 
     fn observation(&self, owner: &OwnerName, rrsets: Vec<ForeignRrset>) -> Observation {
@@ -224,16 +231,6 @@ impl Records {
         };
         let object = (!rrsets.is_empty()).then(|| Arc::new(Object::new(Fact::ForeignRrsets(rrsets))));
         Observation { key, object }
-    }
-}
-
-fn item(rrset: &ForeignRrset) -> EndpointItem {
-    EndpointItem {
-        dns_name: rrset.owner.clone(),
-        record_ttl: rrset.ttl,
-        record_type: rrset.record_type.clone(),
-        targets: rrset.targets.clone(),
-        ..EndpointItem::default()
     }
 }
 

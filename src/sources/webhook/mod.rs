@@ -15,10 +15,11 @@
 //! | answer | when |
 //! |---|---|
 //! | 400 | the body is invalid, or endpoints in it cannot be served: each is named with its error; nothing changes |
+//! | 403, 415 | a web page could have sent the request; see [`crate::listener`] |
 //! | 413 | the body is larger than [`MAX_BODY`] |
-//! | 500 | storing failed; some of it may have been stored, and repeating the request does no harm |
-//! | 503 | not here or not now: another replica writes, or the request would remove everything |
-//! | 507 | more than [`MAX_NAMES`] names |
+//! | 500 | storing failed; in Kubernetes some of it may have been stored, and repeating the request does no harm |
+//! | 503 | not here or not now: another replica writes, too much is in transit, or the request would remove everything |
+//! | 507 | more than [`MAX_NAMES`] names, or beyond another limit of `limits.rs` |
 //!
 //! Endpoints that cannot be served are left out of the answer to `/adjustendpoints`, with a finding: external-dns then
 //! does not send them, and everything else continues.
@@ -30,6 +31,7 @@
 //!
 //! The protocol has no authentication. Whoever reaches the port can write the zones; it belongs on a loopback address.
 
+mod limits;
 mod server;
 mod table;
 mod wire;
@@ -48,18 +50,19 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 pub use server::serve;
+pub(crate) use table::spec_endpoints;
 pub use table::{FAMILY, name_of, object_name};
 
 /// Largest body, in octets: what external-dns itself allows (`--webhook-provider-max-body-size`).
 pub const MAX_BODY: usize = 33_554_432;
 /// Most names that are stored. Each record of external-dns has an ownership record beside it, so this allows half as
 /// many.
-pub const MAX_NAMES: usize = 200_000;
+pub const MAX_NAMES: usize = 50_000;
 /// With this many names or more, a request that would remove them all is refused, just as any source that is suddenly
 /// empty is held.
 pub const GUARDED_FROM: usize = 10;
 
-/// The stored RRsets by owner name; an empty list means that there are none.
+/// The stored RRsets by owner name, [packed](mcdns_core::model::pack_endpoints) with their routing properties; an empty list means that there are none.
 pub type Names = BTreeMap<OwnerName, Vec<ForeignRrset>>;
 
 /// Stores the records.
@@ -67,7 +70,7 @@ pub trait Keeper: Send + Sync + 'static {
     /// All stored names; [`KeepError::NotHere`] while they have not been read.
     fn names(&self) -> Result<Names, KeepError>;
 
-    /// Stores the new content of these names, and serves it from now on.
+    /// Stores the new content of these names durably, and serves it from now on.
     fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>>;
 }
 

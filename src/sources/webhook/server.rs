@@ -1,45 +1,35 @@
 //! The HTTP server.
 
-use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
     Router,
-    body::{Body, to_bytes},
+    body::Bytes,
     extract::{Request, State},
     http::{StatusCode, header},
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use http_body_util::LengthLimitError;
-use hyper::server::conn::http1;
-use hyper_util::{
-    rt::{TokioIo, TokioTimer},
-    service::TowerToHyperService,
-};
+use http_body_util::BodyExt as _;
 use mcdns_core::{
-    check::{Finding, FindingCode},
+    check::{Finding, FindingCode, said},
     dns::OwnerName,
 };
-use serde::Serialize;
+use serde::{Serialize, Serializer as _};
 use tokio::{
     net::TcpListener,
-    sync::{Mutex, Semaphore},
+    sync::{Mutex, OwnedSemaphorePermit, Semaphore},
 };
 
 use super::{
-    GUARDED_FROM, KeepError, Keeper, MAX_BODY, Options, Report,
+    GUARDED_FROM, KeepError, Keeper, MAX_BODY, Names, Options, Report, limits,
     table::{self, Changed, Refusal},
-    wire::{self, Changes, Endpoint, MEDIA_TYPE},
+    wire::{self, Changes, MEDIA_TYPE},
 };
+use crate::listener;
 
-/// Concurrent connections. external-dns has one, probes another.
-const CONNECTIONS: usize = 32;
-/// Time limit for a header, as in external-dns' own server.
-const HEADER_LIMIT: Duration = Duration::from_secs(5);
-/// Time limit for a body. external-dns gives up after 15 s.
-const BODY_LIMIT: Duration = Duration::from_secs(30);
-/// Pause after a connection could not be accepted (for lack of file descriptors).
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Octets of all requests and responses in transit.
+const MAX_IN_TRANSIT: usize = 2 * MAX_BODY;
 /// Most faults that are listed; nobody reads more.
 const SHOWN: usize = 20;
 /// Most findings that are kept per request.
@@ -49,39 +39,33 @@ struct Server {
     options: Options,
     keeper: Arc<dyn Keeper>,
     report: Report,
-    /// Locked during a change, so that there is only one at a time.
-    changing: Mutex<()>,
+    /// Locked while a request is worked on, so that changes do not interleave and only one request is expanded in memory.
+    turn: Arc<Mutex<()>>,
+    /// One permit for each octet that may still be in transit.
+    transit: Arc<Semaphore>,
+}
+
+/// The outcome to count, the status and the reason.
+struct Refused(&'static str, StatusCode, String);
+
+/// A body that counts as in transit until it is dropped.
+struct Buffer {
+    octets: Vec<u8>,
+    permit: OwnedSemaphorePermit,
 }
 
 /// Serves `listener` until the task ends.
 pub async fn serve(listener: TcpListener, options: Options, keeper: Arc<dyn Keeper>, report: Report) {
-    let server = Arc::new(Server { options, keeper, report, changing: Mutex::default() });
+    let transit = Arc::new(Semaphore::new(MAX_IN_TRANSIT));
+    let server = Arc::new(Server { options, keeper, report, turn: Arc::default(), transit });
     let router = Router::new()
         .route("/", get(negotiate))
         .route("/healthz", get(|| async { "ok\n" }))
-        .route("/records", get(records).post(apply))
-        .route("/adjustendpoints", post(adjust))
+        .route("/records", get(|server, request| handle(server, request, "records", records)))
+        .route("/records", post(|server, request| handle(server, request, "apply", apply)))
+        .route("/adjustendpoints", post(|server, request| handle(server, request, "adjustendpoints", adjust)))
         .with_state(server);
-    let places = Arc::new(Semaphore::new(CONNECTIONS));
-    loop {
-        let Ok(place) = Arc::clone(&places).acquire_owned().await else { return };
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
-            Err(error) => {
-                tracing::warn!(%error, "the webhook could not accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-                continue;
-            }
-        };
-        let service = TowerToHyperService::new(router.clone());
-        tokio::spawn(async move {
-            let mut builder = http1::Builder::new();
-            builder.timer(TokioTimer::new()).header_read_timeout(HEADER_LIMIT);
-            // If the client breaks the connection, it knows why.
-            let _ = builder.serve_connection(TokioIo::new(stream), service).await;
-            drop(place);
-        });
-    }
+    listener::serve(listener, router).await;
 }
 
 async fn negotiate(State(server): State<Arc<Server>>) -> Response {
@@ -92,32 +76,51 @@ async fn negotiate(State(server): State<Arc<Server>>) -> Response {
     server.report.count("negotiate", "ok");
     let mut include: Vec<String> = server.options.zones.iter().map(ToString::to_string).collect();
     include.sort();
-    json(&Filter { include })
+    ([(header::CONTENT_TYPE, MEDIA_TYPE)], serde_json::json!(Filter { include }).to_string()).into_response()
 }
 
-async fn records(State(server): State<Arc<Server>>) -> Response {
-    const PATH: &str = "records";
-    match server.keeper.names() {
-        Ok(names) => {
-            server.report.count(PATH, "ok");
-            json(&table::endpoints(&names))
-        }
-        Err(why) => server.not_kept(PATH, why),
-    }
+/// What to do about a request.
+enum Action {
+    Send(Buffer),
+    Store(Names),
 }
 
-async fn adjust(State(server): State<Arc<Server>>, request: Request) -> Response {
-    const PATH: &str = "adjustendpoints";
-    let body = match body(request).await {
+/// The outcome to count with the action, or a refusal.
+type Answer = Result<(&'static str, Action), Refused>;
+
+/// Receives a request and has `work` answer it. The work goes on if the client disconnects, so that a change is never
+/// stored without being served.
+async fn handle(
+    State(server): State<Arc<Server>>,
+    request: Request,
+    path: &'static str,
+    work: fn(&Server, Buffer) -> Answer,
+) -> Response {
+    let body = match server.receive(request).await {
         Ok(body) => body,
-        Err(refused) => return server.refused(PATH, "malformed", refused),
+        Err(refused) => return server.respond(path, Err(refused)),
     };
-    let endpoints = match wire::endpoints(&body) {
-        Ok(endpoints) => endpoints,
-        Err(why) => return server.refused(PATH, "malformed", (StatusCode::BAD_REQUEST, why)),
-    };
+    let turn = server.turn.clone().lock_owned().await;
+    let response = tokio::spawn(async move {
+        let (_turn, shared) = (turn, server.clone());
+        let answer = tokio::task::spawn_blocking(move || work(&shared, body)).await;
+        let answer = answer.unwrap_or_else(|error| Err(KeepError::Failed(error.to_string()).into()));
+        server.respond(path, server.carry_out(answer).await)
+    });
+    response.await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+}
+
+fn records(server: &Server, _: Buffer) -> Answer {
+    let names = server.keeper.names()?;
+    Ok(("ok", server.json(names.values().flat_map(|rrsets| table::endpoints(rrsets)))?))
+}
+
+fn adjust(server: &Server, body: Buffer) -> Answer {
+    limits::check_request(&body.octets, 1).map_err(Refused::full)?;
+    let endpoints = wire::endpoints(&body.octets).map_err(|why| Refused::malformed(&why))?;
     let (adjusted, wrong) = table::adjust(&server.options.zones, endpoints);
-    server.report.count(PATH, if wrong.is_empty() { "ok" } else { "partly" });
+    drop(body);
+    let outcome = if wrong.is_empty() { "ok" } else { "partly" };
     let findings: Vec<Finding> = wrong
         .into_iter()
         .take(MAX_FINDINGS)
@@ -132,24 +135,14 @@ async fn adjust(State(server): State<Arc<Server>>, request: Request) -> Response
             tracing::warn!(finding, "an endpoint of external-dns cannot be served and is left out");
         }
     }
-    json::<Vec<Endpoint>>(&adjusted)
+    Ok((outcome, server.json(adjusted)?))
 }
 
-async fn apply(State(server): State<Arc<Server>>, request: Request) -> Response {
-    const PATH: &str = "apply";
-    let body = match body(request).await {
-        Ok(body) => body,
-        Err(refused) => return server.refused(PATH, "malformed", refused),
-    };
-    let changes = match Changes::read(&body) {
-        Ok(changes) => changes,
-        Err(why) => return server.refused(PATH, "malformed", (StatusCode::BAD_REQUEST, why)),
-    };
-    let _one_at_a_time = server.changing.lock().await;
-    let names = match server.keeper.names() {
-        Ok(names) => names,
-        Err(why) => return server.not_kept(PATH, why),
-    };
+fn apply(server: &Server, body: Buffer) -> Answer {
+    limits::check_request(&body.octets, 2).map_err(Refused::full)?;
+    let changes = Changes::read(&body.octets).map_err(|why| Refused::malformed(&why))?;
+    drop(body);
+    let names = server.keeper.names()?;
     let Changed { names: changed, left } = match table::change(&server.options.zones, &names, changes) {
         Ok(changed) => changed,
         Err(Refusal::Wrong(faults)) => {
@@ -158,36 +151,21 @@ async fn apply(State(server): State<Arc<Server>>, request: Request) -> Response 
             if more > 0 {
                 text = format!("{text}\nand {more} more");
             }
-            return server.refused(PATH, "refused", (StatusCode::BAD_REQUEST, text));
+            return Err(Refused("refused", StatusCode::BAD_REQUEST, text));
         }
-        Err(Refusal::Full) => {
-            let why = format!("no more than {} names can be kept", super::MAX_NAMES);
-            return server.refused(PATH, "full", (StatusCode::INSUFFICIENT_STORAGE, why));
-        }
+        Err(Refusal::Full(why)) => return Err(Refused::full(why)),
     };
     let kept = if left.is_empty() { "ok" } else { "partly" };
     server.leave(left);
-    if changed.is_empty() {
-        server.report.count(PATH, if kept == "ok" { "nothing" } else { kept });
-        return StatusCode::NO_CONTENT.into_response();
-    }
     if names.len() >= GUARDED_FROM && table::left(&names, &changed) == 0 && !server.options.may_empty {
         let why = format!(
             "all {} names would disappear at once, which is held: a broken source is the likelier cause; \
              `webhook: {{emptying: allow}}` in the settings allows it",
             names.len()
         );
-        return server.refused(PATH, "held", (StatusCode::SERVICE_UNAVAILABLE, why));
+        return Err(Refused("held", StatusCode::SERVICE_UNAVAILABLE, why));
     }
-    let count = changed.len();
-    match server.keeper.keep(changed).await {
-        Ok(()) => {
-            server.report.count(PATH, kept);
-            tracing::info!(names = count, "external-dns changed names");
-            StatusCode::NO_CONTENT.into_response()
-        }
-        Err(why) => server.not_kept(PATH, why),
-    }
+    Ok((if kept == "ok" && changed.is_empty() { "nothing" } else { kept }, Action::Store(changed)))
 }
 
 impl Server {
@@ -207,44 +185,95 @@ impl Server {
         }
     }
 
-    /// external-dns tries again after either status.
-    fn not_kept(&self, path: &'static str, why: KeepError) -> Response {
-        match why {
-            KeepError::NotHere(why) => self.refused(path, "not-here", (StatusCode::SERVICE_UNAVAILABLE, why)),
-            KeepError::Failed(why) => self.refused(path, "failed", (StatusCode::INTERNAL_SERVER_ERROR, why)),
-        }
+    async fn carry_out(&self, answer: Answer) -> Result<(&'static str, Response), Refused> {
+        let (outcome, action) = answer?;
+        let response = match action {
+            Action::Send(json) => ([(header::CONTENT_TYPE, MEDIA_TYPE)], Bytes::from_owner(json)).into_response(),
+            Action::Store(changed) => {
+                let count = changed.len();
+                if count > 0 {
+                    self.keeper.keep(changed).await?;
+                    tracing::info!(names = count, "external-dns changed names");
+                }
+                StatusCode::NO_CONTENT.into_response()
+            }
+        };
+        Ok((outcome, response))
     }
 
-    fn refused(&self, path: &'static str, outcome: &'static str, (status, why): (StatusCode, String)) -> Response {
+    fn respond(&self, path: &'static str, answer: Result<(&'static str, Response), Refused>) -> Response {
+        let (outcome, response) = answer.unwrap_or_else(|Refused(outcome, status, why)| {
+            tracing::warn!(path, status = status.as_u16(), why, "a request from external-dns was refused");
+            (outcome, (status, why + "\n").into_response())
+        });
         self.report.count(path, outcome);
-        tracing::warn!(path, status = status.as_u16(), why, "a request from external-dns was refused");
-        (status, why + "\n").into_response()
+        response
     }
-}
 
-/// The whole body, within its limits. external-dns ends at a status below 500, so a slow or broken connection is told as 503
-/// and tried again.
-async fn body(request: Request) -> Result<Vec<u8>, (StatusCode, String)> {
-    let too_large = || (StatusCode::PAYLOAD_TOO_LARGE, format!("the body has more than {MAX_BODY} octets"));
-    let length = request.headers().get(header::CONTENT_LENGTH);
-    let length = length.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
-    if length.is_some_and(|length| length > MAX_BODY) {
-        return Err(too_large());
-    }
-    let body: Body = request.into_body();
-    match tokio::time::timeout(BODY_LIMIT, to_bytes(body, MAX_BODY)).await {
-        Ok(Ok(body)) => Ok(body.to_vec()),
-        Ok(Err(error)) if error.source().is_some_and(<dyn Error>::is::<LengthLimitError>) => Err(too_large()),
-        Ok(Err(error)) => {
-            let why = format!("the connection broke off while the body was being sent: {error}");
-            Err((StatusCode::SERVICE_UNAVAILABLE, why))
+    /// The whole body. external-dns exits at a status below 500, so a broken connection is reported as 503.
+    async fn receive(&self, request: Request) -> Result<Buffer, Refused> {
+        let too_large =
+            || Refused("malformed", StatusCode::PAYLOAD_TOO_LARGE, format!("the body has more than {MAX_BODY} octets"));
+        let length = request.headers().get(header::CONTENT_LENGTH);
+        let length = length.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
+        if length.is_some_and(|length| length > MAX_BODY) {
+            return Err(too_large());
         }
-        Err(_) => Err((StatusCode::SERVICE_UNAVAILABLE, format!("no body within {} s", BODY_LIMIT.as_secs()))),
+        let (mut body, mut buffer) = (request.into_body(), Buffer { octets: Vec::new(), permit: self.reserve(0)? });
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|error| {
+                let why = format!("the connection broke off while the body was being sent: {error}");
+                Refused("malformed", StatusCode::SERVICE_UNAVAILABLE, why)
+            })?;
+            let data = frame.into_data().unwrap_or_default();
+            if buffer.octets.len() + data.len() > MAX_BODY {
+                return Err(too_large());
+            }
+            buffer.permit.merge(self.reserve(data.len())?);
+            buffer.octets.extend_from_slice(&data);
+        }
+        Ok(buffer)
+    }
+
+    fn json(&self, list: impl IntoIterator<Item = impl Serialize>) -> Result<Action, Refused> {
+        let mut octets = Vec::new();
+        // Serialising texts and numbers cannot fail.
+        let _ = serde_json::Serializer::new(&mut octets).collect_seq(list);
+        Ok(Action::Send(Buffer { permit: self.reserve(octets.len().min(MAX_IN_TRANSIT))?, octets }))
+    }
+
+    fn reserve(&self, octets: usize) -> Result<OwnedSemaphorePermit, Refused> {
+        self.transit.clone().try_acquire_many_owned(u32::try_from(octets).unwrap_or(u32::MAX)).map_err(|_| {
+            let why = format!("more than {MAX_IN_TRANSIT} octets of requests and responses are in transit; try again");
+            Refused("full", StatusCode::SERVICE_UNAVAILABLE, why)
+        })
     }
 }
 
-fn json<T: Serialize>(value: &T) -> Response {
-    // Serialising texts and numbers cannot fail.
-    let body = serde_json::to_vec(value).unwrap_or_default();
-    ([(header::CONTENT_TYPE, MEDIA_TYPE)], body).into_response()
+impl Refused {
+    fn malformed(why: &str) -> Self {
+        Self("malformed", StatusCode::BAD_REQUEST, said(why))
+    }
+
+    /// Not 413, at which external-dns would exit and make the pod unready.
+    fn full(mut why: String) -> Self {
+        why.push_str("; nothing was changed; divide the zones among several installations");
+        Self("full", StatusCode::INSUFFICIENT_STORAGE, why)
+    }
+}
+
+/// external-dns tries again after either status.
+impl From<KeepError> for Refused {
+    fn from(error: KeepError) -> Self {
+        match error {
+            KeepError::NotHere(why) => Self("not-here", StatusCode::SERVICE_UNAVAILABLE, why),
+            KeepError::Failed(why) => Self("failed", StatusCode::INTERNAL_SERVER_ERROR, why),
+        }
+    }
+}
+
+impl AsRef<[u8]> for Buffer {
+    fn as_ref(&self) -> &[u8] {
+        &self.octets
+    }
 }

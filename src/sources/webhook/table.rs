@@ -1,16 +1,16 @@
 //! Computes the effect of a request on the stored records. No I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map};
 
 use mcdns_core::{
-    dns::{OwnerName, RecordType, display_rdata},
-    model::{ForeignRrset, NamespacedName},
-    records::foreign_rrset,
+    check::{said, shorten},
+    dns::{OwnerName, RecordType, display_rdata, to_ascii},
+    model::{ForeignRrset, NamespacedName, Routing, pack_endpoints, unpack_endpoints},
 };
 use sha2::{Digest, Sha256};
 
 use super::{
-    MAX_NAMES, Names,
+    Names, limits,
     wire::{Changes, Endpoint},
 };
 
@@ -21,13 +21,18 @@ const PREFIX: &str = "webhook-";
 /// Length of the legible part of an object's name; the rest of the 253 characters is for prefix and hash.
 const LEGIBLE: usize = 200;
 
+/// An RRset in the form in which it is stored.
+type Entry = (ForeignRrset, Routing);
+/// What identifies an entry: its name, its type and its set identifier.
+type Key = (OwnerName, String, String);
+
 /// Why a request is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Refusal {
     /// Endpoints that cannot be served, or contradictory changes; each worded for people.
     Wrong(Vec<String>),
-    /// Too many names.
-    Full,
+    /// The stored records would exceed this limit.
+    Full(String),
 }
 
 /// The effect of a request.
@@ -39,140 +44,165 @@ pub(super) struct Changed {
     pub(super) left: BTreeMap<OwnerName, String>,
 }
 
-/// The form in which endpoints are stored: names and values normalised, one RRset for each name and type, without set
-/// identifiers and without properties of other providers. Also returns the endpoints that are left out, with their
-/// errors.
+/// The form in which endpoints are stored: names and values normalised, one RRset for each name, type and set
+/// identifier. Also returns the endpoints that are left out, with their errors.
 pub(super) fn adjust(
     zones: &[OwnerName],
-    endpoints: Vec<Result<Endpoint, String>>,
+    endpoints: impl Iterator<Item = Result<Endpoint, String>>,
 ) -> (Vec<Endpoint>, Vec<(String, String)>) {
-    let mut kept: BTreeMap<(OwnerName, String), Endpoint> = BTreeMap::new();
+    let mut groups: BTreeMap<Key, (Endpoint, Vec<String>)> = BTreeMap::new();
     let mut wrong = Vec::new();
-    for (index, endpoint) in endpoints.into_iter().enumerate() {
+    let name = |endpoint: &Endpoint| shorten(&format!("{} {}", endpoint.dns_name, endpoint.record_type));
+    for (index, endpoint) in endpoints.enumerate() {
         let endpoint = match endpoint {
             Ok(endpoint) => endpoint,
             Err(why) => {
-                wrong.push((format!("endpoint {index}"), why));
+                wrong.push((format!("endpoint {index}"), said(&why)));
                 continue;
             }
         };
-        match canonical(zones, &endpoint) {
-            Ok((owner, rrset)) => {
-                let labels = endpoint.labels;
-                let known = kept.entry((owner, rrset.record_type.clone())).or_insert_with(|| Endpoint {
-                    targets: Vec::new(),
-                    labels,
-                    ..told(&rrset)
-                });
-                // The targets of several identifiers are combined.
-                let more: Vec<String> =
-                    rrset.targets.into_iter().filter(|target| !known.targets.contains(target)).collect();
-                known.targets.extend(more);
-                if rrset.record_type != "TXT" {
-                    known.targets.sort();
-                }
+        match canonical(zones, &endpoint).map(|(key, entry)| (groups.entry(key), entry)) {
+            Ok((btree_map::Entry::Vacant(slot), (rrset, routing))) => {
+                slot.insert((Endpoint::new(rrset, routing).with_labels(endpoint.labels), Vec::new()));
             }
+            Ok((btree_map::Entry::Occupied(mut slot), (rrset, _))) => slot.get_mut().1.extend(rrset.targets),
             // external-dns may have other zones too, and knows ours from the negotiation.
             Err(_) if is_elsewhere(zones, &endpoint) => {}
-            Err(why) => wrong.push((format!("{} {}", endpoint.dns_name, endpoint.record_type), why)),
+            Err(why) => wrong.push((name(&endpoint), why)),
         }
     }
-    (kept.into_values().collect(), wrong)
+    let merge = |(mut first, more): (Endpoint, Vec<String>)| {
+        if !more.is_empty() {
+            let (mut merged, mut seen) = (first.clone(), BTreeSet::new());
+            merged.targets = first.targets.iter().chain(&more).filter(|one| seen.insert(*one)).cloned().collect();
+            // Two CNAMEs, for example, would make the request with the changes invalid.
+            match canonical(zones, &merged) {
+                Ok((_, (rrset, _))) => first.targets = rrset.targets,
+                Err(why) => wrong.push((name(&first), format!("only the first of several endpoints is used: {why}"))),
+            }
+        }
+        first
+    };
+    (groups.into_values().map(merge).collect(), wrong)
 }
 
 /// Computes the changes of a request. If changes conflict with the stored records of a name, or its ownership record
 /// cannot be stored, the name and its ownership records stay unchanged, and the rest is carried out: external-dns would
 /// exit if refused, and send the same after its next start.
 pub(super) fn change(zones: &[OwnerName], names: &Names, changes: Changes) -> Result<Changed, Refusal> {
+    // Too many names are refused before the cost of validating them.
+    let written: HashSet<&str> = changes.create.iter().map(|endpoint| &*endpoint.dns_name).collect();
+    limits::check_count(names, written.len()).map_err(Refusal::Full)?;
+    drop(written);
     let mut faults = Vec::new();
     if changes.update_old.len() != changes.update_new.len() {
         let (old, new) = (changes.update_old.len(), changes.update_new.len());
         faults.push(format!("{old} endpoints in updateOld do not pair with {new} in updateNew"));
     }
-    let mut changed = Names::new();
+    let mut draft = Draft { stored: names, touched: Names::new(), entries: BTreeMap::new() };
     let mut left = Left::default();
-    let held = |changed: &mut Names, owner: &OwnerName| {
-        if !changed.contains_key(owner) {
-            changed.insert(owner.clone(), names.get(owner).cloned().unwrap_or_default());
-        }
-    };
-    for endpoint in changes.update_old.iter().chain(&changes.delete) {
+    for endpoint in changes.update_old.into_iter().chain(changes.delete) {
         // What is gone already, or could never exist, need not be removed.
-        let plain = endpoint.dns_name.strip_suffix('.').unwrap_or(&endpoint.dns_name);
-        let Ok(owner) = OwnerName::parse(plain) else { continue };
-        left.marks.extend(marked(zones, endpoint).map(|marked| (owner.clone(), marked)));
-        held(&mut changed, &owner);
-        let record_type = endpoint.record_type.to_ascii_uppercase();
-        changed.entry(owner).or_default().retain(|rrset| rrset.record_type != record_type);
+        let Some(owner) = parse_name(&endpoint.dns_name) else { continue };
+        left.marks.extend(marked(zones, &endpoint).map(|marked| (owner.clone(), marked)));
+        draft.entries_with(&owner).remove(&(owner, endpoint.record_type.to_ascii_uppercase(), endpoint.set_identifier));
     }
     let mut seen = BTreeSet::new();
     for (list, new) in [("updateNew", changes.update_new), ("create", changes.create)] {
         for (index, endpoint) in new.into_iter().enumerate() {
-            let place = format!("{list}[{index}] {} {}", endpoint.dns_name, endpoint.record_type);
-            if !endpoint.set_identifier.is_empty() {
-                faults.push(format!("{place}: set identifiers are not supported; see /adjustendpoints"));
-                continue;
-            }
-            let marked = marked(zones, &endpoint);
-            let is_mark = marked.is_some();
-            let (owner, rrset) = match (canonical(zones, &endpoint), marked) {
-                (Ok((owner, rrset)), marked) => {
-                    left.marks.extend(marked.map(|marked| (owner.clone(), marked)));
-                    (owner, rrset)
+            let (key, entry) = match (canonical(zones, &endpoint), marked(zones, &endpoint)) {
+                (Ok(canonical), None) => canonical,
+                (Ok((key, entry)), Some(marked)) => {
+                    left.marks.push((key.0.clone(), marked));
+                    // The older form of an ownership record is shared by all types of a name and is sent once for each.
+                    // They differ at most in the resource, so the first one is kept.
+                    if !seen.insert(key.clone()) {
+                        continue;
+                    }
+                    (key, entry)
                 }
                 // `/adjustendpoints` sees no ownership records, so it cannot leave them out.
                 (Err(why), Some(marked)) => {
-                    left.leave(marked, || {
-                        format!("its ownership record `{}` cannot be kept: {why}", endpoint.dns_name)
-                    });
+                    let name = shorten(&endpoint.dns_name);
+                    left.leave(marked, || format!("its ownership record `{name}` cannot be kept: {why}"));
                     continue;
                 }
                 (Err(why), None) => {
-                    faults.push(format!("{place}: {why}"));
+                    let name = shorten(&format!("{} {}", endpoint.dns_name, endpoint.record_type));
+                    faults.push(format!("{list}[{index}] {name}: {why}"));
                     continue;
                 }
             };
-            // The older form of an ownership record is shared by all types of a name and is sent once for each. They differ
-            // at most in the resource, so the first one is kept.
-            if is_mark && !seen.insert(owner.clone()) {
-                continue;
-            }
-            held(&mut changed, &owner);
-            let here = changed.entry(owner.clone()).or_default();
-            match here.iter().find(|other| other.record_type == rrset.record_type) {
-                Some(other) if *other == rrset => {}
+            match draft.entries_with(&key.0).entry(key) {
+                btree_map::Entry::Vacant(slot) => drop(slot.insert(entry)),
+                btree_map::Entry::Occupied(other) if *other.get() == entry => {}
                 // external-dns does not know the latest state, but reads it before its next request.
-                Some(_) => left.leave(owner, || format!("another {} already exists there", rrset.record_type)),
-                None => here.push(rrset),
+                btree_map::Entry::Occupied(other) => {
+                    left.leave(other.key().0.clone(), || format!("another {} already exists there", other.key().1));
+                }
             }
-        }
-    }
-    for (owner, rrsets) in &mut changed {
-        rrsets.sort_by(|a, b| a.record_type.cmp(&b.record_type));
-        let others = || rrsets.iter().map(|rrset| &*rrset.record_type).filter(|record_type| *record_type != "CNAME");
-        if others().next().is_some() && others().count() < rrsets.len() {
-            let others: Vec<&str> = others().collect();
-            left.leave(owner.clone(), || {
-                format!(
-                    "a CNAME must be the only record of its name, and there would be {} beside it",
-                    others.join(", ")
-                )
-            });
         }
     }
     if !faults.is_empty() {
         return Err(Refusal::Wrong(faults));
     }
-    left.spread();
-    changed.retain(|owner, rrsets| {
-        let before = names.get(owner).map_or(&[][..], Vec::as_slice);
-        !left.names.contains_key(owner) && before != rrsets.as_slice()
-    });
-    let new = changed.iter().filter(|(owner, rrsets)| !rrsets.is_empty() && !names.contains_key(*owner)).count();
-    if names.len() + new > MAX_NAMES {
-        return Err(Refusal::Full);
+    let mut changed = draft.finish();
+    changed.retain(|owner, rrsets| names.get(owner).map_or(&[][..], Vec::as_slice) != rrsets.as_slice());
+    for (owner, rrsets) in &changed {
+        if let Err(why) = check_cname(rrsets).and_then(|()| limits::check_name(rrsets)) {
+            left.leave(owner.clone(), || why);
+        }
     }
+    left.spread();
+    changed.retain(|owner, _| !left.names.contains_key(owner));
+    limits::check_total(names, &changed).map_err(Refusal::Full)?;
     Ok(Changed { names: changed, left: left.names })
+}
+
+/// The names that a request touches, while it is applied.
+struct Draft<'a> {
+    stored: &'a Names,
+    /// Their contents are in `entries` until the end.
+    touched: Names,
+    entries: BTreeMap<Key, Entry>,
+}
+
+impl Draft<'_> {
+    /// The entries, including those that are stored for `owner`.
+    fn entries_with(&mut self, owner: &OwnerName) -> &mut BTreeMap<Key, Entry> {
+        if self.touched.insert(owner.clone(), Vec::new()).is_none() {
+            for (rrset, routing) in unpack_endpoints(self.stored.get(owner).map_or(&[], Vec::as_slice)) {
+                let key = (owner.clone(), rrset.record_type.clone(), routing.set_identifier.clone());
+                self.entries.insert(key, (rrset.clone(), routing));
+            }
+        }
+        &mut self.entries
+    }
+
+    fn finish(mut self) -> Names {
+        for ((owner, ..), entry) in self.entries {
+            self.touched.entry(owner).or_default().extend(pack_endpoints([entry]));
+        }
+        self.touched.values_mut().for_each(Vec::shrink_to_fit);
+        self.touched
+    }
+}
+
+/// An alias stands for addresses, so unlike a real CNAME it can share its name.
+fn check_cname(rrsets: &[ForeignRrset]) -> Result<(), String> {
+    let is_cname = |(rrset, routing): (&ForeignRrset, Routing)| {
+        rrset.record_type == "CNAME" && routing.properties.get("alias").is_none_or(|value| value == "false")
+    };
+    let types = unpack_endpoints(rrsets).map(|(rrset, _)| &*rrset.record_type);
+    let mut others: Vec<&str> = types.filter(|record_type| *record_type != "CNAME").collect();
+    if others.is_empty() || !unpack_endpoints(rrsets).any(is_cname) {
+        return Ok(());
+    }
+    others.dedup();
+    Err(format!(
+        "a CNAME must be the only record of its name, and there would be {} beside it",
+        said(&others.join(", "))
+    ))
 }
 
 /// Names that a request leaves unchanged.
@@ -192,18 +222,22 @@ impl Left {
     /// Extends this to ownership records and their records: external-dns would otherwise no longer recognise its own
     /// records.
     fn spread(&mut self) {
-        loop {
-            let known = self.names.len();
-            for (mark, record) in std::mem::take(&mut self.marks) {
-                match (self.names.contains_key(&mark), self.names.contains_key(&record)) {
-                    (false, true) => self.leave(mark, || format!("it is the ownership record of {record}")),
-                    (true, false) => self.leave(record, || format!("its ownership record {mark} stays unchanged")),
-                    (true, true) => {}
-                    (false, false) => self.marks.push((mark, record)),
+        let mut partners: BTreeMap<&OwnerName, Vec<(&OwnerName, bool)>> = BTreeMap::new();
+        for (mark, record) in self.marks.iter().filter(|_| !self.names.is_empty()) {
+            partners.entry(record).or_default().push((mark, true));
+            partners.entry(mark).or_default().push((record, false));
+        }
+        let mut pending: Vec<OwnerName> = self.names.keys().cloned().collect();
+        while let Some(name) = pending.pop() {
+            for (partner, is_mark) in partners.remove(&name).into_iter().flatten() {
+                if let btree_map::Entry::Vacant(slot) = self.names.entry(partner.clone()) {
+                    slot.insert(if is_mark {
+                        format!("it is the ownership record of {name}")
+                    } else {
+                        format!("its ownership record {name} stays unchanged")
+                    });
+                    pending.push(partner.clone());
                 }
-            }
-            if self.names.len() == known {
-                return;
             }
         }
     }
@@ -216,9 +250,14 @@ pub(super) fn left(names: &Names, changed: &Names) -> usize {
     names.len() - gone + new
 }
 
-/// The stored records in the form that external-dns reads.
-pub(super) fn endpoints(names: &Names) -> Vec<Endpoint> {
-    names.values().flatten().map(told).collect()
+/// The stored records of one name in the form that external-dns reads.
+pub(super) fn endpoints(rrsets: &[ForeignRrset]) -> impl Iterator<Item = Endpoint> {
+    unpack_endpoints(rrsets).map(|(rrset, routing)| Endpoint::new(rrset.clone(), routing))
+}
+
+/// The stored records of one name as `spec.endpoints` of a DNSEndpoint.
+pub(crate) fn spec_endpoints(rrsets: &[ForeignRrset]) -> Vec<serde_json::Value> {
+    endpoints(rrsets).map(|endpoint| serde_json::json!(endpoint)).collect()
 }
 
 /// Name of the DNSEndpoint in which Kubernetes stores an owner name: legible and unique.
@@ -245,40 +284,47 @@ pub fn name_of(key: &NamespacedName, rrsets: &[ForeignRrset], namespace: &str) -
 }
 
 /// An endpoint in the form in which it is stored.
-fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(OwnerName, ForeignRrset), String> {
+fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, Entry), String> {
     let written = ForeignRrset {
         owner: endpoint.dns_name.clone(),
         record_type: endpoint.record_type.to_ascii_uppercase(),
         targets: endpoint.targets.clone(),
         ttl: endpoint.record_ttl,
     };
-    let (owner, rrset) = foreign_rrset(&written, |owner| zones.contains(owner))?;
+    limits::check_name(std::slice::from_ref(&written))?;
+    let routing = endpoint.routing();
+    let (owner, rrset) = written.parse(&routing, |owner| zones.contains(owner)).map_err(|why| said(&why))?;
     if !zones.iter().any(|apex| owner.is_at_or_below(apex)) && marked(zones, endpoint).is_none() {
         let zones: Vec<String> = zones.iter().map(ToString::to_string).collect();
-        return Err(format!("is in none of the zones {}", zones.join(", ")));
+        return Err(format!("is in none of the zones {}", said(&zones.join(", "))));
     }
     // external-dns compares ownership records as text.
-    let targets = if rrset.record_type == RecordType::TXT {
-        endpoint.targets.clone()
-    } else {
-        rrset.data().iter().map(|data| target(rrset.record_type, data)).collect()
-    };
-    let (plain, record_type) = (owner.to_string(), rrset.record_type.to_string());
-    Ok((owner, ForeignRrset { owner: plain, record_type, targets, ttl: endpoint.record_ttl.max(0) }))
+    let mut targets = written.targets;
+    if rrset.record_type != RecordType::TXT {
+        targets = rrset.data().iter().map(|data| target(rrset.record_type, data)).collect();
+        targets.sort();
+    }
+    // An alias is parsed as a CNAME, and keeps the type that it was written with.
+    let record_type = written.record_type.parse().unwrap_or(rrset.record_type).to_string();
+    let rrset = ForeignRrset { owner: owner.to_string(), record_type, targets, ttl: endpoint.record_ttl.max(0) };
+    Ok(((owner, rrset.record_type.clone(), routing.set_identifier.clone()), (rrset, routing)))
+}
+
+fn parse_name(text: &str) -> Option<OwnerName> {
+    OwnerName::parse(&to_ascii(text.strip_suffix('.').unwrap_or(text))).ok()
 }
 
 /// The record in our zones to which this ownership record belongs. Its own name may be outside (`a-example.net` for the
 /// A at the apex): it is stored nevertheless, because external-dns reads it here, but it is never served.
 fn marked(zones: &[OwnerName], endpoint: &Endpoint) -> Option<OwnerName> {
     let owned = endpoint.labels.get("ownedRecord").filter(|_| endpoint.record_type == "TXT")?;
-    let owned = OwnerName::parse(owned.trim_end_matches('.')).ok()?;
+    let owned = parse_name(owned)?;
     zones.iter().any(|apex| owned.is_at_or_below(apex)).then_some(owned)
 }
 
 /// True for a valid name that is in none of the zones.
 fn is_elsewhere(zones: &[OwnerName], endpoint: &Endpoint) -> bool {
-    let plain = endpoint.dns_name.strip_suffix('.').unwrap_or(&endpoint.dns_name);
-    OwnerName::parse(plain).is_ok_and(|owner| !zones.iter().any(|apex| owner.is_at_or_below(apex)))
+    parse_name(&endpoint.dns_name).is_some_and(|owner| !zones.iter().any(|apex| owner.is_at_or_below(apex)))
 }
 
 /// Target names have no trailing dot except in SRV and NAPTR, as in external-dns.
@@ -288,15 +334,5 @@ fn target(record_type: RecordType, data: &[u8]) -> String {
     match text.strip_suffix('.').filter(|text| !dotted && !text.is_empty() && !text.ends_with(' ')) {
         Some(text) => text.to_owned(),
         None => text,
-    }
-}
-
-fn told(rrset: &ForeignRrset) -> Endpoint {
-    Endpoint {
-        dns_name: rrset.owner.clone(),
-        targets: rrset.targets.clone(),
-        record_type: rrset.record_type.clone(),
-        record_ttl: rrset.ttl,
-        ..Endpoint::default()
     }
 }

@@ -15,7 +15,9 @@ use tokio::{
 };
 
 use super::{
-    FAMILY, KeepError, Keeper, Names, Options, Report, name_of, object_name, serve,
+    FAMILY, KeepError, Keeper, MAX_BODY, MAX_NAMES, Names, Options, Report,
+    limits::MAX_ENDPOINTS,
+    name_of, object_name, serve,
     wire::{Changes, MEDIA_TYPE},
 };
 
@@ -186,7 +188,6 @@ async fn the_mark_of_an_apex_is_kept_although_its_name_is_outside() {
 #[case::cname_at_apex(json!({"create": [{"dnsName": "example.net", "recordType": "CNAME", "targets": ["x.example.org"]}]}), "apex")]
 #[case::two_targets(json!({"create": [{"dnsName": "c.example.net", "recordType": "CNAME", "targets": ["x.example.org", "y.example.org"]}]}), "several targets")]
 #[case::delegation(json!({"create": [{"dnsName": "c.example.net", "recordType": "NS", "targets": ["x.example.org"]}]}), "NS cannot come")]
-#[case::identifier(json!({"create": [{"dnsName": "c.example.net", "recordType": "A", "targets": ["192.0.2.1"], "setIdentifier": "eu"}]}), "set identifiers")]
 #[case::no_targets(json!({"create": [{"dnsName": "c.example.net", "recordType": "A"}]}), "no targets")]
 #[case::no_name(json!({"create": [{"recordType": "A", "targets": ["192.0.2.1"]}]}), "a label is empty")]
 #[case::no_type(json!({"create": [{"dnsName": "c.example.net", "targets": ["192.0.2.1"]}]}), "recordType")]
@@ -328,14 +329,103 @@ async fn what_is_adjusted_is_what_records_tell() {
     by_name(&mut kept);
     by_name(&mut plain);
     assert_eq!(kept, plain);
-    let weighted = kept.as_array().expect("a list").iter().find(|one| one["dnsName"] == "w.example.net");
-    assert_eq!(weighted.expect("it")["targets"], json!(["192.0.2.1", "192.0.2.2"]), "all of them answer");
     assert_eq!(stage.adjust(kept.clone()).await.as_array().map(Vec::len), kept.as_array().map(Vec::len));
     let wrong: Vec<String> = {
         stage.adjust(json!([{"dnsName": "bad.example.net", "recordType": "A", "targets": ["x"]}])).await;
         stage.report.findings().borrow().iter().map(ToString::to_string).collect()
     };
     assert!(matches!(&wrong[..], [one] if one.contains("bad.example.net A") && one.contains("address")), "{wrong:?}");
+}
+
+fn routed(mut endpoint: Value, set: &str, property: &str, value: &str) -> Value {
+    endpoint["setIdentifier"] = set.into();
+    endpoint["providerSpecific"] = json!([{"name": property, "value": value}]);
+    endpoint
+}
+
+#[tokio::test]
+async fn sets_of_one_name_keep_their_properties_and_change_separately() {
+    let stage = Stage::new().await;
+    let set = |set, address, weight| routed(a("www.example.net", address), set, "aws/weight", weight);
+    let marks =
+        |set, weight| mark("a-www.example.net", "www.example.net").map(|one| routed(one, set, "aws/weight", weight));
+    let (blue, green) = (set("blue", "192.0.2.1", "100"), set("green", "192.0.2.2", "0"));
+    let ([blue_sent, blue_kept], [green_sent, green_kept]) = (marks("blue", "100"), marks("green", "0"));
+    assert_eq!(stage.adjust(json!([green, blue])).await, json!([blue, green]));
+    assert_eq!(stage.apply(json!({"create": [green, blue, green_sent, blue_sent]})).await.0, 204);
+    assert_eq!(stage.records().await, json!([blue_kept, green_kept, blue, green]));
+    let heavier = set("green", "192.0.2.2", "50");
+    let call = json!({"updateOld": [green], "updateNew": [heavier], "delete": [blue, blue_sent]});
+    assert_eq!(stage.apply(call).await.0, 204);
+    assert_eq!(stage.records().await, json!([green_kept, heavier]));
+    assert_eq!(stage.findings(), [""; 0]);
+}
+
+#[tokio::test]
+async fn aliases_keep_their_type_and_may_share_the_apex() {
+    let stage = Stage::new().await;
+    let apex = routed(alias("example.net"), "one", "alias", "true");
+    let mail = json!({"dnsName": "example.net", "recordType": "MX", "targets": ["10 mail.example.net"]});
+    let www = routed(a("www.example.net", "lb.example.com"), "one", "alias", "true");
+    let all = json!([apex, mail, www]);
+    assert_eq!(stage.adjust(all.clone()).await, all);
+    assert_eq!(stage.apply(json!({"create": all})).await.0, 204);
+    assert_eq!(stage.records().await, all);
+}
+
+#[tokio::test]
+async fn endpoints_are_merged_only_into_a_valid_rrset() {
+    let stage = Stage::new().await;
+    let mut other = alias("c.example.net");
+    other["targets"] = json!(["y.example.com"]);
+    let sent = json!([alias("c.example.net"), other, a("m.example.net", "192.0.2.2"), a("m.example.net", "192.0.2.1")]);
+    let adjusted = stage.adjust(sent).await;
+    assert_eq!((&adjusted[0], &adjusted[1]["targets"]), (&alias("c.example.net"), &json!(["192.0.2.1", "192.0.2.2"])));
+    assert!(stage.findings().join("\n").contains("only the first"), "{:?}", stage.findings());
+}
+
+#[tokio::test]
+async fn a_unicode_name_is_deleted_as_it_was_created() {
+    let stage = Stage::new().await;
+    let endpoint = a("bücher.example.net", "192.0.2.1");
+    assert_eq!(stage.apply(json!({"create": [endpoint]})).await.0, 204);
+    assert_eq!(stage.records().await, json!([a("xn--bcher-kva.example.net", "192.0.2.1")]));
+    assert_eq!(stage.apply(json!({"delete": [endpoint]})).await.0, 204);
+    assert_eq!(stage.records().await, json!([]));
+}
+
+#[tokio::test]
+async fn requests_and_names_beyond_a_limit_change_nothing() {
+    let stage = Stage::new().await;
+    let empty = vec!["{}"; MAX_ENDPOINTS + 1].join(",");
+    for (path, body) in [("/adjustendpoints", format!("[{empty}]")), ("/records", format!(r#"{{"create":[{empty}]}}"#))]
+    {
+        let (status, _, words) = stage.ask("POST", path, &body).await;
+        assert!(status == 507 && words.contains("more than 100000 endpoints"), "{status} {words}");
+    }
+    let many: Vec<String> = (0..=MAX_NAMES).map(|number| format!(r#"{{"dnsName":"n{number}.example.net"}}"#)).collect();
+    let (status, _, words) = stage.ask("POST", "/records", &format!(r#"{{"create":[{}]}}"#, many.join(","))).await;
+    assert!(status == 507 && words.contains("no more than 50000 names"), "{status} {words}");
+    let large = routed(a("www.example.net", "192.0.2.1"), "one", "note", &"x".repeat(300_000));
+    assert_eq!(stage.apply(json!({"create": [large]})).await.0, 204);
+    assert!(stage.findings().join("\n").contains("one name can have no more than"), "{:?}", stage.findings());
+    assert_eq!(stage.records().await, json!([]));
+}
+
+#[tokio::test]
+async fn bodies_in_transit_share_one_budget() {
+    let stage = Stage::new().await;
+    let mut request = format!("POST /records HTTP/1.1\r\nContent-Length: {MAX_BODY}\r\n\r\n").into_bytes();
+    request.extend(vec![b' '; MAX_BODY - 1]);
+    let mut answers = Vec::new();
+    for _ in 0..3 {
+        let (mut reader, mut writer) = TcpStream::connect(stage.address).await.expect("a connection").into_split();
+        // The refused connection may be closed before all is sent.
+        let _ = writer.write_all(&request).await;
+        answers.push(Box::pin(async move { (reader.read_u8().await.ok(), writer) }));
+    }
+    futures::future::select_all(answers).await;
+    assert_eq!(stage.report.counts().get(&("apply", "full")).map(|count| *count > 0), Some(true));
 }
 
 #[tokio::test]

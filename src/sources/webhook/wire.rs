@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use mcdns_core::model::{ForeignRrset, Routing};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Value, value::RawValue};
+use serde_json::value::RawValue;
 
 /// The media type of the protocol, exactly as external-dns compares it.
 pub(super) const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
@@ -28,6 +29,43 @@ pub(super) struct Endpoint {
     /// Passed through `/adjustendpoints` but not stored: ownership records contain what matters.
     #[serde(deserialize_with = "nullable", skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) labels: BTreeMap<String, String>,
+    #[serde(deserialize_with = "nullable", skip_serializing_if = "Vec::is_empty")]
+    provider_specific: Vec<Property>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Property {
+    #[serde(deserialize_with = "nullable")]
+    name: String,
+    #[serde(deserialize_with = "nullable")]
+    value: String,
+}
+
+impl Endpoint {
+    /// A stored entry. DNSEndpoints have the same form.
+    pub(super) fn new(rrset: ForeignRrset, routing: Routing) -> Self {
+        Self {
+            dns_name: rrset.owner,
+            targets: rrset.targets,
+            record_type: rrset.record_type,
+            set_identifier: routing.set_identifier,
+            record_ttl: rrset.ttl,
+            labels: BTreeMap::new(),
+            provider_specific: routing.properties.into_iter().map(|(name, value)| Property { name, value }).collect(),
+        }
+    }
+
+    /// The same with these labels.
+    pub(super) fn with_labels(self, labels: BTreeMap<String, String>) -> Self {
+        Self { labels, ..self }
+    }
+
+    /// The set identifier and the properties. Of a repeated property, external-dns reads the first.
+    pub(super) fn routing(&self) -> Routing {
+        let properties = self.provider_specific.iter().rev().map(|one| (one.name.clone(), one.value.clone()));
+        Routing { set_identifier: self.set_identifier.clone(), properties: properties.collect() }
+    }
 }
 
 /// Body of `POST /records`.
@@ -40,17 +78,16 @@ pub(super) struct Changes {
 }
 
 /// A list of endpoints; for an invalid element, the error names its index.
-pub(super) fn endpoints(body: &[u8]) -> Result<Vec<Result<Endpoint, String>>, String> {
+pub(super) fn endpoints(body: &[u8]) -> Result<impl Iterator<Item = Result<Endpoint, String>>, String> {
     let elements: Option<Vec<&RawValue>> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
     let elements = elements.unwrap_or_default().into_iter().filter(|element| element.get() != "null");
-    Ok(elements.map(|element| serde_json::from_str(element.get()).map_err(|error| error.to_string())).collect())
+    Ok(elements.map(|element| serde_json::from_str(element.get()).map_err(|error| error.to_string())))
 }
 
 impl Changes {
     /// Reads a body.
     pub(super) fn read(body: &[u8]) -> Result<Self, String> {
-        let members: serde_json::Map<String, Value> =
-            serde_json::from_slice(body).map_err(|error| error.to_string())?;
+        let members: BTreeMap<String, &RawValue> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         let mut changes = Self::default();
         for (name, value) in members {
             let list = match name.to_ascii_lowercase().as_str() {
@@ -62,7 +99,7 @@ impl Changes {
                 _ => continue,
             };
             let elements: Option<Vec<Option<Endpoint>>> =
-                serde_json::from_value(value).map_err(|error| format!("{name}: {error}"))?;
+                serde_json::from_str(value.get()).map_err(|error| format!("{name}: {error}"))?;
             list.extend(elements.unwrap_or_default().into_iter().flatten());
         }
         Ok(changes)

@@ -119,6 +119,18 @@ impl Program {
         (code, body.to_owned())
     }
 
+    /// Where the webhook listens, as the log says.
+    #[track_caller]
+    pub(crate) fn webhook(&self) -> SocketAddr {
+        eventually("the log says where the webhook is", || {
+            let log = self.log();
+            let line = log.lines().find(|line| line.contains("listening for external-dns"));
+            let after = line.and_then(|line| line.split_once("address="));
+            let address = after.and_then(|(_, rest)| rest.split_whitespace().next());
+            address.and_then(|address| address.trim_matches('"').parse().ok()).ok_or(log)
+        })
+    }
+
     /// What stands on standard output so far.
     pub(crate) fn stdout(&self) -> String {
         so_far(&self.stdout)

@@ -13,7 +13,12 @@ use support::{
 #[track_caller]
 fn publish(webhook: SocketAddr, endpoints: &[&str]) {
     let endpoints: Vec<Endpoint> = endpoints.iter().map(|line| Endpoint::parse(line)).collect();
-    let mut command = Connector::start(&endpoints).command();
+    publish_endpoints(webhook, &endpoints);
+}
+
+#[track_caller]
+fn publish_endpoints(webhook: SocketAddr, endpoints: &[Endpoint]) {
+    let mut command = Connector::start(endpoints).command();
     command.args(["--provider=webhook", "--registry=txt", "--txt-owner-id=theirs"]);
     command.arg(format!("--webhook-provider-url=http://{webhook}"));
     external_dns::finish(&mut command).well();
@@ -53,4 +58,22 @@ fn what_external_dns_publishes_is_kept_in_the_host_and_answered_by_every_replica
     mcdns.kill();
     mcdns.revive();
     mcdns.until_data("mail.example.net", &["192.0.2.3"]);
+}
+
+#[test]
+fn routing_properties_reach_other_replicas_through_the_host() {
+    let world = World::joined(1);
+    let address = free_address();
+    let mcdns = start(&world, address);
+    mcdns.until_ready();
+    until_equal("it writes", &Some(1.0), || mcdns.metric("mcdns_leader", ""));
+    let other = start(&world, free_address());
+    for (blue, green, served) in [("100", "0", "192.0.2.1"), ("0", "100", "192.0.2.2")] {
+        let sets = [
+            Endpoint::parse("www.example.net 60 A 192.0.2.1").one_of("blue", "aws/weight", blue),
+            Endpoint::parse("www.example.net 60 A 192.0.2.2").one_of("green", "aws/weight", green),
+        ];
+        publish_endpoints(address, &sets);
+        other.until_data("www.example.net", &[served]);
+    }
 }
