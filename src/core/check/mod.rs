@@ -2,6 +2,7 @@
 
 mod diagnostic;
 mod finding;
+mod limit;
 mod words;
 
 pub mod delegation;
@@ -10,4 +11,5 @@ pub mod zone;
 
 pub use diagnostic::{Diagnostic, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
+pub use limit::LimitedFindings;
 pub use words::{OneLine, causes, nearest, said, shorten, suggestion};
