@@ -15,6 +15,7 @@
 //! 4.2.1), no RRset that is too large for a message (RFC 1035 section 4.2.2).
 
 mod between;
+mod mistakes;
 mod tree;
 
 use std::{
@@ -23,8 +24,8 @@ use std::{
 };
 
 use crate::{
-    answer::{Entry, MAX_RRSET, Soa, ZonePatch, encoded_record_length},
-    check::{Finding, FindingCode},
+    answer::{Entry, Soa, ZonePatch, encoded_record_length, max_rrset_octets},
+    check::{Finding, FindingCode, LimitedFindings},
     dns::{
         OwnerName, RecordType, Rrset, Serial, display_rdata, folded_rdata,
         master::{Record, Records},
@@ -93,7 +94,7 @@ pub fn apex_of(records: &Records) -> Option<OwnerName> {
 /// Makes the zone at `apex` from `records`; findings are sorted by place. The zone is none if it has no SOA or is
 /// signed.
 pub fn assemble(apex: &OwnerName, records: Records) -> (Option<ZoneContents>, Vec<Finding>) {
-    let mut findings = Vec::new();
+    let mut findings = LimitedFindings::default();
     let signed = find_signed(apex, &records);
     let outside = find_outside(apex, &records, &mut findings);
     let mut tree = Tree::new(apex, &records, |number| !outside.get(number).is_some_and(|&outside| outside));
@@ -130,6 +131,7 @@ pub fn assemble(apex: &OwnerName, records: Records) -> (Option<ZoneContents>, Ve
     }
 
     let refused = signed.is_some();
+    let mut findings: Vec<Finding> = findings.finish();
     findings.extend(signed);
     findings.sort();
     let soa = soa.filter(|_| !refused);
@@ -149,7 +151,7 @@ fn find_signed(apex: &OwnerName, records: &Records) -> Option<Finding> {
 }
 
 /// Marks the records that are not in the zone; empty if all are.
-fn find_outside(apex: &OwnerName, records: &Records, findings: &mut Vec<Finding>) -> Vec<bool> {
+fn find_outside(apex: &OwnerName, records: &Records, findings: &mut LimitedFindings) -> Vec<bool> {
     let mut outside = Vec::new();
     let mut last: Option<(u32, bool)> = None;
     for number in 0..records.len() {
@@ -178,7 +180,7 @@ struct Rules<'a> {
     /// Marks the records that are not served.
     left_out: Vec<bool>,
     soa: Option<Soa>,
-    findings: Vec<Finding>,
+    findings: LimitedFindings,
 }
 
 impl<'a> Rules<'a> {
@@ -280,25 +282,22 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Checks that an RRset fits into a message: the records after the last one that fits are left out.
+    /// Leaves out an RRset that does not fit into a message. A part of it would pass for the whole.
     fn check_size(&mut self, set: &[u32]) {
         let records = self.records;
-        let mut octets = 0;
-        let mut kept = set.iter().copied().filter(|&number| !self.left_out[number as usize]).skip_while(|&number| {
-            octets += encoded_record_length(records.at(number as usize).rdata);
-            octets <= MAX_RRSET
-        });
-        let Some(first) = kept.next() else { return };
-        let beyond: Vec<u32> = std::iter::once(first).chain(kept).collect();
-        let record = records.at(first as usize);
+        let kept = set.iter().filter(|&&number| !self.left_out[number as usize]);
+        let octets: usize = kept.map(|&number| encoded_record_length(records.at(number as usize).rdata)).sum();
+        let first = records.at(set[0] as usize);
+        let limit = max_rrset_octets(first.owner.as_wire());
+        if octets <= limit {
+            return;
+        }
         let message = format!(
-            "{} {} takes more than the {MAX_RRSET} octets that a message has room for; {} of its records are left out",
-            record.owner,
-            record.record_type,
-            beyond.len()
+            "{} {} takes {octets} octets, and a message has room for {limit}; the whole RRset is left out",
+            first.owner, first.record_type
         );
-        self.leave_out(FindingCode::ZoneRdata, first, record, message, "remove records, or divide them among names");
-        for number in beyond {
+        self.leave_out(FindingCode::ZoneRdata, set[0], first, message, "remove records, or divide them among names");
+        for &number in set {
             self.left_out[number as usize] = true;
         }
     }

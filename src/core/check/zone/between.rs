@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Tree, found};
+use super::{Tree, found, mistakes};
 use crate::{
-    check::{Finding, FindingCode},
+    check::{Finding, FindingCode, LimitedFindings},
     dns::{
         NameRef, OwnerName, RecordType,
         master::{Record, Records},
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Takes out the records below a DNAME: their names do not exist (RFC 6672 section 2.4).
-pub(super) fn drop_below_dname(tree: &mut Tree, records: &Records, findings: &mut Vec<Finding>) {
+pub(super) fn drop_below_dname(tree: &mut Tree, records: &Records, findings: &mut LimitedFindings) {
     let mut marks = Vec::new();
     for node in tree.all() {
         let Some(above) = tree.dname_above(node) else { continue };
@@ -33,7 +33,7 @@ pub(super) fn drop_below_dname(tree: &mut Tree, records: &Records, findings: &mu
 }
 
 /// Checks records that break none of the rules for one name.
-pub(super) fn check(apex: &OwnerName, tree: &Tree, records: &Records, findings: &mut Vec<Finding>) {
+pub(super) fn check(apex: &OwnerName, tree: &Tree, records: &Records, findings: &mut LimitedFindings) {
     let zone = Zone { apex, records, tree };
     zone.check_targets(findings);
     zone.check_occluded(findings);
@@ -97,27 +97,35 @@ impl<'r> Zone<'r> {
         self.records.at(number as usize)
     }
 
-    fn check_targets(&self, findings: &mut Vec<Finding>) {
+    fn check_targets(&self, findings: &mut LimitedFindings) {
         for (node, number) in self.all_records() {
             let record_type = self.records.record_type(number as usize);
-            if !matches!(record_type, RecordType::NS | RecordType::MX | RecordType::SRV) {
+            let needs_address = matches!(record_type, RecordType::NS | RecordType::MX | RecordType::SRV);
+            if !needs_address && !matches!(record_type, RecordType::CNAME | RecordType::PTR) {
                 continue;
             }
             let record = self.at(number);
             let Some(target) = rdata_target(record_type, record.rdata) else { continue };
-            // MX and SRV with the root say that there is no service (RFC 7505, RFC 2782).
-            if target.is_root() || !target.is_at_or_below(self.apex) {
-                continue;
-            }
+            let report = |code, what: &str| {
+                found(code, record, format!("{} {record_type} points to {target}, {what}", record.owner))
+            };
+            let is_unknown = self.exact(target.view()).is_none() && self.cut_of(target.view()).is_none();
+            let mistake = is_unknown.then(|| mistakes::in_target(record_type, &target, self.apex)).flatten();
             let delegated = match self.tree.cut_of(node) {
                 None => None,
                 Some(cut) if cut == node && record_type == RecordType::NS => Some(cut),
                 // Below a cut only the delegation itself is ours.
                 Some(_) => continue,
             };
-            if let Some((code, what, help)) = self.judge(target.view(), delegated) {
-                let message = format!("{} {} points to {target}, {what}", record.owner, record.record_type);
-                findings.push(found(code, record, message).help(help));
+            // MX and SRV with the root say that there is no service (RFC 7505, RFC 2782).
+            let is_ours = needs_address && !target.is_root() && target.is_at_or_below(self.apex);
+            match (is_ours.then(|| self.judge(target.view(), delegated)).flatten(), mistake) {
+                (None, None) => {}
+                (Some((code, what, help)), None) => findings.push(report(code, what).help(help)),
+                (verdict, Some(mistake)) => {
+                    let code = verdict.map_or(FindingCode::ZoneTarget, |(code, ..)| code);
+                    findings.push(Finding { help: mistake.help, ..report(code, &mistake.message) });
+                }
             }
         }
     }
@@ -180,7 +188,7 @@ impl<'r> Zone<'r> {
         })
     }
 
-    fn check_occluded(&self, findings: &mut Vec<Finding>) {
+    fn check_occluded(&self, findings: &mut LimitedFindings) {
         if !self.tree.has_cuts() {
             return;
         }

@@ -158,17 +158,39 @@ fn names_that_lose_all_records_take_the_empty_ones_above_with_them() {
 }
 
 #[test]
-fn an_rrset_that_fits_into_no_message_is_cut_and_the_zone_can_be_served() {
-    let text = "x".repeat(250);
-    let lines: Vec<String> = (100..400).map(|number| format!("many TXT {number}{text}\n")).collect();
-    let (zone, findings) = zone(&lines.concat());
-    let zone = zone.expect("a zone");
-    // 266 octets a record, and 65,253 for the RRset: 245 of them.
-    assert_eq!(findings, [format!("zone-rdata {}", 6 + 245)]);
+fn an_rrset_is_loaded_whole_or_not_at_all() {
+    // A message has room for 65,490 octets at this name: 246 records of 266 octets, and one of 54.
+    let lines: Vec<String> = (100..346).map(|number| format!("many TXT {number}{}\n", "x".repeat(250))).collect();
     let many = OwnerName::parse("many.example.com").expect("a name");
-    let (_, entry) = zone.names().find(|(name, _)| *name == many).expect("a name with records");
-    assert_eq!(entry.rrsets[0].data().len(), 245);
-    crate::answer::Snapshot::default().with_zone(&zone).expect("a zone that can be served");
+    for (last, expected, sizes) in [(41, &[][..], &[1, 247][..]), (42, &["zone-rdata 6"], &[1])] {
+        let (zone, findings) = zone(&format!("{}many TXT {}\nmany A 192.0.2.1\n", lines.concat(), "y".repeat(last)));
+        let zone = zone.expect("a zone");
+        assert_eq!(findings, expected);
+        let (_, entry) = zone.names().find(|(name, _)| *name == many).expect("a name with records");
+        assert_eq!(entry.rrsets.iter().map(|rrset| rrset.data().len()).collect::<Vec<_>>(), sizes);
+        crate::answer::Snapshot::default().with_zone(&zone).expect("a zone that can be served");
+    }
+}
+
+#[rstest]
+#[case("example.com", "a CNAME 192.0.2.1", Some("write `A 192.0.2.1` instead of the CNAME"))]
+#[case("example.com", "a CNAME 192.0.2.1.", Some("write `A 192.0.2.1` instead of the CNAME"))]
+#[case("example.com", "a CNAME 2001:db8::1", Some("write `AAAA 2001:db8::1` instead of the CNAME"))]
+#[case("example.com", "a MX 1 192.0.2.1.", Some("point to a host name, and give that name the record `A 192.0.2.1`"))]
+#[case("example.com", "a CNAME www.example.com\n* A 192.0.2.1", Some("did you mean `www.example.com.`?"))]
+#[case("example.com", "a CNAME shop.github.io", Some("did you mean `shop.github.io.`?"))]
+#[case("example.com", "a MX 1 mx.example.net", Some("did you mean `mx.example.net.`?"))]
+#[case("example.com", "a CNAME gw.net\ngw.net A 192.0.2.1", None)]
+#[case("example.com", "a CNAME 192.0.2.1.nip.io.", None)]
+#[case("10.in-addr.arpa", "1.0.0 PTR host.example", Some("did you mean `host.example.`?"))]
+#[case("10.in-addr.arpa", "1.0.0 CNAME 1.0.0.0", None)]
+fn a_mistaken_target_gets_its_correction(#[case] apex: &str, #[case] lines: &str, #[case] help: Option<&str>) {
+    let apex = OwnerName::parse(apex).expect("a name");
+    let text = format!("$TTL 60\n@ SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\n{lines}");
+    let (records, _) = master::read(&text, &"test.zone".into(), &apex, &mut master::refuse_includes);
+    let (_, findings) = assemble(&apex, records);
+    assert!(findings.iter().all(|finding| finding.code == FindingCode::ZoneTarget));
+    assert_eq!(findings.iter().filter_map(|finding| finding.help.as_deref()).collect::<Vec<_>>(), help.as_slice());
 }
 
 #[test]

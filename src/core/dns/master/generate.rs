@@ -98,6 +98,9 @@ fn write_number(out: &mut String, value: u64, form: &Form) {
             let digits = if form.base == 'n' { format!("{value:0count$x}") } else { format!("{value:0count$X}") };
             let digits: Vec<String> = digits.chars().rev().map(String::from).collect();
             out.push_str(&digits.join("."));
+            if digits.len() * 2 <= width {
+                out.push('.');
+            }
             Ok(())
         }
         _ => write!(out, "{value:0width$}"),
@@ -130,6 +133,7 @@ mod tests {
         assert_eq!(expanded("${0,4,x}", 255).as_deref(), Ok("00ff"));
         assert_eq!(expanded("${0,0,o}", 8).as_deref(), Ok("10"));
         assert_eq!(expanded("${0,7,n}", 0x12a).as_deref(), Ok("a.2.1.0"));
+        assert_eq!(expanded("${0,4,n}x", 0x12).as_deref(), Ok("2.1.x"));
         assert_eq!(expanded(r"a\$b$$c\\$", 5).as_deref(), Ok(r"a\$b\$c\\5"));
         for wrong in ["${", "${}", "${0,0,z}", "${-8}", "${0,0,d,1}", "${0,256}"] {
             assert!(expanded(wrong, 7).is_err(), "{wrong}");

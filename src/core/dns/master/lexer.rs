@@ -69,6 +69,11 @@ impl<'a> Word<'a> {
         self.place
     }
 
+    /// `@` in the place of this word.
+    pub(super) fn as_origin(&self) -> Self {
+        Self { text: "@", ..*self }
+    }
+
     /// The word as record data takes it. `"\#"` in quotes is the string `#`, and must not look like the mark
     /// of RFC 3597.
     pub(super) fn field(&self) -> &'a str {
@@ -215,14 +220,18 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Moves past the line in which `depth` parentheses are closed; does not move if they never are.
+    /// Moves past the line in which `depth` parentheses are closed; restarts if they never are.
     fn skip_group(&mut self, mut depth: u32) {
         let (at, line, line_start) = (self.at, self.line, self.line_start);
         let octets = self.text.as_bytes();
         while depth > 0 {
             match octets.get(self.at) {
                 None => {
-                    (self.at, self.line, self.line_start) = (at, line, line_start);
+                    self.restarts += 1;
+                    if self.restarts <= MAX_RESTARTS {
+                        (self.at, self.line, self.line_start) = (at, line, line_start);
+                    }
+                    self.at = self.at.min(octets.len());
                     return;
                 }
                 Some(b'\n') => self.next_line(),

@@ -14,8 +14,10 @@
 //!   `\#` data of any type (RFC 3597). Class and TTL may stand in either order; the only class is IN.
 //! * Line ends may be LF or CRLF, the last one may be missing, and a byte order mark is passed over.
 
+mod directives;
 mod generate;
 mod lexer;
+mod mistakes;
 mod reader;
 mod records;
 mod writer;
@@ -23,7 +25,7 @@ mod writer;
 use std::sync::Arc;
 
 pub use self::{
-    reader::{Included, read},
+    reader::{Included, read, stated_apex},
     records::{Record, Records},
     writer::{write, write_record},
 };
@@ -34,19 +36,34 @@ pub fn refuse_includes(name: &str, _from: &Arc<str>) -> Result<Included, String>
     Err(format!("`{name}` is not included here"))
 }
 
-/// The origin according to a file name: `example.com.zone`, `example.com.db`, `db.example.com`, `example.com`, each with or
-/// without `.signed` at the end. `None` if the name does not say, like `internal` and `db.192.168.1`.
+/// The origin according to a file name: `example.com`, `db.example.com`, or either with endings such as `.zone`, `.db`
+/// and `.dns`. `None` if the name does not say, like `internal` and `db.192.168.1`.
 pub fn origin_of_file(path: &str) -> Option<OwnerName> {
-    let file = path.rsplit('/').next().unwrap_or(path);
-    let file = file.strip_suffix(".signed").unwrap_or(file);
+    const ENDINGS: [&str; 4] = ["zone", "db", "txt", "hosts"];
+    /// These could also end the name of a private zone, such as `corp.dns`.
+    const DOUBTFUL: [&str; 8] = ["dns", "bind", "zonefile", "conf", "bak", "old", "orig", "tmp"];
+    let file = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
+    let file = file.strip_suffix(".signed").unwrap_or(&file);
     let file = file.strip_prefix("db.").unwrap_or(file);
-    let stem = [".zone", ".db", ".txt", ".hosts"].iter().find_map(|ending| file.strip_suffix(ending)).unwrap_or(file);
+    let mut stem = file;
+    while let Some((rest, ending)) = stem.rsplit_once('.') {
+        let (is_ending, leaves_name) = (ENDINGS.contains(&ending), rest.contains('.'));
+        if !(is_ending && stem == file || leaves_name && (is_ending || DOUBTFUL.contains(&ending))) {
+            break;
+        }
+        stem = rest;
+        if matches!(ending, "zone" | "db") {
+            break;
+        }
+    }
     // No top-level domain is a number, and a stem without a dot is more often a word ("zone", "internal") than one.
     let (_, last) = stem.trim_end_matches('.').rsplit_once('.')?;
     if last.bytes().all(|octet| octet.is_ascii_digit()) {
         return None;
     }
-    OwnerName::parse_host(stem, false).ok()
+    // Active Directory has the zone `_msdcs.example.com`.
+    OwnerName::parse_host(stem.trim_start_matches('_'), false).ok()?;
+    stem.parse().ok()
 }
 
 /// The words of one record's data, without the quotes around them; the form that

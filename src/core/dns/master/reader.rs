@@ -4,20 +4,21 @@ use std::sync::Arc;
 
 use super::{
     Record, Records,
-    generate::{expand, range},
+    directives::Budget,
     lexer::{Lexer, LexerError, Place, Word},
+    mistakes::{is_ageing_mark, unknown_type},
     records::TooMany,
 };
 use crate::{
-    check::{Finding, FindingCode},
+    check::{Finding, FindingCode, LimitedFindings, said},
     dns::{
         NameRef, OwnerName, RecordType, Ttl,
         rdata::{NameBuffer, period, read_into},
     },
 };
 
-/// How deep files may include each other.
-const MAX_DEPTH: usize = 16;
+/// Messages longer than this quote an oversized word, and are cut.
+const MAX_MESSAGE: usize = 600;
 /// Largest TTL (RFC 2181 section 8).
 const MAX_TTL: u64 = 2_147_483_647;
 
@@ -37,53 +38,64 @@ type Loader<'a> = dyn FnMut(&str, &Arc<str>) -> Result<Included, String> + 'a;
 ///
 /// `include` opens what `$INCLUDE` names ([`refuse_includes`](super::refuse_includes) opens nothing). Records
 /// come in the order of the text, findings too; a record with a finding of severity error is not among the
-/// records.
+/// records. If `$INCLUDE` and `$GENERATE` exceed their limits, there are no records and one finding.
 pub fn read(text: &str, file: &Arc<str>, origin: &OwnerName, include: &mut Loader<'_>) -> (Records, Vec<Finding>) {
-    let mut reader = Reader {
-        records: Records::default(),
-        findings: Vec::new(),
-        default_ttl: None,
-        last_ttl: None,
-        soa_minimum: None,
-        files: vec![file.clone()],
-        rdata: Vec::with_capacity(512),
-        include,
-    };
-    reader.read_file(text, origin.clone());
-    (reader.records, reader.findings)
+    let mut reader = Reader::new(file, origin, include);
+    reader.read_file(text, origin.clone(), Owner::None);
+    match reader.refusal {
+        Some(finding) => (Records::default(), vec![finding]),
+        None => (reader.records, reader.findings.finish()),
+    }
+}
+
+/// The apex, if the text states it: the owner of the first SOA, unless that depends on the origin given to [`read`].
+pub fn stated_apex(text: &str, file: &Arc<str>, include: &mut Loader<'_>) -> Option<OwnerName> {
+    let unknown = OwnerName::root().child(b"\0").ok()?;
+    let mut reader = Reader { stops_at_soa: true, ..Reader::new(file, &unknown, include) };
+    reader.read_file(text, unknown.clone(), Owner::None);
+    let soa = reader.records.iter().next_back().filter(|_| reader.has_soa)?;
+    Some(OwnerName::from(soa.owner)).filter(|apex| !apex.is_at_or_below(&unknown))
 }
 
 /// State that all files share.
-struct Reader<'r, 'i> {
+pub(super) struct Reader<'r, 'i> {
     records: Records,
-    findings: Vec<Finding>,
-    /// `$TTL`.
-    default_ttl: Option<Ttl>,
+    pub(super) findings: LimitedFindings,
+    /// `$TTL`, or the last field of an SOA that had no TTL.
+    pub(super) default_ttl: Option<Ttl>,
     /// Last TTL that was written.
     last_ttl: Option<Ttl>,
-    /// Last field of the SOA, used if no other TTL was given.
-    soa_minimum: Option<Ttl>,
+    /// The owner of the first SOA, and the initial origin until then; without a final dot.
+    pub(super) zone: String,
+    pub(super) has_soa: bool,
+    stops_at_soa: bool,
     /// The file being read, and the files that included it before it.
-    files: Vec<Arc<str>>,
+    pub(super) files: Vec<Arc<str>>,
+    pub(super) budget: Budget,
+    /// Why the whole text is refused.
+    pub(super) refusal: Option<Finding>,
     /// Reused for the data of every record.
     rdata: Vec<u8>,
-    include: &'r mut Loader<'i>,
+    pub(super) include: &'r mut Loader<'i>,
 }
 
 /// State of one file.
-struct Scope<'a> {
-    file: Arc<str>,
-    origin: OwnerName,
-    owner: Owner,
+pub(super) struct Scope<'a> {
+    pub(super) file: Arc<str>,
+    pub(super) origin: OwnerName,
+    pub(super) owner: Owner,
     /// Line and column to report for everything in lines that a directive generated.
-    made_at: Option<(u32, u32)>,
+    pub(super) made_at: Option<(u32, u32)>,
+    /// True for generated lines after the first, whose warnings would be the same.
+    pub(super) is_repetition: bool,
     /// Reused for the fields of every record.
-    fields: Vec<&'a str>,
+    pub(super) fields: Vec<&'a str>,
 }
 
 /// Owner of a line that starts with blanks.
 #[expect(clippy::large_enum_variant, reason = "there is one, and it is never moved far")]
-enum Owner {
+#[derive(Clone)]
+pub(super) enum Owner {
     /// No record was read yet.
     None,
     /// The last owner name could not be read.
@@ -100,13 +112,34 @@ struct Head {
     data_at: usize,
 }
 
-impl Reader<'_, '_> {
-    fn read_file(&mut self, text: &str, origin: OwnerName) {
+impl<'r, 'i> Reader<'r, 'i> {
+    fn new(file: &Arc<str>, origin: &OwnerName, include: &'r mut Loader<'i>) -> Self {
+        Self {
+            records: Records::default(),
+            findings: LimitedFindings::default(),
+            default_ttl: None,
+            last_ttl: None,
+            zone: origin.to_string(),
+            has_soa: false,
+            stops_at_soa: false,
+            files: vec![file.clone()],
+            budget: Budget::default(),
+            refusal: None,
+            rdata: Vec::with_capacity(512),
+            include,
+        }
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.refusal.is_some() || self.stops_at_soa && self.has_soa
+    }
+
+    pub(super) fn read_file(&mut self, text: &str, origin: OwnerName, owner: Owner) {
         let Some(file) = self.files.last().cloned() else { return };
-        let mut scope = Scope { file, origin, owner: Owner::None, made_at: None, fields: Vec::new() };
+        let mut scope = Scope { file, origin, owner, made_at: None, is_repetition: false, fields: Vec::new() };
         let mut lexer = Lexer::new(text);
         let mut words = Vec::new();
-        loop {
+        while !self.is_stopped() {
             match lexer.next_record(&mut words) {
                 Ok(None) => return,
                 Ok(Some(blank)) => {
@@ -131,7 +164,12 @@ impl Reader<'_, '_> {
     }
 
     /// Findings are boxed to keep the path of a good record fast.
-    fn record<'a>(&mut self, words: &[Word<'a>], blank: bool, scope: &mut Scope<'a>) -> Result<(), Box<Finding>> {
+    pub(super) fn record<'a>(
+        &mut self,
+        words: &[Word<'a>],
+        blank: bool,
+        scope: &mut Scope<'a>,
+    ) -> Result<(), Box<Finding>> {
         let first = words[0];
         if blank {
             let message = match &scope.owner {
@@ -159,12 +197,19 @@ impl Reader<'_, '_> {
             finding.help = error.suggestion().map(str::to_owned);
             return Err(finding.into());
         }
-        if head.record_type == RecordType::SOA && self.soa_minimum.is_none() {
-            let minimum = self.rdata.last_chunk().map(|octets| u32::from_be_bytes(*octets));
-            // RFC 2181 section 8: a set sign bit makes it 0; no TTL comes from that.
-            self.soa_minimum = minimum.filter(|&minimum| u64::from(minimum) <= MAX_TTL);
+        let is_soa = head.record_type == RecordType::SOA;
+        if is_soa && !blank && self.means_apex(&first, scope) {
+            scope.owner = Owner::Known(scope.name_buffer(&first.as_origin())?);
+        } else if !blank {
+            self.check_name(&first, scope);
         }
-        let ttl = head.ttl.or(self.default_ttl).or(self.last_ttl).or(self.soa_minimum).ok_or_else(|| {
+        self.check_data(head.record_type, &words[head.data_at..], scope);
+        if is_soa && self.default_ttl.or(self.last_ttl).is_none() {
+            // As in BIND, this acts like `$TTL`. RFC 2181 section 8: a set sign bit makes it 0; no TTL comes from that.
+            let minimum = self.rdata.last_chunk().map(|octets| u32::from_be_bytes(*octets));
+            self.default_ttl = minimum.filter(|&minimum| u64::from(minimum) <= MAX_TTL);
+        }
+        let ttl = head.ttl.or(self.default_ttl).or(self.last_ttl).ok_or_else(|| {
             scope
                 .finding(
                     FindingCode::ZoneSyntax,
@@ -177,6 +222,9 @@ impl Reader<'_, '_> {
         // Seen to above.
         let Owner::Known(owner) = &scope.owner else { return Ok(()) };
         let (owner, rdata) = (NameRef::from_normal_wire(owner.as_wire()), self.rdata.as_slice());
+        if is_soa && !self.has_soa {
+            (self.has_soa, self.zone) = (true, owner.to_string());
+        }
         let record = Record { owner, ttl, record_type: head.record_type, rdata, line, column, file: &scope.file };
         self.records.push(record).map_err(|TooMany| {
             let message = "the zone has more than 4 GiB of names and data";
@@ -207,11 +255,12 @@ impl Reader<'_, '_> {
                 class = true;
                 continue;
             }
+            if is_ageing_mark(word.text) {
+                continue;
+            }
             let record_type: RecordType = word.text.parse().map_err(|_| {
-                let message = format!("`{}` is not an RR type", word.text);
-                scope.finding(FindingCode::ZoneSyntax, word.place(), message).help(
-                    "a record is written `[owner] [TTL] [IN] type data`; a line that starts with a blank has no owner",
-                )
+                let (message, help) = unknown_type(word.text, words[0].text);
+                scope.finding(FindingCode::ZoneSyntax, word.place(), message).help(help)
             })?;
             if record_type.is_meta() {
                 let message = format!("{record_type} belongs in messages, not in zones");
@@ -228,129 +277,21 @@ impl Reader<'_, '_> {
             .help("a record is written `[owner] [TTL] [IN] type data`")
             .into())
     }
-
-    fn directive<'a>(&mut self, words: &[Word<'a>], scope: &mut Scope<'a>) -> Result<(), Box<Finding>> {
-        let (name, arguments) = (words[0], &words[1..]);
-        let form = |form: &str| {
-            let finding =
-                scope.finding(FindingCode::ZoneSyntax, name.place(), format!("{} is not complete", name.text));
-            Box::new(finding.help(format!("write `{form}`")))
-        };
-        match name.text.to_ascii_uppercase().as_str() {
-            "$ORIGIN" => {
-                let [origin, rest @ ..] = arguments else { return Err(form("$ORIGIN example.com.")) };
-                scope.nothing_more(rest)?;
-                scope.origin = scope.name(origin)?;
-            }
-            "$TTL" => {
-                let [ttl, rest @ ..] = arguments else { return Err(form("$TTL 3600")) };
-                scope.nothing_more(rest)?;
-                let seconds = period(ttl.text).ok_or_else(|| {
-                    scope
-                        .finding(FindingCode::ZoneSyntax, ttl.place(), format!("`{}` is not a valid TTL", ttl.text))
-                        .help("write seconds, or numbers with w, d, h, m and s: `1h30m`")
-                })?;
-                self.default_ttl = Some(scope.ttl(ttl, seconds)?);
-            }
-            "$INCLUDE" => {
-                let [path, rest @ ..] = arguments else { return Err(form("$INCLUDE file [origin]")) };
-                let origin = match rest {
-                    [] => scope.origin.clone(),
-                    [origin, rest @ ..] => {
-                        scope.nothing_more(rest)?;
-                        scope.name(origin)?
-                    }
-                };
-                self.include(path, origin, scope)?;
-            }
-            "$GENERATE" => self.generate(name, arguments, scope)?,
-            _ => {
-                let finding = scope.finding(
-                    FindingCode::ZoneSyntax,
-                    name.place(),
-                    format!("`{}` is not a known directive", name.text),
-                );
-                return Err(finding.help("the directives are $ORIGIN, $TTL, $INCLUDE and $GENERATE").into());
-            }
-        }
-        Ok(())
-    }
-
-    /// The origin and last owner name of an included file do not affect the including one (RFC 1035 section 5.1).
-    fn include(&mut self, path: &Word<'_>, origin: OwnerName, scope: &Scope<'_>) -> Result<(), Box<Finding>> {
-        if self.files.len() >= MAX_DEPTH {
-            let message = format!("files include each other more than {MAX_DEPTH} deep");
-            return Err(scope.finding(FindingCode::ZoneSyntax, path.place(), message).into());
-        }
-        let included = (self.include)(path.text, &scope.file).map_err(|reason| {
-            scope.finding(
-                FindingCode::Unreadable,
-                path.place(),
-                format!("`{}` cannot be included: {reason}", path.text),
-            )
-        })?;
-        if self.files.contains(&included.file) {
-            let message = format!("`{}` includes itself", included.file);
-            return Err(scope.finding(FindingCode::ZoneSyntax, path.place(), message).into());
-        }
-        self.files.push(included.file);
-        self.read_file(&included.text, origin);
-        self.files.pop();
-        Ok(())
-    }
-
-    fn generate(&mut self, name: Word<'_>, arguments: &[Word<'_>], scope: &mut Scope<'_>) -> Result<(), Box<Finding>> {
-        const FORM: &str = "write `$GENERATE 1-10 host-$ A 192.0.2.$`; see BIND's manual for `${offset,width,base}`";
-        let finding =
-            |place, message: String| Box::new(scope.finding(FindingCode::ZoneSyntax, place, message).help(FORM));
-        let [numbers, template @ ..] = arguments else {
-            return Err(finding(name.place(), "$GENERATE has no range".to_owned()));
-        };
-        let range = range(numbers.text).map_err(|message| finding(numbers.place(), message))?;
-        let data_at = template.iter().skip(1).position(|word| !is_class(word.text) && period(word.text).is_none());
-        let data_at = data_at.map_or(template.len(), |at| at + 2);
-        let made_at = scope.position(name.place());
-        let step = usize::try_from(range.step).unwrap_or(usize::MAX);
-        for value in (range.start..=range.stop).step_by(step) {
-            let mut line = String::new();
-            for (index, word) in template.iter().enumerate() {
-                // Data of several words may be written as one in quotes, as BIND wants it.
-                let keep_quotes = word.quoted && !(index == data_at && template.len() == data_at + 1);
-                line.push_str(if keep_quotes { "\"" } else { "" });
-                expand(word.text, value, &mut line).map_err(|message| finding(word.place(), message))?;
-                line.push_str(if keep_quotes { "\" " } else { " " });
-            }
-            let mut made = Scope {
-                file: scope.file.clone(),
-                origin: scope.origin.clone(),
-                owner: Owner::None,
-                made_at: Some(made_at),
-                fields: Vec::new(),
-            };
-            let mut words = Vec::new();
-            let cut = Lexer::new(&line).next_record(&mut words);
-            cut.map_err(|error| unlexed(&error, &made))?;
-            if words.is_empty() {
-                return Err(finding(name.place(), "$GENERATE has no owner name".to_owned()));
-            }
-            // Only the first wrong record of a directive is reported.
-            self.record(&words, false, &mut made).map_err(|finding| Box::new(finding.help(FORM)))?;
-        }
-        Ok(())
-    }
 }
 
 impl Scope<'_> {
-    fn position(&self, place: Place<'_>) -> (u32, u32) {
+    pub(super) fn position(&self, place: Place<'_>) -> (u32, u32) {
         self.made_at.unwrap_or_else(|| (place.line, place.column()))
     }
 
-    fn finding(&self, code: FindingCode, place: Place<'_>, message: impl Into<String>) -> Finding {
+    pub(super) fn finding(&self, code: FindingCode, place: Place<'_>, message: impl Into<String>) -> Finding {
         let (line, column) = self.position(place);
-        Finding::new(code, message).at(&self.file, line, column)
+        let message: String = message.into();
+        Finding::new(code, if message.len() > MAX_MESSAGE { said(&message) } else { message })
+            .at(&self.file, line, column)
     }
 
-    fn name(&self, word: &Word<'_>) -> Result<OwnerName, Box<Finding>> {
+    pub(super) fn name(&self, word: &Word<'_>) -> Result<OwnerName, Box<Finding>> {
         Ok(NameRef::from_normal_wire(self.name_buffer(word)?.as_wire()).into())
     }
 
@@ -361,7 +302,7 @@ impl Scope<'_> {
         })
     }
 
-    fn ttl(&self, word: &Word<'_>, seconds: u64) -> Result<Ttl, Box<Finding>> {
+    pub(super) fn ttl(&self, word: &Word<'_>, seconds: u64) -> Result<Ttl, Box<Finding>> {
         let ttl = u32::try_from(seconds).ok().filter(|_| seconds <= MAX_TTL);
         ttl.ok_or_else(|| {
             let message = format!("the TTL `{}` is above {MAX_TTL}", word.text);
@@ -370,7 +311,7 @@ impl Scope<'_> {
         })
     }
 
-    fn nothing_more(&self, words: &[Word<'_>]) -> Result<(), Box<Finding>> {
+    pub(super) fn nothing_more(&self, words: &[Word<'_>]) -> Result<(), Box<Finding>> {
         let Some(word) = words.first() else { return Ok(()) };
         let message = format!("`{}` is more than the directive takes", word.text);
         Err(self.finding(FindingCode::ZoneSyntax, word.place(), message).help("start a comment with `;`").into())
@@ -387,6 +328,6 @@ fn is_internet(class: &str) -> bool {
     class.eq_ignore_ascii_case("IN") || class.eq_ignore_ascii_case("CLASS1")
 }
 
-fn unlexed(error: &LexerError<'_>, scope: &Scope<'_>) -> Finding {
+pub(super) fn unlexed(error: &LexerError<'_>, scope: &Scope<'_>) -> Finding {
     scope.finding(FindingCode::ZoneSyntax, error.place, error.message).help(error.help)
 }

@@ -11,7 +11,7 @@ pub struct Records {
     /// Owner names (one for records in a row that share it) and data.
     octets: Vec<u8>,
     heads: Vec<Head>,
-    /// Files in the order in which they were first named; few.
+    /// The file of each run of records; at most two runs for each `$INCLUDE`.
     files: Vec<Arc<str>>,
 }
 
@@ -102,11 +102,10 @@ impl Records {
     }
 
     pub(super) fn push(&mut self, record: Record<'_>) -> Result<(), TooMany> {
-        let known = self.files.iter().rposition(|file| Arc::ptr_eq(file, record.file));
-        let file = known.unwrap_or_else(|| {
+        if !self.files.last().is_some_and(|file| Arc::ptr_eq(file, record.file)) {
             self.files.push(Arc::clone(record.file));
-            self.files.len() - 1
-        });
+        }
+        let file = self.files.len() - 1;
         let (owner, owner_length) = match self.heads.last() {
             Some(last) if self.owner(last) == record.owner => (last.owner, last.owner_length),
             _ => {

@@ -75,6 +75,14 @@ fn tell(finding: &Finding) -> String {
     "a.example.com. 60 SVCB 1 . alpn=\"h2,h3\""
 )]
 #[case::generated_text("$GENERATE 1-1 a TXT k=\"v w\"", "a.example.com. 60 TXT \"k=\" \"v w\"")]
+#[case::ageing_mark_of_windows("a [AGE:3700000] 1200 A 192.0.2.1", "a.example.com. 1200 A 192.0.2.1")]
+#[case::date_of_a_dump("$DATE 20200101000000\na A 192.0.2.1", "a.example.com. 60 A 192.0.2.1")]
+#[case::escaped_utf_8(r"b\195\188 TXT ü", r#"b\195\188.example.com. 60 TXT "\195\188""#)]
+#[case::dns_sd_instance(
+    "_ipp._tcp PTR Bü._ipp._tcp",
+    r"_ipp._tcp.example.com. 60 PTR B\195\188._ipp._tcp.example.com."
+)]
+#[case::dns_sd_origin("$ORIGIN _ipp._tcp\nbü TXT a", r#"b\195\188._ipp._tcp.example.com. 60 TXT "a""#)]
 #[case::service_parameters("a HTTPS 1 . alpn=\"h2,h3\"", "a.example.com. 60 HTTPS 1 . alpn=\"h2,h3\"")]
 fn records_are_read_as_rfc_1035_writes_them(#[case] line: &str, #[case] record: &str) {
     assert_eq!(records(&format!("{HEAD}{line}")), [record]);
@@ -96,16 +104,22 @@ fn a_line_that_starts_with_a_blank_has_the_owner_above() {
 }
 
 #[test]
-fn a_missing_ttl_comes_from_the_directive_then_from_the_last_one_then_from_the_soa() {
+fn a_missing_ttl_is_chosen_as_in_bind() {
     let soa = "@ SOA ns1 hostmaster 1 2 3 4 77\n";
     let ttls = |text: &str| read_with(text, &BTreeMap::new()).0.iter().map(|record| record.ttl).collect::<Vec<_>>();
-    assert_eq!(ttls(&format!("{soa}a A 192.0.2.1\na 5 A 192.0.2.1\na A 192.0.2.1\n")), [77, 77, 5, 5]);
+    assert_eq!(ttls(&format!("{soa}a A 192.0.2.1\na 5 A 192.0.2.1\na A 192.0.2.1\n")), [77, 77, 5, 77]);
+    assert_eq!(ttls("@ 9 SOA a b 1 2 3 4 77\na A 192.0.2.1\na 5 A 192.0.2.1\na A 192.0.2.1\n"), [9, 9, 5, 5]);
     assert_eq!(ttls(&format!("$TTL 9\n{soa}a 5 A 192.0.2.1\na A 192.0.2.1\n$TTL 1m\na A 192.0.2.1")), [9, 5, 9, 60]);
     assert_eq!(findings("a A 192.0.2.1"), ["zone-syntax 1:1 the record has no TTL, and nothing before it gives one"]);
 }
 
 #[rstest]
 #[case("a AAA 192.0.2.1", "zone-syntax 2:3 `AAA` is not an RR type")]
+#[case(
+    "a 60 AWS ALIAS A lb.example.net. Z0 false",
+    "zone-syntax 2:6 `AWS` is not an RR type: `AWS ALIAS` is Route 53's own kind of record"
+)]
+#[case("@ WINS L2 C900 ( 192.0.2.1 )", "zone-syntax 2:3 `WINS` is not an RR type: it is a setting of Windows DNS")]
 #[case("a", "zone-syntax 2:1 the record ends before its type")]
 #[case("a 5 IN", "zone-syntax 2:5 the record ends before its type")]
 #[case("a 5 5 A 192.0.2.1", "zone-syntax 2:5 `5` is not an RR type")]
@@ -221,6 +235,7 @@ fn many_parentheses_that_are_never_closed_cost_bounded_time() {
     let (records, findings) = read_with(&text, &BTreeMap::new());
     assert!(records.is_empty());
     assert_eq!(findings.len(), 101);
+    assert_eq!(read_with(&"( \"\n".repeat(10_000), &BTreeMap::new()).1.len(), 101);
 }
 
 #[test]
@@ -231,10 +246,75 @@ fn the_name_of_a_file_tells_its_origin() {
     {
         assert_eq!(origin(path).as_deref(), Some("example.com"), "{path}");
     }
+    for path in ["example.com.dns", "EXAMPLE.COM.DNS", "example.com.zone.txt", "db.example.com.bak"] {
+        assert_eq!(origin(path).as_deref(), Some("example.com"), "{path}");
+    }
+    for path in ["corp.dns", "_msdcs.example.com"] {
+        assert_eq!(origin(path).as_deref(), Some(path));
+    }
     assert_eq!(origin("2.0.192.in-addr.arpa.db").as_deref(), Some("2.0.192.in-addr.arpa"));
     for path in ["internal.zone", "internal", "db.192", "db.127", "db.192.168.1", "192.0.2.1", ".", ""] {
         assert_eq!(origin(path), None, "{path}");
     }
+}
+
+#[rstest]
+#[case("example.com SOA a. b. 1 2 3 4 5", "example.com. 60 SOA a. b. 1 2 3 4 5", "write `example.com.`")]
+#[case("$ORIGIN example.com\na TXT b", "a.example.com. 60 TXT \"b\"", "write `example.com.`")]
+#[case("a.Example.com TXT b", "a.example.com.example.com. 60 TXT \"b\"", "write `a.Example.com.`")]
+#[case("$ORIGIN a.example.com\n@ TXT b", "a.example.com.example.com. 60 TXT \"b\"", "write `a.example.com.`")]
+#[case("$GENERATE 1-9 $.example.com TXT b", "1.example.com.example.com. 60 TXT \"b\"", "write `1.example.com.`")]
+#[case(
+    "@ SOA example.com b. 1 2 3 4 5",
+    "example.com. 60 SOA example.com.example.com. b. 1 2 3 4 5",
+    "write `example.com.`"
+)]
+#[case("_a.Bücher TXT b", "_a.xn--bcher-kva.example.com. 60 TXT \"b\"", "write `_a.xn--bcher-kva`")]
+#[case("a MX 1 bücher.example.", "a.example.com. 60 MX 1 xn--bcher-kva.example.", "write `xn--bcher-kva.example.`")]
+#[case("#old TXT b", "#old.example.com. 60 TXT \"b\"", "start a comment with `;`")]
+fn a_doubtful_name_gets_one_warning(#[case] lines: &str, #[case] record: &str, #[case] help: &str) {
+    let (records, findings) = read_with(&format!("{HEAD}{lines}"), &BTreeMap::new());
+    assert_eq!(show(records.at(0)), record);
+    let findings: Vec<_> = findings.iter().map(|finding| (finding.severity, finding.help.as_deref())).collect();
+    assert_eq!(findings, [(crate::check::Severity::Warning, Some(help))]);
+}
+
+#[test]
+fn an_included_file_starts_with_the_owner_before_it() {
+    let (records, findings) = read_with("a 5 TXT x\n$INCLUDE more", &BTreeMap::from([("more", " TXT y")]));
+    assert_eq!((show(records.at(1)).as_str(), findings.len()), ("a.example.com. 5 TXT \"y\"", 0));
+}
+
+#[test]
+fn expansion_past_a_limit_refuses_the_whole_text() {
+    let blank_lines = "\n".repeat(1 << 17);
+    let comment = format!(";{}", "x".repeat(8 << 20));
+    let hundred = "$INCLUDE empty\n".repeat(100);
+    let files = BTreeMap::from([("lines", &*blank_lines), ("long", &comment), ("hundred", &hundred), ("empty", "")]);
+    let generate = "$GENERATE 1-1 a TXT b\n";
+    for (text, expected) in [
+        ("$INCLUDE hundred\n".repeat(100), "files are included more than 10000 times"),
+        ("$INCLUDE lines\n".repeat(9) + generate, "add more than 1048576 lines"),
+        ("$INCLUDE long\n".repeat(9), "add more than 64 MiB"),
+    ] {
+        let (records, findings) = read_with(&format!("a 5 TXT b\n{text}"), &files);
+        assert!(records.is_empty(), "{expected}");
+        assert!(matches!(&findings[..], [only] if only.message.contains(expected)), "{findings:?}");
+    }
+    let (records, findings) = read_with(&format!("{HEAD}{}{generate}", "$INCLUDE lines\n".repeat(8)), &files);
+    assert_eq!((records.len(), findings.len()), (1, 0), "below the limit");
+}
+
+#[test]
+fn only_an_absolute_soa_owner_states_the_apex() {
+    let apex = |head: &str| {
+        let text = format!("{head} 5 SOA a b 1 2 3 4 5\nlater. 5 SOA a b 1 2 3 4 5\n");
+        stated_apex(&text, &"file".into(), &mut refuse_includes).map(|apex| apex.fqdn())
+    };
+    assert_eq!(apex("example.com.").as_deref(), Some("example.com."));
+    assert_eq!(apex("$ORIGIN .\nexample.com").as_deref(), Some("example.com."));
+    assert_eq!(apex(".").as_deref(), Some("."));
+    assert_eq!((apex("@"), apex("example.com")), (None, None));
 }
 
 proptest::proptest! {

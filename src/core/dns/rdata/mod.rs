@@ -37,7 +37,7 @@ use thiserror::Error;
 pub use self::read::parse_txt;
 pub(crate) use self::{
     read::read_into,
-    text::{NameBuffer, number, period},
+    text::{NameBuffer, number, period, with_punycode},
 };
 use super::{NameError, OwnerName, RecordType};
 

@@ -1,8 +1,8 @@
 //! Reads and writes scalars of presentation format: numbers, periods, dates, strings with escapes, names.
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
 
-use crate::dns::{MAX_NAME, NameError, OwnerName};
+use crate::dns::{MAX_NAME, NameError, OwnerName, to_ascii};
 
 /// Seconds in a day.
 const DAY: u64 = 86_400;
@@ -134,7 +134,27 @@ pub(super) fn write_quoted(out: &mut impl fmt::Write, octets: &[u8]) -> fmt::Res
     out.write_char('"')
 }
 
+/// Converts the Unicode labels of a name in a master file to punycode; `None` if that changes nothing.
+///
+/// A name with escapes stays as it is. So do the labels before `_tcp` or `_udp`: DNS-SD instance names are UTF-8 on the
+/// wire (RFC 6763 section 4.1.3).
+pub(crate) fn with_punycode(text: &str, origin: &OwnerName) -> Option<String> {
+    let is_protocol = |label: &[u8]| label.eq_ignore_ascii_case(b"_tcp") || label.eq_ignore_ascii_case(b"_udp");
+    if text.is_ascii() || text.contains('\\') || text.len() > 4 * MAX_NAME {
+        return None;
+    }
+    if !text.ends_with('.') && origin.labels().any(is_protocol) {
+        return None;
+    }
+    let labels: Vec<&str> = text.split('.').collect();
+    let domain = labels.iter().rposition(|label| is_protocol(label.as_bytes())).unwrap_or(0);
+    let convert = |(at, &label)| if at < domain { Cow::Borrowed(label) } else { to_ascii(label) };
+    let converted = labels.iter().enumerate().map(convert).collect::<Vec<_>>().join(".");
+    (converted != text).then_some(converted)
+}
+
 /// A name in wire format, built in place so that reading one allocates nothing.
+#[derive(Clone)]
 pub(crate) struct NameBuffer {
     octets: [u8; MAX_NAME + 1],
     length: usize,
@@ -166,7 +186,8 @@ impl NameBuffer {
         }
         let mut label_at = 0;
         name.extend(&[0])?;
-        let mut rest = text.as_bytes();
+        let converted = with_punycode(text, origin);
+        let mut rest = converted.as_deref().unwrap_or(text).as_bytes();
         while let Some((&octet, behind)) = rest.split_first() {
             rest = behind;
             match octet {

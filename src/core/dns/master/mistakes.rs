@@ -1,0 +1,106 @@
+//! Recognises lines that are probably not what their author meant, and the dialects of other name servers.
+
+use super::{
+    lexer::Word,
+    reader::{Reader, Scope},
+};
+use crate::{
+    check::{Finding, FindingCode, Severity},
+    dns::{RecordType, rdata::with_punycode},
+};
+
+const COMMENT_HELP: &str = "start a comment with `;`";
+
+impl Reader<'_, '_> {
+    /// True, after a warning, if `word` is the name of the zone without its final dot. Before the SOA that can only
+    /// mean the apex; Cloudflare exports its SOA in this form.
+    pub(super) fn means_apex(&mut self, word: &Word<'_>, scope: &Scope<'_>) -> bool {
+        let means_apex = !self.has_soa
+            && !scope.origin.is_root()
+            && word.text.eq_ignore_ascii_case(&self.zone)
+            && scope.origin.to_string() == self.zone;
+        if means_apex {
+            let message = format!("`{}` has no final dot, and is read as the apex", word.text);
+            self.warn(word, scope, message, format!("write `{}.`", word.text));
+        }
+        means_apex
+    }
+
+    /// Checks the names in valid record data. Targets are checked further once the whole zone is known.
+    pub(super) fn check_data(&mut self, record_type: RecordType, data: &[Word<'_>], scope: &Scope<'_>) {
+        match (record_type, data) {
+            (RecordType::SOA, [primary, contact, ..]) => {
+                self.check_name(primary, scope);
+                self.check_name(contact, scope);
+            }
+            (
+                RecordType::NS
+                | RecordType::CNAME
+                | RecordType::PTR
+                | RecordType::DNAME
+                | RecordType::MX
+                | RecordType::SRV,
+                [.., target],
+            ) => self.check_unicode(target, scope),
+            _ => {}
+        }
+    }
+
+    pub(super) fn check_name(&mut self, word: &Word<'_>, scope: &Scope<'_>) {
+        let text = word.text;
+        self.check_unicode(word, scope);
+        if is_foreign_comment(text) && !text.ends_with('.') {
+            self.warn(word, scope, format!("`{text}` is read as a name"), COMMENT_HELP.to_owned());
+        } else if ends_with_name(text, &self.zone) && self.zone.contains('.') && !scope.origin.is_root() {
+            let message = format!("`{text}` has no final dot, so it means {text}.{}", scope.origin);
+            self.warn(word, scope, message, format!("write `{text}.`"));
+        }
+    }
+
+    fn check_unicode(&mut self, word: &Word<'_>, scope: &Scope<'_>) {
+        if let Some(ascii) = with_punycode(word.text, &scope.origin) {
+            let message = format!("`{}` is read as `{ascii}`; other name servers do not convert it", word.text);
+            self.warn(word, scope, message, format!("write `{ascii}`"));
+        }
+    }
+
+    fn warn(&mut self, word: &Word<'_>, scope: &Scope<'_>, message: String, help: String) {
+        if !scope.is_repetition {
+            let finding = scope.finding(FindingCode::ZoneSyntax, word.place(), message).help(help);
+            self.findings.push(Finding { severity: Severity::Warning, ..finding });
+        }
+    }
+}
+
+/// True for the time stamp that Windows DNS writes before the TTL of a dynamic record, such as `[AGE:3700000]`.
+pub(super) fn is_ageing_mark(text: &str) -> bool {
+    let mark = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')?.split_once(':'));
+    mark.is_some_and(|(name, _)| name.eq_ignore_ascii_case("AGE") || name.eq_ignore_ascii_case("AGING"))
+}
+
+/// The message and the help for a word that stands where the type of a record belongs.
+pub(super) fn unknown_type(text: &str, first: &str) -> (String, &'static str) {
+    const ALIAS: &str = "write a CNAME, or at the apex A and AAAA records";
+    const FORM: &str =
+        "a record is written `[owner] [TTL] [IN] type data`; a line that starts with a blank has no owner";
+    let (note, help) = match text.to_ascii_uppercase().as_str() {
+        _ if is_foreign_comment(first) => ("", COMMENT_HELP),
+        "AWS" => (": `AWS ALIAS` is Route 53's own kind of record", ALIAS),
+        "ALIAS" | "ANAME" => (": it is an alias that Route 53 and some other providers resolve themselves", ALIAS),
+        "WINS" | "WINSR" => (": it is a setting of Windows DNS", "remove the record"),
+        "$TTL" | "$ORIGIN" | "$INCLUDE" | "$GENERATE" => ("", "start a directive in the first column"),
+        _ if text.contains('\u{a0}') => (": it contains a no-break space", "separate the fields with plain spaces"),
+        _ => ("", FORM),
+    };
+    (format!("`{text}` is not an RR type{note}"), help)
+}
+
+fn is_foreign_comment(text: &str) -> bool {
+    text.starts_with('#') || text.starts_with("//")
+}
+
+/// True if the last labels of `text` are `name`, and no dot follows them.
+fn ends_with_name(text: &str, name: &str) -> bool {
+    let parts = text.len().checked_sub(name.len()).and_then(|at| text.split_at_checked(at));
+    parts.is_some_and(|(before, end)| end.eq_ignore_ascii_case(name) && (before.is_empty() || before.ends_with('.')))
+}
