@@ -9,6 +9,7 @@
 //! cannot be read, the last known state stays, with a finding.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     fs, io,
     net::IpAddr,
@@ -21,13 +22,14 @@ use std::{
 };
 
 use mcdns_core::{
-    check::{Finding, FindingCode, shorten},
+    check::{Finding, FindingCode, LimitedFindings, shorten},
     dns::OwnerName,
     model::{Fact, HostAddressesFact, Kind, Object, ObjectKey, Observation, Origin},
+    text::transcode,
 };
 use tokio::sync::mpsc::Sender;
 
-use crate::directory::{Batch, Follower, Happening, Notice, Pending, Sign, Watches, reason, steps};
+use crate::directory::{Batch, Follower, Happening, Notice, Pending, Sign, Watches, file, reason, steps};
 
 /// How long the file must stay empty before that takes effect.
 const QUIET: Duration = Duration::from_secs(1);
@@ -47,14 +49,17 @@ pub struct Hosts {
 
 /// Reads the text of a hosts file; `file` is its path for findings.
 pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
-    // Editors of Windows put a byte order mark in front, which belongs to no address.
-    let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
-    let mut hosts = Hosts::default();
+    let (mut hosts, mut findings) = (Hosts::default(), LimitedFindings::default());
+    let text = transcode(text).unwrap_or_else(|error| {
+        let finding = Finding::new(FindingCode::Syntax, error.to_string()).at(file, error.line, 0);
+        findings.push(finding.help("save the file as UTF-8"));
+        Cow::default()
+    });
     for (line, number) in text.split(|octet| *octet == b'\n').zip(1_u32..) {
         let line = line.split(|octet| *octet == b'#').next().unwrap_or_default();
         let mut wrong = |message: String, column: usize, help: &str| {
             let column = u32::try_from(column + 1).unwrap_or(0);
-            hosts.findings.push(Finding::new(FindingCode::Syntax, message).at(file, number, column).help(help));
+            findings.push(Finding::new(FindingCode::Syntax, message).at(file, number, column).help(help));
         };
         let Ok(line) = std::str::from_utf8(line) else {
             wrong("the line is not UTF-8, and is left out".to_owned(), 0, "write names in ASCII");
@@ -86,6 +91,7 @@ pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
             wrong("an address without a name".to_owned(), column_of(address), "add its names, or remove the line");
         }
     }
+    hosts.findings = findings.finish();
     hosts
 }
 
@@ -303,12 +309,10 @@ impl Engine {
     }
 }
 
+/// Reads the file. One that cannot be decoded counts as unreadable, so that it does not pass for empty.
 fn read(path: &Path) -> io::Result<Vec<u8>> {
-    // Checked before opening, because opening a named pipe waits for its writer.
-    if fs::metadata(path)?.is_dir() {
-        return Err(io::Error::from(io::ErrorKind::IsADirectory));
-    }
-    fs::read(path)
+    let octets = file::read_argument(path)?;
+    Ok(transcode(&octets).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?.into_owned())
 }
 
 #[cfg(test)]
@@ -348,6 +352,19 @@ mod tests {
     fn a_byte_order_mark_in_front_is_no_part_of_the_first_line() {
         let text = "\u{feff}192.0.2.1 a.example\n";
         assert_eq!(parsed(text.as_bytes()), (vec!["1 a.example {192.0.2.1}".to_owned()], Vec::new()));
+    }
+
+    #[test]
+    fn utf_16_is_read_and_a_pipe_or_a_cut_file_is_unreadable() {
+        let wide: Vec<u8> = "\u{feff}192.0.2.1 bücher.example\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(parsed(&wide), (vec!["1 xn--bcher-kva.example {192.0.2.1}".to_owned()], Vec::new()));
+        let folder = tempfile::tempdir().expect("a folder");
+        let (cut, pipe) = (folder.path().join("cut"), folder.path().join("pipe"));
+        fs::write(&cut, &wide[..wide.len() - 1]).expect("a file");
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().expect("mkfifo").success());
+        let error = |path: &Path| HostsFile::open(path).expect_err("unreadable").to_string();
+        assert_eq!([error(&cut), error(&pipe)], ["the text is not valid UTF-16", "it is not a regular file"]);
+        assert!(HostsFile::open("/dev/null").is_ok());
     }
 
     #[test]

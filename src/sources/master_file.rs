@@ -3,10 +3,10 @@
 //! If a reloaded file has a new error, its zone stays as it was: the complete old zone is better than a new one with
 //! records missing. Errors that this zone had from the start may remain, so that other edits take effect.
 
+mod read;
+
 use std::{
-    borrow::Cow,
     collections::BTreeMap,
-    fmt::Write as _,
     fs,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
@@ -16,13 +16,15 @@ use std::{
 
 use mcdns_core::{
     answer::AuthoritativeZone,
-    check::{Finding, FindingCode, Severity, zone},
-    dns::{OwnerName, master},
+    check::{Finding, Severity, zone},
+    dns::OwnerName,
 };
 use mcdns_runtime::{Note, OpenState, sleep_until};
 use mcdns_state::StateDirectory;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+pub use self::read::{ensure_readable, read};
 
 /// Time between checks of master files for changes; SIGHUP reloads all of them at once.
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
@@ -34,6 +36,8 @@ pub struct Reading {
     pub zone: Option<zone::ZoneContents>,
     /// What is wrong with the file.
     pub findings: Vec<Finding>,
+    /// The apex, if it was taken from the name of the file.
+    pub guessed_apex: Option<OwnerName>,
     pub(crate) versions: Versions,
 }
 
@@ -177,90 +181,9 @@ fn stamp(path: &Path) -> Option<Stamp> {
     Some((metadata.ino(), metadata.len(), metadata.modified().ok()))
 }
 
-/// Reads the zone in a master file. Without `apex` it is the owner of the SOA.
-pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
-    let file: Arc<str> = path.display().to_string().into();
-    let mut versions = vec![(path.to_owned(), stamp(path))];
-    let octets = match fs::read(path) {
-        Ok(octets) => octets,
-        Err(error) => {
-            let finding = Finding::new(FindingCode::Unreadable, format!("the master file cannot be read: {error}"));
-            return Reading { zone: None, findings: vec![finding.at(&file, 0, 0)], versions };
-        }
-    };
-    let text = text(&octets);
-    let mut read_below = |origin: &OwnerName| {
-        master::read(&text, &file, origin, &mut |name: &str, from: &Arc<str>| include(name, from, &mut versions))
-    };
-    let origin = apex.cloned().or_else(|| master::origin_of_file(&file));
-    let (records, mut findings) = read_below(origin.as_ref().unwrap_or(&OwnerName::root()));
-    let found = apex.cloned().or_else(|| zone::apex_of(&records));
-    // `.` is the root below any origin, `@` is not.
-    let is_unnamed = origin.is_none()
-        && found.as_ref().is_some_and(OwnerName::is_root)
-        && OwnerName::parse("elsewhere").is_ok_and(|elsewhere| zone::apex_of(&read_below(&elsewhere).0) != found);
-    // The text is as large as the parsed records, and no longer needed.
-    drop(text);
-    drop(octets);
-    let missing = match found {
-        Some(apex) if !is_unnamed => {
-            let (zone, more) = zone::assemble(&apex, records);
-            findings.extend(more);
-            findings.sort();
-            return Reading { zone, findings, versions };
-        }
-        Some(_) => Finding::new(FindingCode::ZoneSoa, "neither `$ORIGIN` nor the file name says which zone this is")
-            .help("begin with `$ORIGIN example.com.`, with the name of the zone"),
-        None => Finding::new(FindingCode::ZoneSoa, "there is no SOA record, so this is not a zone")
-            .help("begin with an SOA record at the apex of the zone"),
-    };
-    findings.push(missing.at(&file, 0, 0));
-    Reading { zone: None, findings, versions }
-}
-
-/// Reads an included file; its path is relative to the folder of the including file. It is added to `versions` even if it
-/// is missing.
-fn include(name: &str, from: &Arc<str>, versions: &mut Versions) -> Result<master::Included, String> {
-    let path = Path::new(name);
-    let beside = Path::new(&**from).parent().map_or_else(|| PathBuf::from(name), |folder| folder.join(path));
-    let path = if path.is_absolute() { path.to_owned() } else { beside };
-    versions.push((path.clone(), stamp(&path)));
-    let octets = fs::read(&path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
-    Ok(master::Included { file: path.display().to_string().into(), text: text(&octets).into_owned() })
-}
-
-/// The text of a master file. Octets that are not UTF-8 are written as `\DDD` (RFC 1035 section 5.1), which stands for
-/// the octet itself.
-fn text(octets: &[u8]) -> Cow<'_, str> {
-    if let Ok(text) = std::str::from_utf8(octets) {
-        return Cow::Borrowed(text);
-    }
-    let mut text = String::with_capacity(octets.len() + octets.len() / 8);
-    for chunk in octets.utf8_chunks() {
-        text.push_str(chunk.valid());
-        for octet in chunk.invalid() {
-            // A backslash before the octet already escapes it, and must not escape ours.
-            let backslashes = text.bytes().rev().take_while(|&before| before == b'\\').count();
-            if backslashes % 2 == 1 {
-                text.pop();
-            }
-            let _ = write!(text, "\\{octet:03}");
-        }
-    }
-    Cow::Owned(text)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn octets_that_are_no_utf_8_stand_for_themselves() {
-        assert_eq!(text("caf\u{e9} \\".as_bytes()), "caf\u{e9} \\");
-        assert_eq!(text(b"caf\xe9 \xff\xfe"), r"caf\233 \255\254");
-        assert_eq!(text(br"a\\").to_string() + &text(b"\xe9"), r"a\\\233");
-        assert_eq!(text(b"\\\xe9 \\\\\xe9"), r"\233 \\\233", "an escaped octet, and one behind a backslash");
-    }
 
     #[test]
     fn errors_of_the_beginning_may_stay_and_move_and_no_other_may_come() {

@@ -172,8 +172,16 @@ impl Engine {
         }
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return };
         for path in self.concerned(folder, name) {
-            let known =
-                format_of(&path).is_some() || self.folders.contains_key(&path) || self.links.contains_key(&path);
+            let known = format_of(&path).is_some()
+                || self.folders.contains_key(&path)
+                || self.links.contains_key(&path)
+                || self.directory.table.has_note(&path);
+            let is_complete = matches!(happening, Happening::Closed | Happening::MovedHere);
+            if !known && is_complete && fs::symlink_metadata(self.full(&path)).is_ok_and(|file| file.is_file()) {
+                // Its ending may be a mistake, or it is a temporary file that will be gone by then.
+                self.fresh.insert(path, now + self.directory.options.quiet);
+                continue;
+            }
             let sign = match happening {
                 Happening::Closed if known => Some(Sign::Written),
                 Happening::MovedHere => Some(Sign::Written),
@@ -223,8 +231,7 @@ impl Engine {
         if let (Some(folders), Some(name)) = (self.by_real.get(folder), name.to_str())
             && !name.starts_with('.')
         {
-            let ours = |folder: &String| !folder.is_empty() || name == "host" || name == "members";
-            paths.extend(folders.iter().filter(|folder| ours(folder)).map(|folder| join(folder, name)));
+            paths.extend(folders.iter().map(|folder| join(folder, name)));
         }
         if let Some(through) = self.by_step.get(&(folder.to_owned(), name.to_owned())) {
             paths.extend(through.iter().cloned());

@@ -350,3 +350,12 @@ fn a_dropped_follower_ends() {
     }
     assert!(batches.is_closed() || batches.sender_strong_count() == 0);
 }
+
+#[test]
+fn a_file_with_the_wrong_ending_is_reported_until_it_is_renamed() {
+    let mut watched = Watched::start(tree());
+    watched.tree.write("host/b.yaml.txt", &domain("two", "two.example"));
+    watched.until("a finding", |batch| batch.findings.len() == 1);
+    fs::rename(watched.tree.path("host/b.yaml.txt"), watched.tree.path("host/b.yaml")).expect("a rename");
+    watched.until("no finding", |batch| batch.findings.is_empty());
+}

@@ -24,12 +24,16 @@
 //! If the same object is in two files, the first by path takes precedence. An object that only moved to another line is
 //! reported as changed, because findings name lines.
 
+pub(crate) mod file;
 mod follow;
 mod pending;
+mod strays;
 mod table;
 mod walk;
 mod watches;
 
+#[cfg(test)]
+mod accounting_tests;
 #[cfg(test)]
 mod follow_tests;
 #[cfg(test)]
@@ -37,6 +41,7 @@ mod tests;
 
 pub use follow::Follower;
 pub(crate) use pending::{Pending, Sign};
+pub use strays::unused_hosts_file;
 pub(crate) use walk::{reason, steps};
 pub(crate) use watches::{Happening, Notice, Watches};
 
@@ -59,12 +64,10 @@ use thiserror::Error;
 
 use self::{
     table::Table,
-    walk::{Found, Stamp, format_of, is_at_or_below, join},
+    walk::{Found, Stamp, format_of, join},
 };
-use crate::objects::{self, Content, Context, SyntaxError, managed_selector, member_scope};
+use crate::objects::{self, Content, Context, FileContent, Refusal, SyntaxError, managed_selector, member_scope};
 
-/// Largest file that is read; larger than what Kubernetes' etcd can hold.
-const MAX_FILE: u64 = 8 << 30;
 /// How often a file that changes while it is being read is reread.
 const READS: usize = 5;
 
@@ -313,7 +316,10 @@ impl Directory {
             }
         }
         for known in self.table.paths(path) {
-            let opaque = || survey.found.opaque.keys().any(|opaque| is_at_or_below(&known, opaque));
+            let opaque = || {
+                let folders = known.match_indices('/').map(|(at, _)| &known[..at]);
+                folders.chain(["", &known]).any(|path| survey.found.opaque.contains_key(path))
+            };
             let there = survey.found.files.contains_key(&*known) || survey.found.folders.contains_key(&*known);
             if !there && !opaque() {
                 survey.gone.push(known.to_string());
@@ -357,6 +363,11 @@ impl Directory {
             let finding = Finding::new(FindingCode::Misplaced, "is directly in `members`, and is left out");
             let help = "move it into the folder of its cluster, members/<cluster>/";
             notes.insert(file.clone(), finding.at(&self.shown(file), 0, 0).help(help));
+        }
+        for other in &found.others {
+            if let Some(finding) = strays::finding(&self.root, other) {
+                notes.insert(other.clone(), finding.at(&self.shown(other), 0, 0));
+            }
         }
         self.table.set_notes(path, notes);
     }
@@ -405,7 +416,7 @@ impl Directory {
         };
         let file = self.shown(path);
         let context = Context { file: &file, scope: &scope, selector: &self.options.selector };
-        Read::Done(stamp, objects::read_with_diagnostics(&text, format, &context))
+        Read::Done(stamp, objects::read_file(&text, format, &context))
     }
 
     /// Applies the result of reading a file.
@@ -416,31 +427,40 @@ impl Directory {
                 let finding = Finding::new(FindingCode::Unreadable, reason).at(&self.shown(path), 0, 0);
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
-            Read::Done(stamp, Ok(_)) if stamp.size == 0 => self.take_empty(path, stamp),
-            Read::Done(stamp, Ok((content, diagnostics))) => {
-                self.table.clear_stale(path);
-                self.table.replace(path, Some(stamp), content, diagnostics);
+            Read::Done(stamp, Ok(FileContent::Blank)) => self.take_empty(path, stamp, "the file is empty"),
+            Read::Done(stamp, Ok(FileContent::NoDocuments)) if self.table.has_objects(path) => {
+                self.take_empty(path, stamp, "the file is empty except for comments");
             }
-            Read::Done(stamp, Err(SyntaxError { line, column, message })) => {
+            Read::Done(stamp, Ok(FileContent::NoDocuments)) => {
+                self.replace(path, stamp, Content::default(), Vec::new());
+            }
+            Read::Done(stamp, Ok(FileContent::Objects(content, diagnostics))) => {
+                self.replace(path, stamp, content, diagnostics);
+            }
+            Read::Done(stamp, Err(Refusal { error: SyntaxError { line, column, message }, help })) => {
                 self.table.set_stamp(path, stamp);
                 let finding = Finding::new(FindingCode::Syntax, message).at(&self.shown(path), line, column);
                 self.table
-                    .set_stale(path, finding.help("fix the file; until then its last good objects, if any, stay"));
+                    .set_stale(path, finding.help(format!("{help}; until then its last good objects, if any, stay")));
             }
         }
     }
 
-    /// Handles a file of 0 octets. A command that failed leaves such a file, so its objects stay; an empty List, or no
-    /// file at all, says that there are none.
-    fn take_empty(&mut self, path: &str, stamp: Stamp) {
+    fn replace(&mut self, path: &str, stamp: Stamp, content: Content, diagnostics: Vec<Diagnostic>) {
+        self.table.clear_stale(path);
+        self.table.replace(path, Some(stamp), content, diagnostics);
+    }
+
+    /// Handles a file without documents. A command that failed leaves such a file, so its objects stay; an empty List,
+    /// or no file at all, says that there are none.
+    fn take_empty(&mut self, path: &str, stamp: Stamp, message: &str) {
+        const HELP: &str = "write it again, or delete it if nothing is intended";
+        let finding = Finding::new(FindingCode::Syntax, message).at(&self.shown(path), 0, 0);
         if self.table.has_objects(path) {
             self.table.set_stamp(path, stamp);
-            let finding = Finding::new(FindingCode::Syntax, "the file is empty").at(&self.shown(path), 0, 0);
-            let help = "write it again, or delete it if nothing is intended; until then its last good objects stay";
-            self.table.set_stale(path, finding.help(help));
+            self.table.set_stale(path, finding.help(format!("{HELP}; until then its last good objects stay")));
         } else {
-            self.table.clear_stale(path);
-            self.table.replace(path, Some(stamp), Content::default(), Vec::new());
+            self.replace(path, stamp, Content::default(), vec![finding.help(HELP).into()]);
         }
     }
 
@@ -451,7 +471,7 @@ impl Directory {
         self.read_all(&survey.changed);
         for gone in &survey.gone {
             match survey.found.files.get(gone) {
-                Some(stamp) => self.take_empty(gone, *stamp),
+                Some(stamp) => self.take(gone, Read::Done(*stamp, Ok(FileContent::Blank))),
                 None => self.table.remove(gone),
             }
         }
@@ -470,7 +490,7 @@ enum Read {
     /// It cannot be read.
     Failed(String),
     /// It was read.
-    Done(Stamp, Result<(Content, Vec<Diagnostic>), SyntaxError>),
+    Done(Stamp, Result<FileContent, Refusal>),
 }
 
 /// The complete file with a matching stamp; `None` if it is not a regular file.
@@ -482,10 +502,7 @@ fn read_file(path: &Path) -> io::Result<Option<(Stamp, Vec<u8>)>> {
         if !metadata.is_file() {
             return Ok(None);
         }
-        if metadata.len() > MAX_FILE {
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file has more than 8 GiB"));
-        }
-        let text = fs::read(path)?;
+        let text = file::read(path)?;
         let now = fs::metadata(path)?;
         let stamp = Stamp::of(&now);
         let whole = stamp == Stamp::of(&metadata) && stamp.size == text.len() as u64;

@@ -92,10 +92,15 @@ impl Table {
             kept.insert(key, object);
         }
         let mut objects = Vec::with_capacity(content.objects.len());
+        let mut frozen = BTreeSet::new();
         for (key, object) in content.objects {
             match kept.remove(&key) {
                 // An unchanged value keeps its allocation, so that later comparisons are cheap.
                 Some(same) if same == object => objects.push((key, same)),
+                Some(old) if content.wrong.contains(&key) => {
+                    frozen.insert(key.clone());
+                    objects.push((key, old));
+                }
                 Some(old) => {
                     self.remember(&key, Some((&path, &old)));
                     objects.push((key, object));
@@ -112,6 +117,9 @@ impl Table {
         for (key, object) in gone {
             self.remember(&key, Some((&path, &object)));
             self.release(&key, &path);
+        }
+        for diagnostic in diagnostics.iter_mut().filter(|one| one.key().is_some_and(|key| frozen.contains(key))) {
+            diagnostic.finding.message.push_str("; the object stays as it was");
         }
         if !stay.is_empty() {
             tell_staying(&stay, &content.wrong, &mut diagnostics);
@@ -170,6 +178,11 @@ impl Table {
     /// Paths at and below `path` that could not be read or parsed.
     pub(super) fn stale_paths(&self, path: &str) -> Vec<String> {
         self.stale.keys().filter(|stale| is_at_or_below(stale, path)).cloned().collect()
+    }
+
+    /// True if there is a note about `path`.
+    pub(super) fn has_note(&self, path: &str) -> bool {
+        self.notes.contains_key(path)
     }
 
     /// Replaces all notes at and below `path`.
@@ -275,8 +288,7 @@ impl Table {
                     Holders::One(first) => vec![first.clone()],
                     Holders::Many(paths) => std::mem::take(paths),
                 };
-                paths.push(path.clone());
-                paths.sort_unstable();
+                paths.insert(paths.partition_point(|other| other < path), path.clone());
                 *holders = Holders::Many(paths);
                 self.repeated.insert(key.clone());
                 self.touched = true;
@@ -323,7 +335,7 @@ impl Table {
 fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, findings: &mut [Diagnostic]) {
     let has_others = stay.iter().any(|(key, _)| !wrong.contains(key));
     let wrong: BTreeMap<&ObjectKey, bool> =
-        wrong.iter().map(|key| (key, stay.iter().any(|(stays, _)| stays == key))).collect();
+        wrong.iter().map(|key| (key, stay.binary_search_by(|(stays, _)| stays.cmp(key)).is_ok())).collect();
     let errors = findings.iter_mut().filter(|finding| finding.severity == Severity::Error);
     for Diagnostic { finding, subject } in errors {
         match subject.as_ref().and_then(|subject| wrong.get(subject.key()?)) {

@@ -163,7 +163,7 @@ fn a_broken_file_and_a_wrong_object_stay_as_they_were() {
     let batch = directory.scan().expect("a scan");
     assert_eq!((told(&batch), batch.findings.len()), (Vec::new(), 2));
     tree.write("host/a.yaml", &good.replace("domain: two.example", "domain: 2"));
-    tree.write("host/broken.json", "");
+    tree.write("host/broken.json", "null");
     let batch = directory.scan().expect("a scan");
     assert_eq!(told(&batch), Vec::<String>::new());
     assert_eq!(
@@ -343,4 +343,119 @@ fn diagnostics_identify_invalid_objects() {
     assert!(diagnostics.iter().map(|diagnostic| &diagnostic.finding).eq(&batch.findings));
     assert_eq!(diagnostics[0].refused_domain().expect("a Domain").to_string(), "b/a");
     assert_eq!(diagnostics[1].subject.as_ref().expect("a subject").name(), Some(("b", "a")));
+}
+
+#[test]
+fn an_empty_file_is_reported_and_deletes_nothing() {
+    for (text, is_blank) in [("", true), ("\u{feff}\r\n", true), ("# none\n---\n", false)] {
+        let tree = Tree::new();
+        tree.write("host/a.yaml", text);
+        let (mut directory, batch) = tree.open();
+        let expected = "host/a.yaml: error[syntax]: the file is empty\n  help: write it again, or delete it if nothing \
+                        is intended";
+        assert_eq!(complaints(&batch, &tree), is_blank.then_some(expected).as_slice());
+        tree.write("host/a.yaml", &domain("one", "one.example"));
+        assert_eq!(directory.scan().expect("a scan").findings, []);
+        tree.write("host/a.yaml", text);
+        let batch = directory.scan().expect("a scan");
+        assert_eq!((told(&batch), batch.findings.len(), batch.complete), (Vec::new(), 1, false));
+    }
+}
+
+#[test]
+fn appended_exports_get_the_advice_to_separate_them() {
+    let tree = Tree::new();
+    tree.write("host/a.yaml", &"apiVersion: v1\nitems: []\nkind: List\n".repeat(2));
+    let expected = "host/a.yaml:4:1: error[syntax]: the key `apiVersion` appears twice\n  help: put a line with `---` \
+                    between two objects";
+    assert!(complaints(&tree.open().1, &tree)[0].starts_with(expected));
+}
+
+#[test]
+fn a_misspelt_field_deletes_no_records() {
+    let tree = Tree::new();
+    let good = "apiVersion: externaldns.k8s.io/v1alpha1\nkind: DNSEndpoint\nmetadata: {name: a}\n\
+                spec: {endpoints: [{dnsName: a.example, recordType: A, targets: [192.0.2.1]}]}\n";
+    tree.write("host/a.yaml", good);
+    let (mut directory, _) = tree.open();
+    for (right, wrong) in [("endpoints", "endpoint"), ("targets", "target")] {
+        tree.write("host/a.yaml", &good.replace(right, wrong));
+        let batch = directory.scan().expect("a scan");
+        assert_eq!(told(&batch), Vec::<String>::new());
+        let expected = format!("has no effect; the object stays as it was\n  help: did you mean `{right}`?");
+        assert!(complaints(&batch, &tree)[0].ends_with(&expected), "{:?}", batch.findings);
+    }
+}
+
+#[test]
+fn objects_under_paths_that_are_not_read_are_reported() {
+    let tree = Tree::new();
+    let object = domain("one", "one.example");
+    for path in ["records.yaml", "host/a.yaml.txt", "members/c1/export", "host/a.yaml.bak", "README.md"] {
+        tree.write(path, &object);
+    }
+    tree.write("settings.yaml", "version: 1\n");
+    tree.write("kubeconfig", "apiVersion: v1\nkind: Config\n");
+    tree.write("zones/example.com.zone", "@ SOA a b 1 2 3 4 5\n");
+    tree.write("member/c2/.keep", "");
+    let (mut directory, batch) = tree.open();
+    let ending = "warning[misplaced]: holds objects but does not end with .yaml, .yml or .json, and is left out";
+    assert_eq!(
+        complaints(&batch, &tree),
+        [
+            &format!("host/a.yaml.txt: {ending}\n  help: rename it to a.yaml"),
+            "member: warning[misplaced]: is not a folder that is read\n  help: did you mean `members`?",
+            &format!("members/c1/export: {ending}\n  help: rename it to export.yaml"),
+            "records.yaml: warning[misplaced]: holds objects but is outside `host` and `members`, and is left out\n  \
+             help: move it into host/ or members/<cluster>/",
+        ]
+    );
+    fs::rename(tree.path("records.yaml"), tree.path("host/records.yaml")).expect("a file");
+    let batch = directory.scan().expect("a scan");
+    assert_eq!((told(&batch), batch.findings.len()), (vec!["+Domain fed/one".to_owned()], 3));
+}
+
+#[test]
+fn links_that_multiply_paths_stop_only_their_own_cluster() {
+    let tree = Tree::new();
+    tree.write("members/c1/web.yaml", &service("web", "192.0.2.1"));
+    tree.write("members/c2/web.yaml", &service("web", "192.0.2.2"));
+    for number in 3..20 {
+        symlink("c2", tree.path(&format!("members/c{number}"))).expect("a link");
+    }
+    let (mut directory, batch) = tree.open();
+    assert_eq!(batch.findings, [], "members may share a folder");
+    for depth in 0..30 {
+        let folder = tree.path(&format!("members/c1/{}", "d/".repeat(depth)));
+        fs::create_dir(folder.join("d")).expect("a folder");
+        for link in ["a", "b"] {
+            symlink("d", folder.join(link)).expect("a link");
+        }
+    }
+    fs::remove_file(tree.path("members/c1/web.yaml")).expect("a file");
+    tree.write("host/a.yaml", &domain("one", "one.example"));
+    let batch = directory.scan().expect("a scan");
+    assert_eq!(told(&batch), ["+Domain fed/one"]);
+    let complaints = complaints(&batch, &tree);
+    assert!(matches!(&complaints[..], [only] if only.starts_with("members/c1: error[unreadable]: is not read: links")));
+}
+
+#[test]
+fn too_many_entries_and_a_huge_file_are_refused() {
+    let tree = Tree::new();
+    fs::File::create(tree.path("host/huge.yaml")).and_then(|huge| huge.set_len(file::MAX_FILE + 1)).expect("a file");
+    for number in 0..1000 {
+        tree.write(&format!(".shared/.{number}"), "");
+    }
+    for number in 100..350 {
+        symlink("../.shared", tree.path(&format!("members/c{number}"))).expect("a link");
+    }
+    let messages: Vec<String> = tree.open().1.findings.into_iter().map(|finding| finding.message).collect();
+    assert_eq!(
+        messages,
+        [
+            "cannot be read: it is larger than 256 MiB; split it",
+            "is not read: the directory has more than 250000 files and folders"
+        ]
+    );
 }

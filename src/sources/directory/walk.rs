@@ -6,7 +6,7 @@
 //! reported and not followed. What cannot be accessed is *opaque*: its last known content stays.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, HashMap, VecDeque},
     ffi::{OsStr, OsString},
     fs, io,
     os::unix::fs::MetadataExt,
@@ -17,6 +17,10 @@ use crate::objects::Format;
 
 /// Deepest nesting of folders.
 const MAX_DEPTH: usize = 40;
+/// Most paths that may lead to one folder within `host` or within one member; links can multiply them at each level.
+const MAX_PATHS: usize = 8;
+/// Most names in the folders of one walk.
+const MAX_ENTRIES: usize = 250_000;
 /// Most links on the way to a file, as in Linux.
 const MAX_LINKS: usize = 40;
 
@@ -70,6 +74,8 @@ pub(super) struct Found {
     pub(super) opaque: BTreeMap<String, String>,
     /// Paths that are left out permanently, with the reason.
     pub(super) left_out: BTreeMap<String, String>,
+    /// Files with other endings, and everything beside `host` and `members`.
+    pub(super) others: Vec<String>,
 }
 
 /// The format of a file by its name; `None` for files that are not ours.
@@ -83,7 +89,8 @@ pub(super) fn format_of(path: &str) -> Option<Format> {
 
 /// Lists `path` (empty: the directory itself) and everything below.
 pub(super) fn walk(root: &Path, path: &str) -> Found {
-    let mut walk = Walk { root, found: Found::default(), above: Vec::new() };
+    let mut walk =
+        Walk { root, found: Found::default(), above: Vec::new(), entries: 0, visits: HashMap::new(), excess: None };
     // Folders above the path are included even if the walk starts further down.
     let mut parents = Vec::new();
     for (at, _) in path.match_indices('/') {
@@ -94,7 +101,7 @@ pub(super) fn walk(root: &Path, path: &str) -> Found {
             walk.above.push((metadata.dev(), metadata.ino(), parent.to_owned()));
         }
     }
-    walk.entry(path);
+    walk.limited(path);
     walk.found
 }
 
@@ -138,6 +145,12 @@ struct Walk<'a> {
     found: Found,
     /// The folders that the walk is in, by device and inode.
     above: Vec<(u64, u64, String)>,
+    /// Names listed so far.
+    entries: usize,
+    /// How often each folder was entered within the current call of [`Walk::limited`].
+    visits: HashMap<(u64, u64), usize>,
+    /// The limit that this call has exceeded.
+    excess: Option<String>,
 }
 
 impl Walk<'_> {
@@ -145,8 +158,30 @@ impl Walk<'_> {
         if path.is_empty() { self.root.to_owned() } else { self.root.join(path) }
     }
 
+    /// Lists `path` completely or, past a limit, marks all of it as opaque.
+    fn limited(&mut self, path: &str) {
+        let (outer, visits) = (std::mem::take(&mut self.found), std::mem::take(&mut self.visits));
+        self.entry(path);
+        let inner = std::mem::replace(&mut self.found, outer);
+        self.visits = visits;
+        if let Some(excess) = self.excess.take() {
+            self.found.opaque.insert(path.to_owned(), excess);
+            return;
+        }
+        self.found.files.extend(inner.files);
+        self.found.folders.extend(inner.folders);
+        self.found.links.extend(inner.links);
+        self.found.opaque.extend(inner.opaque);
+        self.found.left_out.extend(inner.left_out);
+        self.found.others.extend(inner.others);
+    }
+
     fn entry(&mut self, path: &str) {
         let full = self.full(path);
+        let is_main_folder = matches!(path, "host" | "members");
+        if !is_main_folder && !path.is_empty() && !path.contains('/') {
+            return self.found.others.push(path.to_owned());
+        }
         let is_link = fs::symlink_metadata(&full).is_ok_and(|metadata| metadata.is_symlink());
         if is_link {
             let folder = full.parent().and_then(|parent| fs::canonicalize(parent).ok());
@@ -163,7 +198,10 @@ impl Walk<'_> {
                     self.found.left_out.insert(path.to_owned(), "is not a regular file".to_owned());
                 }
             }
-            Ok(_) => {}
+            Ok(_) if is_main_folder => {
+                self.found.opaque.insert(path.to_owned(), "is not a folder".to_owned());
+            }
+            Ok(_) => self.found.others.push(path.to_owned()),
             Err(error) if error.kind() == io::ErrorKind::NotFound && !is_link => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 self.found.opaque.insert(path.to_owned(), "is a dangling link".to_owned());
@@ -185,6 +223,12 @@ impl Walk<'_> {
             self.found.left_out.insert(path.to_owned(), format!("is more than {MAX_DEPTH} folders deep"));
             return;
         }
+        let visits = self.visits.entry(identity).or_default();
+        *visits += 1;
+        if *visits > MAX_PATHS {
+            self.excess = Some(format!("is not read: links give the folder {path} more than {MAX_PATHS} paths"));
+            return;
+        }
         let (entries, real) = match (fs::read_dir(full), fs::canonicalize(full)) {
             (Ok(entries), Ok(real)) => (entries, real),
             // Removed since it was listed.
@@ -197,6 +241,11 @@ impl Walk<'_> {
         self.found.folders.insert(path.to_owned(), Folder { real });
         let mut names = Vec::new();
         for entry in entries {
+            self.entries += 1;
+            if self.entries > MAX_ENTRIES {
+                self.excess = Some(format!("is not read: the directory has more than {MAX_ENTRIES} files and folders"));
+                return;
+            }
             match entry {
                 Ok(entry) => names.push(entry.file_name()),
                 Err(error) => {
@@ -209,13 +258,11 @@ impl Walk<'_> {
         self.above.push((identity.0, identity.1, path.to_owned()));
         for name in names {
             match name.to_str() {
-                Some(name) if !name.starts_with('.') => {
-                    // At the top level only these two folders are ours; everything else is ignored.
-                    if !path.is_empty() || name == "host" || name == "members" {
-                        self.entry(&join(path, name));
-                    }
-                }
-                Some(_) => {}
+                _ if self.excess.is_some() => break,
+                Some(name) if name.starts_with('.') => {}
+                // The limits of one cluster's folder do not affect the others.
+                Some(name) if matches!(path, "" | "members") => self.limited(&join(path, name)),
+                Some(name) => self.entry(&join(path, name)),
                 None if path.is_empty() => {}
                 None => {
                     let shown = join(path, &name.to_string_lossy());

@@ -154,7 +154,7 @@ impl ZoneFiles {
 
 impl ZoneFile {
     fn renew(&mut self, apex: &OwnerName, last_good: &mut LastGood) -> Option<Change> {
-        let Reading { zone, findings, versions } = read(&self.path, Some(apex));
+        let Reading { zone, findings, versions, .. } = read(&self.path, Some(apex));
         let (errors, key) = (Errors::of(&findings), format!("master-zone {apex}"));
         (self.findings, self.versions) = (findings, versions);
         if self.zone.is_none()

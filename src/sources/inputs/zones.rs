@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -17,7 +16,7 @@ use mcdns_core::{
 use mcdns_runtime::{Change, Note, OpenState, Source, SourceEvent, SourceId, SourceStatus, error_chain, faults};
 
 use super::{OpenError, context};
-use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, read, warn_of_refusal};
+use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, ensure_readable, read, warn_of_refusal};
 
 /// Follows the files of `mcdns serve`.
 pub struct ZoneSource {
@@ -33,7 +32,7 @@ impl ZoneSource {
     pub fn open(paths: &[PathBuf], state: Option<&OpenState>) -> Result<(Self, SourceEvent), OpenError> {
         let (watch, last_good) = (FileWatch::new(paths.iter().cloned()), LastGood::new(state));
         for path in paths.iter().filter(|path| last_good.served(&note_key(path)).is_none()) {
-            File::open(path).map_err(context(format!("{} cannot be opened", path.display())))?;
+            ensure_readable(path).map_err(context(format!("{} cannot be opened", path.display())))?;
         }
         let mut source =
             Self { watch, last_good, served: BTreeMap::new(), by_apex: BTreeMap::new(), findings: BTreeMap::new() };
@@ -71,7 +70,10 @@ impl ZoneSource {
     /// Returns the new zone of a file. If the file has no zone or a new error, the previous zone stays; after a restart
     /// that comes from the state directory.
     fn load(&mut self, path: &Path) -> Result<Option<(Arc<AuthoritativeZone>, Note)>, PatchError> {
-        let Reading { zone: contents, findings, versions } = read(path, None);
+        let Reading { zone: contents, findings, guessed_apex, versions } = read(path, None);
+        if let Some(zone) = guessed_apex.filter(|_| !self.served.contains_key(path)) {
+            tracing::info!(file = %path.display(), %zone, "apex taken from the file name");
+        }
         self.watch.note(path, &versions);
         let errors = Errors::of(&findings);
         let findings = self.findings.entry(path.to_owned()).insert_entry(findings).into_mut();

@@ -2,7 +2,6 @@
 
 use mcdns_core::check::shorten;
 use serde::Deserialize;
-use serde_json::Value;
 use serde_path_to_error::{Path, Segment};
 
 /// A field that has the wrong type, is missing, or has an invalid value.
@@ -16,28 +15,19 @@ pub(super) struct FieldError {
     pub(super) help: Option<String>,
 }
 
-/// A part of an object: text of a JSON file, or a tree from a YAML file.
+/// A part of an object, as valid JSON.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Node<'a> {
-    /// Valid JSON.
-    Json(&'a str),
-    /// A tree.
-    Yaml(&'a Value),
-}
+pub(super) struct Node<'a>(pub(super) &'a str);
 
 impl<'a> Node<'a> {
     /// Reads the part as a `T`. `path` is its position in the object.
     ///
     /// Tracking the path costs time, so it is only done in a second pass, after an error.
     pub(super) fn read<T: Deserialize<'a>>(self, path: &str) -> Result<T, FieldError> {
-        match self {
-            Self::Json(text) => serde_json::from_str(text).or_else(|_| {
-                let mut deserializer = serde_json::Deserializer::from_str(text);
-                serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::new(path, &error))
-            }),
-            Self::Yaml(value) => T::deserialize(value)
-                .or_else(|_| serde_path_to_error::deserialize(value).map_err(|error| FieldError::new(path, &error))),
-        }
+        serde_json::from_str(self.0).or_else(|_| {
+            let mut deserializer = serde_json::Deserializer::from_str(self.0);
+            serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::new(path, &error))
+        })
     }
 }
 
@@ -103,7 +93,7 @@ fn push_path(field: &mut String, path: &Path) {
     }
 }
 
-fn push_segment(field: &mut String, key: &str) {
+pub(super) fn push_segment(field: &mut String, key: &str) {
     if key.contains('.') {
         field.push('[');
         field.push_str(key);

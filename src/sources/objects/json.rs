@@ -47,18 +47,23 @@ pub(super) struct Lines<'a> {
     text: &'a str,
     at: usize,
     line: u32,
+    /// For text that was converted from YAML: offsets and their lines in the file.
+    converted: &'a [(usize, u32)],
 }
 
 impl<'a> Lines<'a> {
     /// Starts at the first line.
-    pub(super) fn new(text: &'a str) -> Self {
-        Self { text, at: 0, line: 1 }
+    pub(super) fn new(text: &'a str, converted: &'a [(usize, u32)]) -> Self {
+        Self { text, at: 0, line: 1, converted }
     }
 
     /// The line, from 1, on which `part` starts; `part` must be a slice of the text and come after those asked for
     /// before.
     pub(super) fn line_of(&mut self, part: &str) -> u32 {
         let offset = (part.as_ptr() as usize).wrapping_sub(self.text.as_ptr() as usize);
+        if let Some((_, line)) = self.converted[..self.converted.partition_point(|(at, _)| *at <= offset)].last() {
+            return *line;
+        }
         if let Some(between) = self.text.as_bytes().get(self.at..offset) {
             let newlines = super::newlines(between);
             self.line = self.line.saturating_add(small(newlines));

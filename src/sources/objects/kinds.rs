@@ -10,7 +10,8 @@ use super::{
     facts::{Input, Parsed},
     field::{FieldError, Node},
     kubefed,
-    unknown::{self, Fields},
+    shapes::{self, Shape},
+    unknown::is_typo,
     wire,
 };
 
@@ -29,8 +30,7 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::SystemNamespace,
         written: Some(StandingKind::DomainAnnotations),
         install_help: INSTALL,
-        fields: Fields::TopLevel(unknown::DOMAIN),
-        ..row(Kind::Domain, "domains", DNS_VERSIONS, kubefed::domain)
+        ..row(Kind::Domain, "domains", DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
     },
     ResourceType {
         location: Location::SystemNamespace,
@@ -38,28 +38,26 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::SystemNamespace,
         written: Some(StandingKind::ClusterStatus),
         install_help: INSTALL,
-        ..row(Kind::Cluster, "kubefedclusters", CORE_VERSIONS, kubefed::cluster)
+        ..row(Kind::Cluster, "kubefedclusters", CORE_VERSIONS, kubefed::cluster, shapes::CLUSTER)
     },
     ResourceType {
         role: Role::RequiredNames,
         written: Some(StandingKind::ServiceRecordStatus),
         install_help: INSTALL,
-        fields: Fields::Spec(unknown::SERVICE_RECORD),
-        ..row(Kind::ServiceRecord, "servicednsrecords", DNS_VERSIONS, kubefed::service_record)
+        ..row(Kind::ServiceRecord, "servicednsrecords", DNS_VERSIONS, kubefed::service_record, shapes::SERVICE_RECORD)
     },
     ResourceType {
         role: Role::OptionalNames,
         written: Some(StandingKind::IngressRecordStatus),
         install_help: INSTALL,
-        fields: Fields::Spec(unknown::INGRESS_RECORD),
-        ..row(Kind::IngressRecord, "ingressdnsrecords", DNS_VERSIONS, kubefed::ingress_record)
+        ..row(Kind::IngressRecord, "ingressdnsrecords", DNS_VERSIONS, kubefed::ingress_record, shapes::INGRESS_RECORD)
     },
     ResourceType {
         role: Role::OptionalNames,
         watch: Watch::IfEndpointGroup,
         written: Some(StandingKind::Endpoint),
         install_help: INSTALL,
-        ..row(Kind::ForeignRrsets, "dnsendpoints", DNS_VERSIONS, kubefed::dns_endpoint)
+        ..row(Kind::ForeignRrsets, "dnsendpoints", DNS_VERSIONS, kubefed::dns_endpoint, shapes::DNS_ENDPOINT)
     },
     ResourceType {
         family: Some("externaldns.k8s.io"),
@@ -68,39 +66,57 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::Never,
         written: Some(StandingKind::ExternalDnsEndpoint),
         install_help: Some("install the CRD of external-dns, or leave the group out"),
-        ..row(Kind::ForeignRrsets, "dnsendpoints", &["externaldns.k8s.io/v1alpha1"], kubefed::dns_endpoint)
+        ..row(
+            Kind::ForeignRrsets,
+            "dnsendpoints",
+            &["externaldns.k8s.io/v1alpha1"],
+            kubefed::dns_endpoint,
+            shapes::DNS_ENDPOINT,
+        )
     },
     // Without its placement, a workload would count as placed everywhere.
     ResourceType {
         read_while_terminating: true,
-        ..row(Kind::ServicePlacement, "federatedservices", TYPES_VERSIONS, kubefed::placement)
+        ..row(Kind::ServicePlacement, "federatedservices", TYPES_VERSIONS, kubefed::placement, shapes::FEDERATED)
     },
     ResourceType {
         read_while_terminating: true,
-        ..row(Kind::IngressPlacement, "federatedingresses", TYPES_VERSIONS, kubefed::placement)
+        ..row(Kind::IngressPlacement, "federatedingresses", TYPES_VERSIONS, kubefed::placement, shapes::FEDERATED)
     },
     // Readers of the host alone use the record's own status instead.
     ResourceType {
         watch: Watch::UnlessHostOnly,
         listing: Listing::Never,
-        ..row(Kind::ServiceStatus, "federatedservicestatuses", CORE_VERSIONS, kubefed::service_status)
+        ..row(
+            Kind::ServiceStatus,
+            "federatedservicestatuses",
+            CORE_VERSIONS,
+            kubefed::service_status,
+            shapes::SERVICE_STATUS,
+        )
     },
     ResourceType {
         location: Location::Member,
         role: Role::RequiredTargets,
-        ..row(Kind::Service, "services", &["v1"], builtin::load_balanced)
+        ..row(Kind::Service, "services", &["v1"], builtin::load_balanced, shapes::BALANCED)
     },
     ResourceType {
         location: Location::Member,
         role: Role::RequiredTargets,
-        ..row(Kind::EndpointSlice, "endpointslices", SLICE_VERSIONS, builtin::endpoint_slice)
+        ..row(Kind::EndpointSlice, "endpointslices", SLICE_VERSIONS, builtin::endpoint_slice, shapes::ENDPOINT_SLICE)
     },
-    ResourceType { location: Location::Member, ..row(Kind::Endpoints, "endpoints", &["v1"], builtin::endpoints) },
     ResourceType {
         location: Location::Member,
-        ..row(Kind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced)
+        ..row(Kind::Endpoints, "endpoints", &["v1"], builtin::endpoints, shapes::ENDPOINTS)
     },
-    ResourceType { location: Location::MemberClusterScoped, ..row(Kind::Node, "nodes", &["v1"], builtin::node) },
+    ResourceType {
+        location: Location::Member,
+        ..row(Kind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced, shapes::BALANCED)
+    },
+    ResourceType {
+        location: Location::MemberClusterScoped,
+        ..row(Kind::Node, "nodes", &["v1"], builtin::node, shapes::NODE)
+    },
 ];
 
 /// A row of [`RESOURCES`]: how to find and read the objects of one Kubernetes kind.
@@ -122,7 +138,7 @@ pub struct ResourceType {
     pub(crate) written: Option<StandingKind>,
     /// Advice for when the API server lacks the resource; `None` if that needs no finding.
     pub(crate) install_help: Option<&'static str>,
-    pub(super) fields: Fields,
+    pub(super) shape: Shape,
     /// Whether an object with a `deletionTimestamp` stays in effect.
     pub(super) read_while_terminating: bool,
 }
@@ -172,6 +188,7 @@ const fn row(
     plural: &'static str,
     api_versions: &'static [&'static str],
     parser: fn(&mut Input<'_>) -> Parsed,
+    shape: Shape,
 ) -> ResourceType {
     ResourceType {
         kind,
@@ -185,7 +202,7 @@ const fn row(
         listing: Listing::AllNamespaces,
         written: None,
         install_help: None,
-        fields: Fields::Unchecked,
+        shape,
         read_while_terminating: false,
     }
 }
@@ -254,7 +271,7 @@ pub(super) enum Recognised {
     Known(&'static ResourceType),
     /// A supported kind in an unsupported version; the text lists the supported ones.
     OtherVersion(&'static ResourceType, String),
-    /// No kind of a group that is ours; the text says what was probably meant.
+    /// A misspelt kind, or no kind of a group that is ours; the text says what was probably meant.
     Misspelt(String),
     /// An unsupported kind.
     Unknown,
@@ -272,9 +289,18 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     if let Some(row) = rows().find(|row| row.api_versions.contains(&api_version)) {
         return Recognised::Known(row);
     }
-    if let Some(row) = rows().find(|row| row.is_in_group(group) || OURS_ALONE.contains(&kind)) {
+    // Other projects have kinds of the same names, but not in a group that is ours or nearly so.
+    let is_near = |row: &ResourceType| {
+        ["", "core", "apps"].contains(&group)
+            || RESOURCES.iter().any(|other| other.is_in_group(group))
+            || row.api_versions.iter().any(|version| is_typo(group, group_of(version)))
+    };
+    if let Some(row) = rows().find(|row| is_near(row) || OURS_ALONE.contains(&kind)) {
         let supported: Vec<&str> = rows().flat_map(|row| row.api_versions).copied().collect();
         return Recognised::OtherVersion(row, supported.join(", "));
+    }
+    if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind.as_str()) && is_near(row)) {
+        return Recognised::Misspelt(format!("did you mean `{}`?", row.kind.as_str()));
     }
     if group != DNS {
         return Recognised::Unknown;
@@ -315,7 +341,7 @@ mod tests {
 
     #[test]
     fn misspelt_kinds_and_groups_are_told_from_those_of_others() {
-        let text = |api_version, kind| match recognise(api_version, kind) {
+        let text = |api_version: &str, kind: &str| match recognise(api_version, kind) {
             Recognised::Known(known) => format!("{:?}", known.kind),
             Recognised::OtherVersion(_, readable) => format!("write {readable}"),
             Recognised::Misspelt(meant) => meant,
@@ -327,7 +353,25 @@ mod tests {
         assert_eq!(text(ours, "Zone"), "known kinds: Domain, ServiceDNSRecord, IngressDNSRecord, DNSEndpoint");
         assert_eq!(text("multiclusterdns.kubefd.io/v1alpha1", "ServiceDNSRecord"), format!("write {ours}"));
         assert_eq!(text("v1alpha1", "IngressDNSRecord"), format!("write {ours}"));
-        for (group, kind) in [("example.com/v1", "Domain"), ("serving.knative.dev/v1", "Service"), ("v1", "Secret")] {
+        for (api_version, kind, meant) in [
+            ("externaldns.k8s.io/v1alpha1", "DnsEndpoints", "did you mean `DNSEndpoint`?"),
+            ("core.kubefed.io/v1beta1", "KubefedCluster", "did you mean `KubeFedCluster`?"),
+            ("v1", "service", "did you mean `Service`?"),
+            ("core/v1", "Service", "write v1"),
+            ("core.kubefed.io/v1beta1", "Domain", &format!("write {ours}")),
+            ("external-dns.k8s.io/v1alpha1", "DNSEndpoint", &format!("write {ours}, externaldns.k8s.io/v1alpha1")),
+        ] {
+            assert_eq!(text(api_version, kind), meant);
+        }
+        for (group, kind) in [
+            ("example.com/v1", "Domain"),
+            ("serving.knative.dev/v1", "Service"),
+            ("externaldns.nginx.org/v1", "DNSEndpoint"),
+            ("types.kubefed.io/v1beta1", "FederatedSecret"),
+            ("networking.k8s.io/v1", "IngressClass"),
+            ("v1", "Secret"),
+            ("v1", "Pod"),
+        ] {
             assert_eq!(text(group, kind), "unknown");
         }
     }

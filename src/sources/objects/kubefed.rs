@@ -16,12 +16,17 @@ use mcdns_core::{
 use super::{
     facts::{Input, Parsed, load_balancer, shared, time},
     field::FieldError,
+    names::check_namespace,
+    unknown::is_typo,
     wire,
 };
 
 /// Parses a Domain.
 pub(super) fn domain(input: &mut Input<'_>) -> Parsed {
     let domain: wire::Domain = input.body.read("")?;
+    for (index, namespace) in domain.allowed_namespaces.iter().flatten().enumerate() {
+        input.warnings.extend(check_namespace(&format!("allowedNamespaces[{index}]"), namespace).err());
+    }
     Ok(Some(Fact::Domain(DomainFact {
         domain: domain.domain.ok_or_else(|| {
             FieldError::missing("domain")
@@ -41,6 +46,18 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
     let cluster: wire::Cluster<'_> = input.body.read("")?;
     let status = cluster.status.unwrap_or_default();
     let conditions = status.conditions.unwrap_or_default();
+    for (index, condition) in conditions.iter().enumerate() {
+        let status = condition.status.as_ref().map_or("", wire::Text::as_str);
+        for (field, text, known) in
+            [("type", condition.kind.as_str(), ["Ready", "Offline"]), ("status", status, ["True", "False"])]
+        {
+            if let Some(meant) = known.into_iter().find(|known| is_typo(text, known)) {
+                let error =
+                    FieldError::about(format!("status.conditions[{index}].{field}"), format!("`{text}` has no effect"));
+                input.warnings.push(error.help(format!("did you mean `{meant}`?")));
+            }
+        }
+    }
     let mut condition = |kind: &str| {
         let (index, found) = conditions.iter().enumerate().find(|(_, condition)| condition.kind.as_str() == kind)?;
         let since = found.last_transition_time.as_ref();

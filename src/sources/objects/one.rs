@@ -68,7 +68,7 @@ pub(crate) fn read_one(
         None
     } else {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-        let fact = resource.parse(&key.name, &meta, Node::Json(text), &mut minor).unwrap_or_else(|error| {
+        let fact = resource.parse(&key.name, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
             findings.push(finding(&key, error));
             wrong = true;
             None

@@ -1,7 +1,7 @@
 //! Tables of objects: the facts of valid ones, and the findings about invalid ones.
 
-use mcdns_core::model::{Routing, unpack_endpoints};
-use serde_json::json;
+use mcdns_core::model::{Fact, Routing, unpack_endpoints};
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -16,6 +16,10 @@ pub(super) fn host(text: &str) -> Content {
 
 fn member(text: &str) -> Content {
     context_read(text, Format::Yaml, &member_scope("c1")).expect("good syntax")
+}
+
+fn yaml_value(text: &str) -> Value {
+    serde_json::from_str(&yaml::convert(text).expect("good syntax").json).expect("one JSON value")
 }
 
 /// The only fact of a valid text.
@@ -493,19 +497,17 @@ fn what_is_no_yaml_or_json_is_refused_with_its_place() {
     }
     assert_eq!(error("{\"kind\": }", Format::Json), "1:10: expected value");
     assert_eq!(error("{}\n{\"kind\": \"a\"", Format::Json), "2:12: EOF while parsing an object");
-    assert_eq!(error("kind: a", Format::Json), "1:1: expected value");
     let file: Arc<str> = "f".into();
     let context = Context { file: &file, scope: &Scope::Host, selector: &managed_selector() };
     let not_utf8 = read(b"a: b\nc: \xff\xfe", Format::Yaml, &context).expect_err("bad text");
-    assert_eq!((not_utf8.line, not_utf8.column, &*not_utf8.message), (2, 4, "the text is not UTF-8"));
+    assert_eq!((not_utf8.line, not_utf8.column, &*not_utf8.message), (2, 0, "the text is not valid UTF-8"));
     assert!(read(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is no error");
 }
 
 /// Go's library decides what `kubectl get` prints without quotes and what `kubectl apply` takes for a string.
 #[test]
 fn plain_scalars_are_what_kubernetes_takes_them_for() {
-    let read =
-        |scalar: &str| yaml::documents(&format!("a: {scalar}")).expect("good syntax").remove(0).value["a"].take();
+    let read = |scalar: &str| yaml_value(&format!("a: {scalar}"))["a"].take();
     for text in [
         "1234e567",
         ".7_",
@@ -538,14 +540,15 @@ fn plain_scalars_are_what_kubernetes_takes_them_for() {
         ("Y", json!(true)),
         ("~", json!(null)),
         ("010", json!(8)),
-        ("08", json!(8.0)),
+        ("08", json!(8)),
         ("0o17", json!(15)),
         ("0x1F", json!(31)),
         ("-0b11", json!(-3)),
         ("+7", json!(7)),
         ("1_000", json!(1000)),
         ("18446744073709551615", json!(u64::MAX)),
-        ("1e3", json!(1000.0)),
+        ("1e3", json!(1000)),
+        ("!!int '60'", json!(60)),
         (".5", json!(0.5)),
         ("'no'", json!("no")),
         ("!!str 010", json!("010")),
@@ -558,11 +561,11 @@ fn plain_scalars_are_what_kubernetes_takes_them_for() {
 #[test]
 fn merge_keys_add_what_is_not_there() {
     let text = "base: &base {a: 1, b: 1}\nmore: &more {b: 2, c: 2}\nall: {<<: [*base, *more], a: 3}\n'<<': text\n";
-    let value = yaml::documents(text).expect("good syntax").remove(0).value;
+    let value = yaml_value(text);
     assert_eq!(value["all"], json!({"a": 3, "b": 1, "c": 2}));
     assert_eq!(value["<<"], "text", "in quotes it is a key as any other");
-    let items = yaml::documents("a: &a [1, 2]\nitems: *a\n").expect("good syntax").remove(0).items;
-    assert_eq!(items, Some(vec![(1, json!(1)), (1, json!(2))]));
+    let list = "x-nodes: &a [{metadata: {name: a}}]\nitems: *a\nkind: NodeList\napiVersion: v1\n";
+    assert_eq!(keys(&member(list)), ["1: Node a in c1"]);
 }
 
 #[test]
@@ -574,6 +577,10 @@ fn bombs_of_aliases_are_refused_and_honest_aliases_are_read() {
         bomb.push_str(&line);
     }
     assert!(context_read(&bomb, Format::Yaml, &Scope::Host).is_err());
+    let long = |aliases: usize| format!("x-a: &a {}\nx-b: [{}]\n", "x".repeat(100_000), "*a,".repeat(aliases));
+    let error = context_read(&long(30_000), Format::Yaml, &Scope::Host).expect_err("3 GB of copies");
+    assert!(error.message.starts_with("anchors and aliases copy more than"), "{error}");
+    assert!(context_read(&long(20), Format::Yaml, &Scope::Host).is_ok());
     let deep = format!("a: {}{}", "[".repeat(5000), "]".repeat(5000));
     assert!(context_read(&deep, Format::Yaml, &Scope::Host).is_err());
     let deep = format!("{{\"a\": {}{}}}", "[".repeat(5000), "]".repeat(5000));
@@ -603,4 +610,59 @@ fn large_yaml_files_are_read() {
     assert_eq!(member(&documents).objects.len(), 1);
     let comments = format!("apiVersion: v1\nkind: Node\n{}metadata: {{name: a}}\n", "# why\n".repeat(5000));
     assert_eq!(member(&comments).objects.len(), 1);
+}
+
+/// kubectl reads one Node from each of these.
+#[test]
+fn what_kubectl_accepts_is_read_whatever_the_file_is_called() {
+    let json = r#"{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}}"#;
+    let yaml = "apiVersion: v1\nkind: Node\nmetadata:\n  name: a\n";
+    let texts: [Vec<u8>; 7] = [
+        yaml.into(),
+        format!("{json}\n{{\"kind\": \"List\", \"items\": []}}").into(),
+        format!("# comment\n{json}").into(),
+        format!("# first\n---\n\u{feff}{yaml}--- # last\n").into(),
+        format!("{yaml}  labels: {{a: b, &key 1: c, a: b}}\n").into(),
+        [b"# caf\xe9\n", yaml.as_bytes()].concat(),
+        format!("\u{feff}{yaml}").replace('\n', "\r\n").encode_utf16().flat_map(u16::to_be_bytes).collect(),
+    ];
+    let (file, scope) = ("f".into(), member_scope("c1"));
+    let context = Context { file: &file, scope: &scope, selector: &managed_selector() };
+    for (text, format) in texts.iter().flat_map(|text| [(text, Format::Yaml), (text, Format::Json)]) {
+        let content = read(text, format, &context).expect("good syntax");
+        assert_eq!((content.objects.len(), complaints(&content)), (1, Vec::new()), "{}", text.escape_ascii());
+    }
+}
+
+#[test]
+fn a_name_that_kubernetes_refuses_is_refused_with_its_correction() {
+    for (kind, metadata, expected) in [
+        ("Service", "name: web, namespace: Shop", "`Shop` cannot be a namespace\n  help: did you mean `shop`?"),
+        ("Service", "name: web, namespace: a.b", "`a.b` cannot be a namespace\n  help: write at most 63 lower-case"),
+        ("Service", "name: web.shop", "`web.shop` cannot be the name of a Service"),
+        ("Endpoints", "name: My_Web", "`My_Web` cannot be the name of an object\n  help: did you mean `my-web`?"),
+        ("Node", "name: a-.b", "`a-.b` cannot be the name of an object"),
+    ] {
+        let text =
+            format!("apiVersion: v1\nkind: {kind}\nmetadata: {{{metadata}, labels: {{kubefed.io/managed: 'true'}}}}");
+        let content = member(&text);
+        assert!(content.objects.is_empty() && content.has_nameless);
+        assert!(matches!(&complaints(&content)[..], [only] if only.contains(expected)), "{content:#?}");
+    }
+}
+
+#[test]
+fn near_misses_that_would_hide_an_object_are_reported() {
+    let cluster = "apiVersion: core.kubefed.io/v1beta1\nkind: KubeFedCluster\n";
+    for (text, help) in [
+        ("apiVersion: v1\nkind: Service\nmetadata: {name: a, labels: {kubefed.io/managed: 'True'}}".to_owned(), "true"),
+        ("apiVersion: v1\nkind: Service\nmetadata: {name: a, lables: {}}".to_owned(), "labels"),
+        ("apiVersion: v1\nkind: List\nitem: []".to_owned(), "items"),
+        (format!("{cluster}metadata: {{name: a, annotations: {{mcdns.io/cordoned: x}}}}"), "mcdns.io/cordon"),
+        (format!("{cluster}{META}status: {{conditions: [{{type: Ready, status: 'true'}}]}}"), "True"),
+        (format!("{DNS}kind: Domain\n{META}domain: a.example\nallowedNamespaces: [Shop]"), "shop"),
+    ] {
+        let helps: Vec<_> = host(&text).findings.into_iter().filter_map(|finding| finding.help).collect();
+        assert_eq!(helps, [format!("did you mean `{help}`?")], "{text}");
+    }
 }

@@ -1,113 +1,136 @@
-//! Fields that the kinds of mcdns do not have. An API server refuses or drops them; in a file they are misspelt settings
-//! that nothing would act on.
+//! Finds fields that an object's kind does not have. An API server refuses or drops them; in a file they are misspelt
+//! settings that nothing would act on.
 
 use std::fmt;
 
 use mcdns_core::check::{shorten, suggestion};
 use serde::{
-    Deserialize, Deserializer,
-    de::{IgnoredAny, MapAccess, Visitor},
+    Deserializer,
+    de::{self, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor},
 };
 
 use super::{
-    field::{FieldError, Node},
+    field::{FieldError, Node, push_segment},
+    shapes::Shape,
     wire::Text,
 };
 
-/// Fields of a Domain, which has no spec.
-pub(super) const DOMAIN: &[&str] = &["domain", "nameServer", "allowedNamespaces"];
-/// Fields in the spec of a ServiceDNSRecord.
-pub(super) const SERVICE_RECORD: &[&str] =
-    &["domainRef", "recordTTL", "dnsPrefix", "externalName", "allowServiceWithoutEndpoints"];
-/// Fields in the spec of an IngressDNSRecord.
-pub(super) const INGRESS_RECORD: &[&str] = &["hosts", "recordTTL"];
-/// Fields that every object may have.
-const OF_ALL: &[&str] = &["apiVersion", "kind", "metadata", "status"];
+/// Most unknown fields that are reported for one object.
+const MAX_UNKNOWN: usize = 100;
 
-/// The valid fields of a kind, against which objects in files are checked.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Fields {
-    Unchecked,
-    TopLevel(&'static [&'static str]),
-    Spec(&'static [&'static str]),
+/// Returns a warning for each field that `shape` rules out. `path` is the position of `node` in its object.
+pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<FieldError> {
+    let (mut path, mut found) = (path.to_owned(), Vec::new());
+    let walk = Walk { shape, parent: Shape::Any, path: &mut path, found: &mut found };
+    // A value of the wrong type is reported by the parser of its kind.
+    let _ = walk.deserialize(&mut serde_json::Deserializer::from_str(node.0));
+    found
 }
 
-/// The keys of a map.
-struct Keys(Vec<String>);
-
-#[derive(Deserialize)]
-struct WithSpec {
-    spec: Option<Keys>,
+/// True if `word` differs from `known` only in case and in a letter or two. Unlike [`suggestion`], this is strict enough
+/// to conclude that a word which could be valid is not.
+pub(crate) fn is_typo(word: &str, known: &str) -> bool {
+    let edits = if known.len() < 8 { 1 } else { 2 };
+    word != known
+        && word.len().abs_diff(known.len()) <= edits
+        && strsim::osa_distance(&word.to_ascii_lowercase(), &known.to_ascii_lowercase()) <= edits
 }
 
-/// A warning for each field that an object of this kind does not have; none for kinds of others.
-pub(super) fn unknown_fields(fields: Fields, body: Node<'_>) -> Vec<FieldError> {
-    let (known, path, keys) = match fields {
-        Fields::TopLevel(known) => (known, "", body.read::<Keys>("").ok()),
-        Fields::Spec(known) => (known, "spec.", body.read::<WithSpec>("").ok().and_then(|object| object.spec)),
-        Fields::Unchecked => return Vec::new(),
-    };
-    let is_known = |key: &str| known.contains(&key) || path.is_empty() && OF_ALL.contains(&key);
-    let unknown = keys.into_iter().flat_map(|keys| keys.0).filter(|key| !is_known(key));
-    let warning = |key: String| {
-        let help = suggestion(&key, known.iter().copied(), "fields");
-        FieldError::about(format!("{path}{}", shorten(&key)), "is not a known field, and has no effect").help(help)
-    };
-    unknown.map(warning).collect()
+/// Checks one value, and everything in it.
+struct Walk<'a> {
+    shape: Shape,
+    parent: Shape,
+    path: &'a mut String,
+    found: &'a mut Vec<FieldError>,
 }
 
-impl<'de> Deserialize<'de> for Keys {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct KeysVisitor;
+impl Walk<'_> {
+    /// The help for a key that the shape does not list; `None` if the key may be valid.
+    fn correction(&self, key: &str) -> Option<String> {
+        let is_closed = matches!(self.shape, Shape::Only(_));
+        let names = || self.shape.fields().iter().map(|(name, _)| *name);
+        if key.starts_with("x-") {
+            // By convention, a place for anchors.
+            None
+        } else if let Some((name, _)) = self.shape.fields().iter().find(|(_, inner)| inner.field(key).is_some()) {
+            Some(format!("move it under `{name}`"))
+        } else if let Some(name) = names().find(|name| is_typo(key, name)) {
+            Some(format!("did you mean `{name}`?"))
+        } else if is_closed && self.parent.field(key).is_some() {
+            Some("move it up one level".to_owned())
+        } else {
+            is_closed.then(|| suggestion(&shorten(key), names().filter(|name| !Shape::is_common(name)), "fields"))
+        }
+    }
+}
 
-        impl<'de> Visitor<'de> for KeysVisitor {
-            type Value = Vec<String>;
+impl<'de> DeserializeSeed<'de> for Walk<'_> {
+    type Value = ();
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a map")
-            }
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        if matches!(self.shape, Shape::Any) {
+            deserializer.deserialize_ignored_any(IgnoredAny).map(drop)
+        } else {
+            deserializer.deserialize_any(self)
+        }
+    }
+}
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut keys = Vec::new();
-                while let Some((key, IgnoredAny)) = map.next_entry::<Text<'_>, _>()? {
-                    keys.push(key.0.into_owned());
-                }
-                Ok(keys)
+impl<'de> Visitor<'de> for Walk<'_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map or a list")
+    }
+
+    fn visit_unit<E: de::Error>(self) -> Result<(), E> {
+        Ok(())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
+        let length = self.path.len();
+        for index in 0_usize.. {
+            self.path.extend(["[", &index.to_string(), "]"]);
+            let next = list.next_element_seed(Walk { path: self.path, found: self.found, ..self })?;
+            self.path.truncate(length);
+            if next.is_none() {
+                break;
             }
         }
+        Ok(())
+    }
 
-        deserializer.deserialize_map(KeysVisitor).map(Self)
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
+        let length = self.path.len();
+        while let Some(Text(key)) = map.next_key()? {
+            let shape = self.shape.field(&key);
+            if shape.is_some() {
+                push_segment(self.path, &key);
+            } else if self.found.len() < MAX_UNKNOWN
+                && let Some(help) = self.correction(&key)
+            {
+                push_segment(self.path, &shorten(&key));
+                self.found.push(FieldError::about(&*self.path, "is not a known field, and has no effect").help(help));
+            }
+            let shape = shape.unwrap_or(Shape::Any);
+            map.next_value_seed(Walk { shape, parent: self.shape, path: self.path, found: self.found })?;
+            self.path.truncate(length);
+        }
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use mcdns_core::model::Kind;
-    use serde_json::{Value, json};
+    use rstest::rstest;
 
     use super::*;
     use crate::objects::{
         ResourceType,
         tests::{DNS, META, complaints, host},
+        yaml,
     };
-
-    #[test]
-    fn the_fields_are_those_of_the_definitions() {
-        let definitions = mcdns_api::crd::crds();
-        let fields = |kind: &str, path: &str| -> BTreeSet<String> {
-            let is_kind = |one: &&Value| one["spec"]["names"]["kind"] == kind;
-            let definition = definitions.iter().find(is_kind).expect("a definition");
-            let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-            schema.pointer(path).and_then(Value::as_object).expect("fields").keys().cloned().collect()
-        };
-        let known = |lists: &[&[&str]]| lists.concat().into_iter().map(str::to_owned).collect::<BTreeSet<_>>();
-        let spec = "/properties/spec/properties";
-        assert_eq!(fields("Domain", "/properties"), known(&[DOMAIN, OF_ALL]));
-        assert_eq!(fields("ServiceDNSRecord", spec), known(&[SERVICE_RECORD]));
-        assert_eq!(fields("IngressDNSRecord", spec), known(&[INGRESS_RECORD]));
-    }
 
     #[test]
     fn what_is_missing_may_be_there_under_another_name() {
@@ -126,34 +149,45 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_misspelt_field_is_told_with_the_one_that_was_meant() {
-        let all = json!({
-            "apiVersion": "x", "kind": "x", "metadata": {}, "status": {"any": 1},
-            "domain": "example.com", "allowedNamespace": ["shop"],
-            "spec": {"domainRef": "galactic", "recordTtl": 60, "dnsprefix": "web", "hosts": [], "x.y": null},
-        });
-        for (kind, expected) in [
-            (Kind::Domain, &["allowedNamespace did you mean `allowedNamespaces`?", "spec known fields: "][..]),
-            (
-                Kind::ServiceRecord,
-                &[
-                    "spec.dnsprefix did you mean `dnsPrefix`?",
-                    "spec.hosts known fields: ",
-                    "spec.recordTtl did you mean `recordTTL`?",
-                    "spec.x.y known fields: ",
-                ],
-            ),
-            (Kind::Service, &[]),
-        ] {
-            let text = all.to_string();
-            for body in [Node::Yaml(&all), Node::Json(&text)] {
-                let told = unknown_fields(ResourceType::of(kind).fields, body).into_iter();
-                let told: Vec<String> =
-                    told.map(|error| format!("{} {}", error.field, error.help.unwrap_or_default())).collect();
-                assert_eq!(told.len(), expected.len(), "{told:#?}");
-                assert!(told.iter().zip(expected).all(|(told, expected)| told.starts_with(expected)), "{told:#?}");
-            }
-        }
+    #[rstest]
+    #[case(Kind::Domain, "allowedNamespace: []", "allowedNamespace: did you mean `allowedNamespaces`?")]
+    #[case(Kind::ServiceRecord, "spec: {recordTtl: 60}", "spec.recordTtl: did you mean `recordTTL`?")]
+    #[case(Kind::ServiceRecord, "dnsPrefix: web", "dnsPrefix: move it under `spec`")]
+    #[case(Kind::IngressRecord, "spec: {a.b: 1}", "spec[a.b]: known fields: hosts, recordTTL")]
+    #[case(Kind::IngressRecord, "{x-shared: 1, status: {any: 1}, spec: null}", "")]
+    #[case(Kind::ForeignRrsets, "spec: {endpoint: []}", "spec.endpoint: did you mean `endpoints`?")]
+    #[case(
+        Kind::ForeignRrsets,
+        "spec: {endpoints: [null, {target: []}]}",
+        "spec.endpoints[1].target: did you mean `targets`?"
+    )]
+    #[case(
+        Kind::ForeignRrsets,
+        "spec: {endpoints: [{labels: {any: a}, providerSpecific: [{vlaue: a}]}]}",
+        "spec.endpoints[0].providerSpecific[0].vlaue: did you mean `value`?"
+    )]
+    #[case(Kind::Cluster, "status: {zone: [a]}", "status.zone: did you mean `zones`?")]
+    #[case(Kind::Cluster, "status: {conditions: [{region: a}]}", "status.conditions[0].region: move it up one level")]
+    #[case(
+        Kind::ServicePlacement,
+        "spec: {template: {any: 1}, placement: {cluster: []}}",
+        "spec.placement.cluster: did you mean `clusters`?"
+    )]
+    #[case(
+        Kind::Service,
+        "status: {loadBalancer: {ingress: [{IP: a}]}}",
+        "status.loadBalancer.ingress[0].IP: did you mean `ip`?"
+    )]
+    #[case(Kind::Service, "status: {loadBalancer: {ingress: [{ipMode: VIP, future: 1}]}}", "")]
+    #[case(
+        Kind::EndpointSlice,
+        "endpoints: [{ready: false, zone: a}]",
+        "endpoints[0].ready: move it under `conditions`"
+    )]
+    fn an_unknown_field_gets_its_correction(#[case] kind: Kind, #[case] text: &str, #[case] expected: &str) {
+        let json = yaml::convert(text).expect("good syntax").json;
+        let found = unknown_fields(ResourceType::of(kind).shape, Node(&json), "").into_iter();
+        let found: Vec<_> = found.map(|error| format!("{}: {}", error.field, error.help.unwrap_or_default())).collect();
+        assert_eq!(found.concat(), expected);
     }
 }

@@ -1,4 +1,4 @@
-//! Splits YAML files into objects with their lines.
+//! Converts YAML to JSON, and notes the line of each object.
 //!
 //! Kubernetes converts YAML to JSON without knowing any types, and only then reads fields: an unquoted `true` is a
 //! boolean even if a string belongs there, and the API server refuses it. The same is done here, so that exactly what
@@ -6,79 +6,75 @@
 //! sigs.k8s.io/yaml/goyaml.v2): `no` is a boolean and `010` is 8, but `1234e567`, which no number can hold, is a string,
 //! and `kubectl get` prints it without quotes.
 //!
-//! Anchors, aliases and merge keys are supported, within limits that keep a small file from becoming a huge tree. The
-//! size of the file itself is not limited here.
+//! No tree is built, so the memory needed is about the size of the text plus what anchors and aliases copy.
 
-use std::{borrow::Cow, collections::HashMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, HashMap},
+    fmt::Write as _,
+    ops::Range,
+};
 
 use granit_parser::{Event, Marker, Options, Parser, ScalarStyle, Span, StrInput, Tag};
 use mcdns_core::check::shorten;
-use serde_json::{Map, Value, map::Entry};
+use serde_json::{Value, value::RawValue};
 
-use super::SyntaxError;
+use super::{Refusal, SyntaxError};
 
 /// Deepest nesting of lists and maps; the schemas in Kubernetes' own definitions need about 30.
 const MAX_DEPTH: usize = 100;
-/// Most values that anchors and aliases may copy in one file; a YAML bomb needs millions.
-const MAX_COPIES: usize = 200_000;
+/// Anchors and aliases may copy this many octets, plus [`COPIES_PER_OCTET`] for each octet of the file, up to
+/// [`MAX_COPIES`].
+const FREE_COPIES: usize = 1 << 20;
+const COPIES_PER_OCTET: usize = 20;
+const MAX_COPIES: usize = 32 << 20;
 
-/// One document of a file.
-pub(super) struct Document {
-    /// Its first line, from 1.
-    pub(super) line: u32,
-    /// Its content, without `items` if that is a list.
-    pub(super) value: Value,
-    /// The elements of `items`, each with its first line.
-    pub(super) items: Option<Items>,
+/// A YAML file as JSON.
+#[derive(Debug, Default)]
+pub(super) struct Converted {
+    /// One value for each document.
+    pub(super) json: String,
+    /// The offset in `json` and the line in the file of each document, and of each element of its `items`; sorted.
+    pub(super) lines: Vec<(usize, u32)>,
 }
 
-type Items = Vec<(u32, Value)>;
-
-/// All documents of a file except empty ones.
-pub(super) fn documents(text: &str) -> Result<Vec<Document>, SyntaxError> {
+/// Converts all documents of a file.
+pub(super) fn convert(text: &str) -> Result<Converted, Refusal> {
     let mut options = Options::default();
     options.set_emit_comments(false);
-    let parser = Parser::new_from_str_with_options(text, options);
-    let mut composer = Composer { parser, anchors: HashMap::new(), copies: 0 };
-    let mut documents = Vec::new();
+    let mut converter = Converter {
+        parser: Parser::new_from_str_with_options(text, options),
+        out: Converted::default(),
+        anchors: HashMap::new(),
+        copies: 0,
+        max_copies: MAX_COPIES.min(FREE_COPIES.saturating_add(text.len().saturating_mul(COPIES_PER_OCTET))),
+    };
     loop {
-        match composer.next()? {
-            (Event::StreamEnd, _) => return Ok(documents),
+        match converter.next()? {
+            (Event::StreamEnd, _) => return Ok(converter.out),
             (Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd, _) => {}
-            (Event::MappingStart(_, anchor, _), span) => {
-                let (line, mut items) = (line(&span.start), None);
-                let mut map = composer.map(0, &mut items)?;
-                if let Some(Value::Array(list)) = map.get_mut("items") {
-                    // From an alias, so that its elements have no lines of their own.
-                    items = Some(std::mem::take(list).into_iter().map(|value| (line, value)).collect());
-                }
-                if items.is_some() {
-                    map.remove("items");
-                }
-                let value = Value::Object(map);
-                composer.remember(anchor, &value, &span.start)?;
-                documents.push(Document { line, value, items });
-            }
             (event, span) => {
-                let value = composer.value(event, &span.start, 0)?;
-                if !value.is_null() {
-                    documents.push(Document { line: line(&span.start), value, items: None });
-                }
+                converter.note_line(&span.start);
+                converter.value(event, &span.start, 0, false)?;
+                converter.out.json.push('\n');
             }
         }
     }
 }
 
-/// Composes values from the events of a parser.
-struct Composer<'t> {
+/// Writes JSON for the events of a parser.
+struct Converter<'t> {
     parser: Parser<'t, StrInput<'t>>,
-    anchors: HashMap<usize, Value>,
-    /// How many values have been copied.
+    out: Converted,
+    /// The JSON of each anchored value.
+    anchors: HashMap<usize, String>,
+    /// Octets copied so far.
     copies: usize,
+    max_copies: usize,
 }
 
-impl<'t> Composer<'t> {
-    fn next(&mut self) -> Result<(Event<'t>, Span), SyntaxError> {
+impl<'t> Converter<'t> {
+    fn next(&mut self) -> Result<(Event<'t>, Span), Refusal> {
         match self.parser.next_event() {
             Some(Ok(next)) => Ok(next),
             Some(Err(error)) => Err(refuse(error.marker(), error.info())),
@@ -87,118 +83,146 @@ impl<'t> Composer<'t> {
         }
     }
 
-    /// The value that begins with this event.
-    fn value(&mut self, event: Event<'t>, start: &Marker, depth: usize) -> Result<Value, SyntaxError> {
+    /// Writes the value that begins with this event. `is_items`: it holds the objects of a List.
+    fn value(&mut self, event: Event<'t>, start: &Marker, depth: usize, is_items: bool) -> Result<(), Refusal> {
         if depth > MAX_DEPTH {
             return Err(refuse(start, format!("lists and maps are nested more than {MAX_DEPTH} deep")));
         }
-        let (value, anchor) = match event {
+        let from = self.out.json.len();
+        let anchor = match event {
             Event::Alias(anchor) => {
-                let Some(value) = self.anchors.get(&anchor) else {
-                    return Err(refuse(start, "an alias within its own anchor"));
-                };
-                let value = value.clone();
-                self.count(&value, start)?;
-                return Ok(value);
+                let json = self.anchors.get(&anchor).ok_or_else(|| refuse(start, "an alias within its own anchor"))?;
+                self.out.json.push_str(json);
+                return self.count_copy(from, start);
             }
-            Event::Scalar(text, style, anchor, tag) => (scalar(text, style, tag.as_deref()), anchor),
-            Event::SequenceStart(_, anchor, _) => {
-                let list = self.list(depth)?.into_iter().map(|(_, value)| value);
-                (Value::Array(list.collect()), anchor)
+            Event::Scalar(text, style, anchor, tag) => {
+                self.write(&scalar(text, style, tag.as_deref()));
+                anchor
             }
-            Event::MappingStart(_, anchor, _) => (Value::Object(self.map(depth, &mut None)?), anchor),
+            Event::SequenceStart(_, anchor, _) => self.list(depth, is_items).map(|()| anchor)?,
+            Event::MappingStart(_, anchor, _) => self.map(depth).map(|()| anchor)?,
             _ => return Err(refuse(start, "a value is missing")),
         };
-        self.remember(anchor, &value, start)?;
-        Ok(value)
+        if anchor != 0 {
+            self.count_copy(from, start)?;
+            self.anchors.insert(anchor, self.out.json[from..].to_owned());
+        }
+        Ok(())
     }
 
-    /// The rest of a list, with the line of each element.
-    fn list(&mut self, depth: usize) -> Result<Items, SyntaxError> {
-        let mut list = Vec::new();
+    /// Writes the rest of a list.
+    fn list(&mut self, depth: usize, is_items: bool) -> Result<(), Refusal> {
+        self.out.json.push('[');
         loop {
-            match self.next()? {
-                (Event::SequenceEnd, _) => return Ok(list),
-                (event, span) => list.push((line(&span.start), self.value(event, &span.start, depth + 1)?)),
+            let (event, span) = self.next()?;
+            if matches!(event, Event::SequenceEnd) {
+                self.close(']');
+                return Ok(());
             }
+            if is_items {
+                self.note_line(&span.start);
+            }
+            self.value(event, &span.start, depth + 1, false)?;
+            self.out.json.push(',');
         }
     }
 
-    /// The rest of a map. In that of a document, a list `items` goes to `items`, and the map has null in its place.
-    fn map(&mut self, depth: usize, items: &mut Option<Items>) -> Result<Map<String, Value>, SyntaxError> {
-        let (mut map, mut merged) = (Map::new(), Vec::new());
+    /// Writes the rest of a map.
+    fn map(&mut self, depth: usize) -> Result<(), Refusal> {
+        self.out.json.push('{');
+        let (mut values, mut merged) = (BTreeMap::<String, Range<usize>>::new(), Vec::new());
         loop {
-            let (event, span) = self.next()?;
-            if matches!(event, Event::MappingEnd) {
-                break;
-            }
+            let (event, Span { start: key_start, .. }) = self.next()?;
             let is_merge = matches!(&event, Event::Scalar(key, ScalarStyle::Plain, _, None) if key == "<<");
             let key = match event {
+                Event::MappingEnd => break,
                 Event::Scalar(key, _, 0, _) => key.into_owned(),
-                event => match self.value(event, &span.start, depth + 1)? {
-                    Value::String(key) => key,
-                    _ => return Err(refuse(&span.start, "a key must be text")),
+                event => match serde_json::from_str(&self.detached(event, &key_start, depth)?) {
+                    Ok(Value::String(key)) => key,
+                    Ok(key @ (Value::Number(_) | Value::Bool(_))) => key.to_string(),
+                    _ => return Err(refuse(&key_start, "a key must be text")),
                 },
             };
             let (event, Span { start, .. }) = self.next()?;
-            let value = match event {
-                Event::SequenceStart(_, 0, _) if depth == 0 && key == "items" => {
-                    *items = Some(self.list(depth + 1)?);
-                    Value::Null
-                }
-                event => self.value(event, &start, depth + 1)?,
-            };
             if is_merge {
-                merged.push((start, value));
-                continue;
-            }
-            match map.entry(key) {
-                Entry::Vacant(entry) => _ = entry.insert(value),
-                Entry::Occupied(entry) => return Err(duplicate(&span.start, entry.key())),
+                merged.push((start, self.detached(event, &start, depth)?));
+            } else if let Some(first) = values.get(&key) {
+                // kubectl takes the last value, which would silently drop an object or a list item.
+                if depth == 0 || self.detached(event, &start, depth)? != self.out.json[first.clone()] {
+                    return Err(duplicate(&key_start, &key, depth));
+                }
+            } else {
+                let from = self.key(&key);
+                self.value(event, &start, depth + 1, depth == 0 && key == "items")?;
+                values.insert(key, from..self.out.json.len());
+                self.out.json.push(',');
             }
         }
         // What the map says itself comes first, then the earlier of what it merges.
-        for (start, value) in merged {
-            let maps = if let Value::Array(list) = value { list } else { vec![value] };
-            for other in maps {
-                let Value::Object(other) = other else { return Err(refuse(&start, "`<<` can only merge maps")) };
-                for (key, value) in other {
-                    map.entry(key).or_insert(value);
-                }
+        for (start, json) in merged {
+            let maps: Result<Vec<BTreeMap<String, &RawValue>>, _> = if json.starts_with('[') {
+                serde_json::from_str(&json)
+            } else {
+                serde_json::from_str(&json).map(|map| vec![map])
+            };
+            for (key, value) in maps.map_err(|_| refuse(&start, "`<<` can only merge maps"))?.into_iter().flatten() {
+                values.entry(key).or_insert_with_key(|key| {
+                    let from = self.key(key);
+                    self.out.json.extend([value.get(), ","]);
+                    from..from + value.get().len()
+                });
             }
         }
-        Ok(map)
-    }
-
-    fn remember(&mut self, anchor: usize, value: &Value, start: &Marker) -> Result<(), SyntaxError> {
-        if anchor != 0 {
-            self.count(value, start)?;
-            self.anchors.insert(anchor, value.clone());
-        }
+        self.close('}');
         Ok(())
     }
 
-    fn count(&mut self, value: &Value, start: &Marker) -> Result<(), SyntaxError> {
-        self.copies += size(value);
-        if self.copies > MAX_COPIES {
-            return Err(refuse(start, format!("anchors and aliases copy more than {MAX_COPIES} values")));
-        }
-        Ok(())
+    /// Returns the JSON of a value inside a map at `depth`, without writing it.
+    fn detached(&mut self, event: Event<'t>, start: &Marker, depth: usize) -> Result<String, Refusal> {
+        let from = self.out.json.len();
+        self.value(event, start, depth + 1, false)?;
+        Ok(self.out.json.split_off(from))
     }
-}
 
-/// How many values there are in a value, itself included.
-fn size(value: &Value) -> usize {
-    1 + match value {
-        Value::Array(list) => list.iter().map(size).sum(),
-        Value::Object(map) => map.values().map(size).sum(),
-        _ => 0,
+    /// Writes a key, and returns the offset of its value.
+    fn key(&mut self, key: &str) -> usize {
+        self.write(&key.into());
+        self.out.json.push(':');
+        self.out.json.len()
+    }
+
+    fn write(&mut self, scalar: &Value) {
+        // Writing to a string does not fail.
+        let _ = write!(self.out.json, "{scalar}");
+    }
+
+    fn close(&mut self, bracket: char) {
+        if self.out.json.ends_with(',') {
+            self.out.json.pop();
+        }
+        self.out.json.push(bracket);
+    }
+
+    fn note_line(&mut self, start: &Marker) {
+        self.out.lines.push((self.out.json.len(), line(start)));
+    }
+
+    /// Counts what was written since the offset `from` as a copy.
+    fn count_copy(&mut self, from: usize, start: &Marker) -> Result<(), Refusal> {
+        self.copies += self.out.json.len() - from;
+        if self.copies <= self.max_copies {
+            return Ok(());
+        }
+        let message =
+            format!("anchors and aliases copy more than the {} octets allowed for this file", self.max_copies);
+        Err(Refusal { help: "use fewer aliases", ..refuse(start, message) })
     }
 }
 
 fn scalar(text: Cow<'_, str>, style: ScalarStyle, tag: Option<&Tag>) -> Value {
     let is_text = tag.is_some_and(|tag| tag.suffix() == "str" || (tag.handle().is_empty() && tag.suffix() == "!"));
-    if is_text || style != ScalarStyle::Plain {
+    let is_typed = tag.is_some_and(|tag| ["int", "float", "bool", "null"].contains(&tag.suffix()));
+    if is_text || style != ScalarStyle::Plain && !is_typed {
         return Value::String(text.into_owned());
     }
     match &*text {
@@ -222,7 +246,8 @@ fn number(text: &str) -> Option<Value> {
     let is_decimal = text.bytes().all(|octet| octet.is_ascii_digit() || b"+-.eE".contains(&octet));
     // Words such as `inf` are numbers for this parser alone.
     let number = text.parse::<f64>().ok().filter(|number| is_decimal && number.is_finite())?;
-    Some(number.into())
+    // Go writes 60.0 as 60 in JSON.
+    Some(number.to_string().parse::<i64>().map_or_else(|_| number.into(), Value::from))
 }
 
 /// A whole number as Go writes it: `42`, `0x2a`, `0o52`, `052`, `0b101010`.
@@ -247,13 +272,18 @@ fn whole(text: &str) -> Option<Value> {
     }
 }
 
-fn duplicate(place: &Marker, key: &str) -> SyntaxError {
-    refuse(place, format!("the key `{key}` appears twice"))
+fn duplicate(place: &Marker, key: &str, depth: usize) -> Refusal {
+    let help = if depth == 0 {
+        "put a line with `---` between two objects, or keep only one of the keys"
+    } else {
+        "keep one of them, or start the next list item with `-`"
+    };
+    Refusal { help, ..refuse(place, format!("the key `{key}` appears twice")) }
 }
 
-fn refuse(place: &Marker, message: impl AsRef<str>) -> SyntaxError {
+fn refuse(place: &Marker, message: impl AsRef<str>) -> Refusal {
     let column = u32::try_from(place.col() + 1).unwrap_or(u32::MAX);
-    SyntaxError { line: line(place), column, message: shorten(message.as_ref()) }
+    SyntaxError { line: line(place), column, message: shorten(message.as_ref()) }.into()
 }
 
 /// The line of a place, from 1 and at most `u32::MAX`.

@@ -1,0 +1,80 @@
+//! Reports files and folders that are not read, but were probably meant to be.
+
+use std::{fs, io::Read, path::Path};
+
+use mcdns_core::{
+    check::{Finding, FindingCode},
+    text::transcode,
+};
+
+use super::{file, walk::format_of};
+use crate::objects::{RESOURCES, is_typo};
+
+/// How much of a file is searched for objects, in octets.
+const SEARCHED_OCTETS: u64 = 1 << 20;
+/// How many files and folders are searched in a folder beside `host` and `members`.
+const SEARCHED_ENTRIES: usize = 100;
+/// Endings of documentation, backups and files that are being written or were disabled.
+const IRRELEVANT: [&str; 9] = [".md", "~", ".bak", ".orig", ".old", ".new", ".tmp", ".swp", ".disabled"];
+
+/// The finding, without a place, about an entry at `path` that is not read; `None` if it is irrelevant.
+pub(super) fn finding(root: &Path, path: &str) -> Option<Finding> {
+    let full = root.join(path);
+    let misplaced = |message: &str, help: &str| Some(Finding::new(FindingCode::Misplaced, message).help(help));
+    let is_top_level = !path.contains('/');
+    let meant = ["host", "members"].into_iter().find(|folder| is_typo(path, folder));
+    if let Some(meant) = meant.filter(|_| is_top_level && full.is_dir()) {
+        return misplaced("is not a folder that is read", &format!("did you mean `{meant}`?"));
+    }
+    if !holds_objects(&full, &mut { SEARCHED_ENTRIES }) {
+        return None;
+    }
+    if is_top_level {
+        let message = "holds objects but is outside `host` and `members`, and is left out";
+        return misplaced(message, "move it into host/ or members/<cluster>/");
+    }
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
+    let meant = if format_of(stem).is_some() { stem.to_owned() } else { format!("{stem}.yaml") };
+    misplaced(
+        "holds objects but does not end with .yaml, .yml or .json, and is left out",
+        &format!("rename it to {meant}"),
+    )
+}
+
+/// Reports a file such as `hosts.txt` in a directory for which no hosts file is in use.
+pub fn unused_hosts_file(directory: &Path) -> Option<Finding> {
+    let path = ["hosts", "Hosts", "HOSTS", "hosts.txt"]
+        .map(|name| directory.join(name))
+        .into_iter()
+        .find(|path| path.symlink_metadata().is_ok() && !path.is_dir())?;
+    let finding = Finding::new(FindingCode::Misplaced, "is not used; host names go to the system's resolvers");
+    Some(finding.at(&path.display().to_string().into(), 0, 0).help("make it a regular file named `hosts`"))
+}
+
+/// True if a file, or a file in a folder, seems to hold an object of a supported kind. The text need not be valid.
+fn holds_objects(path: &Path, entries: &mut usize) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let is_irrelevant = name.starts_with('.')
+        || name.starts_with("kustomization")
+        || IRRELEVANT.iter().any(|ending| name.ends_with(ending));
+    *entries = entries.saturating_sub(1);
+    if is_irrelevant {
+        return false;
+    }
+    if let Ok(folder) = fs::read_dir(path) {
+        let mut paths: Vec<_> = folder.flatten().take(*entries).map(|entry| entry.path()).collect();
+        paths.sort();
+        return paths.iter().any(|path| *entries > 0 && holds_objects(path, entries));
+    }
+    let mut octets = Vec::new();
+    let read = file::open(path, false).and_then(|file| file.take(SEARCHED_OCTETS).read_to_end(&mut octets));
+    let Some(text) = read.ok().and_then(|_| transcode(&octets).ok()) else { return false };
+    let text = String::from_utf8_lossy(&text);
+    let is_supported = |after_key: &str| {
+        let value = after_key.trim_start_matches(['"', '\'', ':', ' ']);
+        let kind = value.split(|letter: char| !letter.is_ascii_alphanumeric()).next().unwrap_or_default();
+        RESOURCES.iter().any(|resource| resource.kind.as_str() == kind.trim_end_matches("List"))
+    };
+    text.contains("apiVersion") && text.split("kind").skip(1).any(is_supported)
+}

@@ -1,0 +1,244 @@
+//! Reads one master file from disk, with the files that it includes.
+
+use std::{
+    borrow::Cow,
+    collections::BTreeMap,
+    fmt::Write as _,
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use mcdns_core::{
+    check::{Finding, FindingCode, zone},
+    dns::{OwnerName, master},
+    text::{DecodeError, transcode},
+};
+
+use super::{Reading, Versions, stamp};
+use crate::directory::file::{self, MAX_FILE};
+
+/// Checks that [`read`] can open the file.
+pub fn ensure_readable(path: &Path) -> io::Result<()> {
+    file::open(path, true).map(drop)
+}
+
+/// Reads the zone in a master file. Without `apex` it is the owner of the SOA.
+pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
+    let file: Arc<str> = path.display().to_string().into();
+    let versions = vec![(path.to_owned(), stamp(path))];
+    let refused = |finding, versions| Reading { zone: None, findings: vec![finding], guessed_apex: None, versions };
+    let octets = match file::read_argument(path) {
+        Ok(octets) => octets,
+        Err(error) => {
+            let finding = Finding::new(FindingCode::Unreadable, format!("the master file cannot be read: {error}"));
+            return refused(finding.at(&file, 0, 0), versions);
+        }
+    };
+    let text = match text(&octets) {
+        Ok(text) => text,
+        Err(error) => {
+            let finding = Finding::new(FindingCode::ZoneSyntax, error.to_string()).at(&file, error.line, 0);
+            return refused(finding.help("save the file as UTF-8"), versions);
+        }
+    };
+    let stated = apex.cloned().or_else(|| {
+        let mut includes = Includes::new(path, octets.len(), Vec::new());
+        master::stated_apex(&text, &file, &mut |name, from| includes.load(name, from))
+    });
+    let guess = stated.is_none().then(|| master::origin_of_file(&file)).flatten();
+    let origin = stated.clone().or_else(|| guess.clone()).unwrap_or_else(OwnerName::root);
+    let mut includes = Includes::new(path, octets.len(), versions);
+    let (records, mut findings) = master::read(&text, &file, &origin, &mut |name, from| includes.load(name, from));
+    // The text is as large as the parsed records, and no longer needed.
+    drop(text);
+    drop(octets);
+    let Includes { mut versions, excess, .. } = includes;
+    versions.sort();
+    versions.dedup_by(|later, earlier| later.0 == earlier.0);
+    if let Some(finding) = excess {
+        return refused(finding, versions);
+    }
+    let missing = match apex.cloned().or_else(|| zone::apex_of(&records)) {
+        // The cause is reported already.
+        _ if records.is_empty() && findings.iter().any(|finding| finding.code == FindingCode::Unreadable) => None,
+        Some(apex) if apex.is_root() && stated.is_none() => Some(
+            Finding::new(FindingCode::ZoneSoa, "neither `$ORIGIN` nor the file name says which zone this is")
+                .help("begin with `$ORIGIN example.com.`, with the name of the zone"),
+        ),
+        Some(apex) => {
+            let (zone, more) = zone::assemble(&apex, records);
+            findings.extend(more);
+            findings.sort();
+            return Reading { zone, findings, guessed_apex: guess.map(|_| apex), versions };
+        }
+        None => Some(
+            Finding::new(FindingCode::ZoneSoa, "there is no SOA record, so this is not a zone")
+                .help("begin with an SOA record at the apex of the zone"),
+        ),
+    };
+    findings.extend(missing.map(|finding| finding.at(&file, 0, 0)));
+    Reading { zone: None, findings, guessed_apex: None, versions }
+}
+
+/// Loads the files that one master file includes.
+struct Includes<'a> {
+    main: &'a Path,
+    /// The first name under which each file was read, so that the reader recognises it under any other.
+    names: BTreeMap<PathBuf, Arc<str>>,
+    /// Of all files so far.
+    octets: u64,
+    /// Set once the files together are too large.
+    excess: Option<Finding>,
+    /// Every path that was tried, including missing ones.
+    versions: Versions,
+}
+
+impl<'a> Includes<'a> {
+    fn new(main: &'a Path, octets: usize, versions: Versions) -> Self {
+        let names = [(identity(main), main.display().to_string().into())].into();
+        Self { main, names, octets: octets as u64, excess: None, versions }
+    }
+
+    /// Looks beside the including file, beside the main file, and like BIND in the working directory.
+    fn load(&mut self, name: &str, from: &Arc<str>) -> Result<master::Included, String> {
+        let beside = |file: &Path| file.parent().unwrap_or(Path::new("")).join(name);
+        let paths = [beside(Path::new(&**from)), beside(self.main), name.into()];
+        let found = paths.iter().find_map(|path| {
+            let stamp = stamp(path);
+            self.versions.push((path.clone(), stamp));
+            stamp.map(|(_, size, _)| (path, size))
+        });
+        let (path, size) = found.unwrap_or((&paths[0], 0));
+        self.octets = self.octets.saturating_add(size);
+        if self.octets > MAX_FILE {
+            let message = format!("the zone's files have more than {} MiB together; it is not loaded", MAX_FILE >> 20);
+            let finding = || Finding::new(FindingCode::Unreadable, &message).at(from, 0, 0).help("split the zone");
+            self.excess.get_or_insert_with(finding);
+            return Err(message);
+        }
+        let octets = file::read(path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
+        let text = text(&octets).map_err(|error| format!("{}:{}: {error}", path.display(), error.line))?;
+        let file = self.names.entry(identity(path)).or_insert_with(|| path.display().to_string().into());
+        Ok(master::Included { file: file.clone(), text: text.into_owned() })
+    }
+}
+
+/// The path with its real folder. A link to a file stays, since its own folder decides what it includes.
+fn identity(path: &Path) -> PathBuf {
+    let folder = path.parent().and_then(|folder| fs::canonicalize(Path::new(".").join(folder)).ok());
+    folder.zip(path.file_name()).map_or_else(|| path.to_owned(), |(folder, name)| folder.join(name))
+}
+
+/// The text of a master file. Octets that are not UTF-8 are written as `\DDD` (RFC 1035 section 5.1), which stands for
+/// the octet itself.
+fn text(octets: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
+    let octets = transcode(octets)?;
+    if let Cow::Borrowed(octets) = octets
+        && let Ok(text) = str::from_utf8(octets)
+    {
+        return Ok(text.into());
+    }
+    let mut text = String::with_capacity(octets.len() + octets.len() / 8);
+    for chunk in octets.utf8_chunks() {
+        text.push_str(chunk.valid());
+        for octet in chunk.invalid() {
+            // A backslash before the octet already escapes it, and must not escape ours.
+            let backslashes = text.bytes().rev().take_while(|&before| before == b'\\').count();
+            if backslashes % 2 == 1 {
+                text.pop();
+            }
+            let _ = write!(text, "\\{octet:03}");
+        }
+    }
+    Ok(text.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::TempDir;
+
+    use super::*;
+
+    const HEAD: &str = "@ 60 SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\n";
+
+    /// Writes the files and reads the first.
+    fn read_files(folder: &TempDir, files: &[(&str, &[u8])]) -> (Vec<String>, Vec<String>) {
+        for (name, octets) in files {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+            fs::write(path, octets).expect("a file");
+        }
+        let Reading { zone, findings, .. } = read(&folder.path().join(files[0].0), None);
+        let names = zone.iter().flat_map(zone::ZoneContents::names).map(|(name, _)| name.to_string());
+        (names.collect(), findings.into_iter().map(|finding| finding.message).collect())
+    }
+
+    #[test]
+    fn octets_that_are_no_utf_8_stand_for_themselves() {
+        let text = |octets: &[u8]| text(octets).expect("8-bit text").into_owned();
+        assert_eq!(text("caf\u{e9} \\".as_bytes()), "caf\u{e9} \\");
+        assert_eq!(text(b"caf\xe9 \xff\xfe"), r"caf\233 \255\254");
+        assert_eq!(text(b"\\\xe9 \\\\\xe9"), r"\233 \\\233", "an escaped octet, and one behind a backslash");
+    }
+
+    #[test]
+    fn utf_16_is_read_or_named() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let wide = |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+        let (main, more) = (wide(&format!("{HEAD}$INCLUDE more\r\n")), wide("www A 192.0.2.1\r\n"));
+        let (names, findings) = read_files(&folder, &[("example.com.zone", &main), ("more", &more)]);
+        assert_eq!((names.join(" ").as_str(), findings.len()), ("example.com www.example.com", 0));
+        let (names, findings) = read_files(&folder, &[("example.com.zone", &main[..main.len() - 1])]);
+        assert_eq!((names.len(), findings), (0, vec!["the text is not valid UTF-16".to_owned()]));
+    }
+
+    #[test]
+    fn a_stated_apex_is_the_origin_whatever_the_file_is_called() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let text = b"example.com. 60 SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\nwww A 192.0.2.1\n";
+        for name in ["export", "example.com.copy", "example.org.zone"] {
+            let (names, findings) = read_files(&folder, &[(name, text)]);
+            assert_eq!((names.join(" ").as_str(), findings.len()), ("example.com www.example.com", 0), "{name}");
+            assert_eq!(read(&folder.path().join(name), None).guessed_apex, None);
+        }
+    }
+
+    #[test]
+    fn a_file_that_includes_itself_under_other_paths_is_read_once() {
+        let folder = tempfile::tempdir().expect("a folder");
+        std::os::unix::fs::symlink("z", folder.path().join("link")).expect("a link");
+        let text = format!("{HEAD}{}$INCLUDE ../link/example.com\n", "$INCLUDE ../z/example.com\n".repeat(3));
+        let (names, findings) = read_files(&folder, &[("z/example.com", text.as_bytes())]);
+        assert_eq!((names.len(), findings.len()), (1, 4));
+        assert!(findings.iter().all(|message| message.ends_with("includes itself")), "{findings:?}");
+    }
+
+    #[test]
+    fn an_include_is_also_found_beside_the_main_file() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let main = format!("{HEAD}$INCLUDE parts/a\n");
+        let files = [("example.com", main.as_bytes()), ("parts/a", b"$INCLUDE parts/b"), ("parts/b", b"b TXT x")];
+        assert_eq!(read_files(&folder, &files), (vec!["example.com".into(), "b.example.com".into()], Vec::new()));
+    }
+
+    #[test]
+    fn pipes_devices_and_huge_files_are_refused_unread() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (pipe, huge) = (folder.path().join("pipe"), folder.path().join("huge"));
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().expect("mkfifo").success());
+        fs::File::create(&huge).and_then(|file| file.set_len(MAX_FILE + 1)).expect("a sparse file");
+        for (path, cause, names) in [
+            (&*pipe, "not a regular file", 1),
+            (Path::new("/dev/zero"), "not a regular file", 1),
+            (&huge, "256 MiB", 0),
+        ] {
+            assert!(ensure_readable(path).is_err_and(|error| error.to_string().contains(cause)));
+            assert!(read(path, None).findings[0].message.contains(cause));
+            let text = format!("{HEAD}$INCLUDE {}\n", path.display());
+            let (served, findings) = read_files(&folder, &[("example.com", text.as_bytes())]);
+            assert!(matches!(&findings[..], [only] if only.contains(cause)), "{findings:?}");
+            assert_eq!(served.len(), names);
+        }
+    }
+}

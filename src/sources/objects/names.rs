@@ -1,0 +1,44 @@
+//! Checks names and namespaces as an API server does.
+
+use mcdns_core::{
+    check::shorten,
+    model::{Kind, ObjectKey},
+};
+
+use super::field::FieldError;
+
+/// Checks the namespace and the name of an object in a file.
+pub(super) fn check_key(key: &ObjectKey, name: &str) -> Result<(), FieldError> {
+    if !key.namespace.is_empty() {
+        check_namespace("metadata.namespace", &key.namespace)?;
+    }
+    if key.kind == Kind::Service {
+        check("metadata.name", name, "the name of a Service", false)
+    } else {
+        check("metadata.name", name, "the name of an object", true)
+    }
+}
+
+pub(super) fn check_namespace(field: &str, namespace: &str) -> Result<(), FieldError> {
+    check(field, namespace, "a namespace", false)
+}
+
+/// Checks a label or, with `dots`, a subdomain of RFC 1123. Kubernetes does not limit the labels of a subdomain.
+fn check(field: &str, text: &str, what: &str, dots: bool) -> Result<(), FieldError> {
+    let longest = if dots { 253 } else { 63 };
+    let is_allowed = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
+    let is_label = |label: &str| !label.is_empty() && label.chars().all(is_allowed) && label.trim_matches('-') == label;
+    let is_valid =
+        |text: &str| text.len() <= longest && if dots { text.split('.').all(is_label) } else { is_label(text) };
+    if is_valid(text) {
+        return Ok(());
+    }
+    let corrected = text.trim().trim_matches('.').to_ascii_lowercase().replace(['_', ' '], "-");
+    let help = if is_valid(&corrected) {
+        format!("did you mean `{corrected}`?")
+    } else {
+        let others = if dots { "digits, dots" } else { "digits" };
+        format!("write at most {longest} lower-case letters, {others} and inner hyphens")
+    };
+    Err(FieldError::about(field, format!("`{}` cannot be {what}", shorten(text))).help(help))
+}

@@ -1,0 +1,356 @@
+//! Converts the JSON documents of one file to objects and findings.
+
+use std::{collections::HashSet, sync::Arc};
+
+use mcdns_core::{
+    check::{Finding, FindingCode, LimitedFindings, Severity, shorten},
+    model::{Fact, LabelOperator, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Scope, unpack_endpoints},
+};
+use serde_json::value::RawValue;
+
+use super::{
+    Content, Context, FileContent, Location, ResourceType, duplicate, facts,
+    field::{FieldError, Node},
+    is_leaving, json,
+    kinds::{Recognised, recognise},
+    names::check_key,
+    part, selects, shapes,
+    unknown::{is_typo, unknown_fields},
+    wire,
+};
+
+/// Deepest nesting of Lists.
+const MAX_LISTS: usize = 8;
+
+/// Reads documents, which are slices of the text of `lines`.
+pub(super) fn read_documents(documents: &[&str], mut lines: json::Lines<'_>, context: &Context<'_>) -> FileContent {
+    if documents.iter().all(|document| *document == "null") {
+        return FileContent::NoDocuments;
+    }
+    let mut reader = Reader {
+        context,
+        content: Content::default(),
+        diagnostics: LimitedFindings::default(),
+        namespaces: HashSet::new(),
+    };
+    for document in documents {
+        reader.json(document, &mut lines, None, 0);
+    }
+    reader.finish()
+}
+
+/// The type of an element of a typed list (`ServiceList`) that does not state its own.
+#[derive(Clone, Copy)]
+struct Inherited<'a> {
+    api_version: &'a str,
+    kind: &'a str,
+}
+
+/// The parts that identify an object.
+struct Parts<'a> {
+    api_version: Option<Node<'a>>,
+    kind: Option<Node<'a>>,
+    metadata: Option<Node<'a>>,
+}
+
+struct Reader<'c> {
+    context: &'c Context<'c>,
+    content: Content,
+    diagnostics: LimitedFindings,
+    /// Namespaces are few and repeated in every object, so they are shared.
+    namespaces: HashSet<Arc<str>>,
+}
+
+impl Reader<'_> {
+    /// Reads one JSON value: an object, or a List of them.
+    fn json(&mut self, text: &str, lines: &mut json::Lines<'_>, inherited: Option<Inherited<'_>>, depth: usize) {
+        let line = lines.line_of(text);
+        if text == "null" {
+            return;
+        }
+        if !text.starts_with('{') {
+            return self.wrong("object", line, no_object());
+        }
+        let raw: json::Parts<'_> = match Node(text).read("") {
+            Ok(parts) => parts,
+            Err(error) => return self.wrong("object", line, error),
+        };
+        let parts = Parts { api_version: part(raw.api_version), kind: part(raw.kind), metadata: part(raw.metadata) };
+        let Some((api_version, kind)) = self.identity(&parts, inherited, line) else { return };
+        let is_list = if raw.items.is_some() {
+            kind.ends_with("List") || is_typo(&kind, "List")
+        } else {
+            kind.strip_suffix("List").is_some_and(|element| {
+                element.is_empty() || matches!(recognise(&api_version, element), Recognised::Known(_))
+            })
+        };
+        if is_list {
+            for error in unknown_fields(shapes::LIST, Node(text), "") {
+                if raw.items.is_some() {
+                    self.diagnostics.push(self.warning(line, error).about(shorten(&kind)));
+                } else {
+                    self.wrong(&shorten(&kind), line, error);
+                }
+            }
+            let element = kind.strip_suffix("List").unwrap_or_default();
+            let items = raw.items.map_or("[]", RawValue::get);
+            let elements = if items == "null" { Some(Vec::new()) } else { json::elements(items) };
+            let Some(elements) = elements.filter(|_| depth < MAX_LISTS) else {
+                return self.wrong(&kind, line, not_a_list(depth));
+            };
+            let inherited = (!element.is_empty()).then_some(Inherited { api_version: &api_version, kind: element });
+            for element in elements {
+                self.json(element, lines, inherited, depth + 1);
+            }
+            return;
+        }
+        self.object(&api_version, &kind, parts.metadata, Node(text), line);
+    }
+
+    /// `apiVersion` and `kind`; `None` after a finding.
+    fn identity(&mut self, parts: &Parts<'_>, inherited: Option<Inherited<'_>>, line: u32) -> Option<(String, String)> {
+        let part = |node: Option<Node<'_>>, field: &str, inherited: Option<&str>| match node {
+            Some(node) => node.read::<wire::Text<'_>>(field).map(|text| text.as_str().to_owned()),
+            None => inherited.map(str::to_owned).ok_or_else(|| FieldError::missing(field)),
+        };
+        let kind = part(parts.kind, "kind", inherited.map(|inherited| inherited.kind));
+        let api_version = part(parts.api_version, "apiVersion", inherited.map(|inherited| inherited.api_version));
+        match (api_version, kind) {
+            (Ok(api_version), Ok(kind)) => Some((api_version, kind)),
+            (Err(_), Ok(kind)) if kind == "List" && parts.api_version.is_none() => Some((String::new(), kind)),
+            (Err(error), Ok(kind)) => {
+                self.wrong(&shorten(&kind), line, error);
+                None
+            }
+            (_, Err(error)) => {
+                let help = "every object needs apiVersion and kind; files without objects do not belong here";
+                self.wrong("object", line, if error.message == "is missing" { error.help(help) } else { error });
+                None
+            }
+        }
+    }
+
+    /// Reads one object that is not a List, if its kind is supported.
+    fn object(&mut self, api_version: &str, kind: &str, metadata: Option<Node<'_>>, body: Node<'_>, line: u32) {
+        // Of an object that is left out anyway, its name is enough.
+        let readable_meta =
+            || metadata.and_then(|node| node.read::<wire::Meta<'_>>("metadata").ok()).unwrap_or_default();
+        let known = match recognise(api_version, kind) {
+            Recognised::Known(known) => known,
+            Recognised::OtherVersion(known, readable) => {
+                let meta = readable_meta();
+                if self.counts(known, &meta) {
+                    let key = self.key(known, &meta);
+                    let message = format!("version {} is not supported", shorten(api_version));
+                    let finding = Finding::new(FindingCode::UnknownVersion, message)
+                        .at(self.context.file, line, 0)
+                        .field("apiVersion")
+                        .help(format!("write one of: {readable}"))
+                        .with_subject(&key);
+                    self.diagnostics.push(finding);
+                    self.content.wrong.insert(key);
+                }
+                return;
+            }
+            Recognised::Misspelt(meant) => {
+                let meta = readable_meta();
+                let name = [&meta.namespace, &meta.name].map(|part| part.as_ref().map(wire::Text::as_str));
+                let name: Vec<&str> = name.into_iter().flatten().collect();
+                let error = FieldError::about("kind", format!("there is no such kind in {}", shorten(api_version)));
+                let finding = self.finding(line, error.help(meant));
+                self.diagnostics.push(match name[..] {
+                    [namespace, name] => finding.with_subject(ObjectRef::UnknownKind {
+                        kind: shorten(kind).into(),
+                        name: NamespacedName::new(namespace, name),
+                    }),
+                    _ => finding.about(format!("{} {}", shorten(kind), name.concat())).into(),
+                });
+                self.content.has_nameless = true;
+                return;
+            }
+            Recognised::Unknown => {
+                let name = format!("{}/{}", shorten(api_version), shorten(kind));
+                *self.content.ignored.entry(name).or_default() += 1;
+                return;
+            }
+        };
+        self.supported(known, metadata, body, line);
+    }
+
+    fn supported(&mut self, known: &ResourceType, metadata: Option<Node<'_>>, body: Node<'_>, line: u32) {
+        let kind = known.kind.as_str();
+        let meta: wire::Meta<'_> = match metadata.map(|node| node.read("metadata")).transpose() {
+            Ok(meta) => meta.unwrap_or_default(),
+            Err(error) => return self.wrong(kind, line, error),
+        };
+        let key = self.key(known, &meta);
+        // Checked first, because a misspelt label can be why the object does not count.
+        let mut minor = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
+        if !self.counts(known, &meta) {
+            minor.extend(self.miscased_label(&meta));
+            if meta.labels.is_none() {
+                minor.extend(unknown_fields(known.shape, body, ""));
+            }
+            return self.warn(&key, line, minor);
+        }
+        if !self.belongs(known) {
+            return self.misplaced(known, key, line);
+        }
+        let unknown = unknown_fields(known.shape, body, "");
+        let has_unknown = !unknown.is_empty();
+        minor.extend(unknown);
+        let name = meta.name.as_ref().map_or("", wire::Text::as_str);
+        if name.is_empty() {
+            self.wrong(kind, line, FieldError::missing("metadata.name"));
+        } else if let Err(error) = check_key(&key, name) {
+            self.diagnostics.push(self.finding(line, error).with_subject(&key));
+            // Its previous version has another key.
+            self.content.has_nameless = true;
+        } else {
+            let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
+            match known.parse(&key.name, &meta, body, &mut minor) {
+                Err(error) => {
+                    self.diagnostics.push(self.finding(line, error).with_subject(&key));
+                    self.content.wrong.insert(key.clone());
+                }
+                Ok(None) => {}
+                Ok(Some(fact)) => {
+                    if has_unknown && lacks_records(&fact) {
+                        self.content.wrong.insert(key.clone());
+                    }
+                    let object = Object {
+                        fact,
+                        created,
+                        object_generation: meta.generation,
+                        uid: meta.uid.as_ref().map(|uid| uid.as_str().into()),
+                        origin: Some(Origin { file: self.context.file.clone(), line }),
+                    };
+                    self.content.objects.push((key.clone(), Arc::new(object)));
+                }
+            }
+        }
+        self.warn(&key, line, minor);
+    }
+
+    /// Finds a label that the selector rejects only for the case of its value, such as `"True"`.
+    fn miscased_label(&self, meta: &wire::Meta<'_>) -> Option<FieldError> {
+        let requirements = self.context.selector.requirements.iter();
+        requirements.filter(|requirement| requirement.operator == LabelOperator::In).find_map(|requirement| {
+            let value = meta.labels.as_ref()?.value(&requirement.key)?;
+            let meant = requirement.values.iter().find(|meant| *meant != value && meant.eq_ignore_ascii_case(value))?;
+            let message = format!("`{value}` does not match the member selector, so the object is ignored");
+            let error = FieldError::about(format!("metadata.labels[{}]", requirement.key), message);
+            Some(error.help(format!("did you mean `{meant}`?")))
+        })
+    }
+
+    /// Tells what is wrong about an object and costs no more than itself.
+    fn warn(&mut self, key: &ObjectKey, line: u32, errors: Vec<FieldError>) {
+        for error in errors {
+            self.diagnostics.push(self.warning(line, error).with_subject(key));
+        }
+    }
+
+    fn warning(&self, line: u32, error: FieldError) -> Finding {
+        Finding { severity: Severity::Warning, ..self.finding(line, error) }
+    }
+
+    /// Sorts the objects; of several with the same key, the first stays.
+    fn finish(mut self) -> FileContent {
+        let objects = &mut self.content.objects;
+        objects.sort_by(|one, other| one.0.cmp(&other.0));
+        let mut unique: Vec<(ObjectKey, Arc<Object>)> = Vec::with_capacity(objects.len());
+        for (key, object) in objects.drain(..) {
+            match unique.last() {
+                Some((last, first)) if *last == key => {
+                    if let Some(finding) = duplicate(&key, &object, first) {
+                        self.diagnostics.push(finding);
+                    }
+                }
+                _ => unique.push((key, object)),
+            }
+        }
+        self.content.objects = unique;
+        FileContent::Objects(self.content, self.diagnostics.finish())
+    }
+
+    /// True for an object that takes effect: not being deleted, and selected if its kind requires that.
+    fn counts(&self, known: &ResourceType, meta: &wire::Meta<'_>) -> bool {
+        let label = |key: &str| meta.labels.as_ref()?.value(key);
+        let needs_label = known.location == Location::Member;
+        !is_leaving(known, meta) && (!needs_label || selects(self.context.selector, label))
+    }
+
+    fn belongs(&self, known: &ResourceType) -> bool {
+        known.is_in_host() == matches!(self.context.scope, Scope::Host)
+    }
+
+    fn misplaced(&mut self, known: &ResourceType, key: ObjectKey, line: u32) {
+        let (message, help) = if known.is_in_host() {
+            ("is an object of the host cluster, not of a member", "move it to a file under host/")
+        } else {
+            ("is an object of a member, not of the host cluster", "move it to a file under members/<cluster>/")
+        };
+        let finding =
+            Finding::new(FindingCode::Misplaced, message).at(self.context.file, line, 0).help(help).with_subject(key);
+        self.diagnostics.push(finding);
+    }
+
+    fn key(&mut self, known: &ResourceType, meta: &wire::Meta<'_>) -> ObjectKey {
+        let kind = known.kind;
+        let name = meta.name.as_ref().map_or("", wire::Text::as_str);
+        let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);
+        let namespace = match (known.location, namespace) {
+            (Location::MemberClusterScoped, _) => "",
+            (_, "") => "default",
+            (_, namespace) => namespace,
+        };
+        let shared = self.namespaces.get(namespace).cloned().unwrap_or_else(|| Arc::from(namespace));
+        self.namespaces.insert(shared.clone());
+        let namespace = shared;
+        if let Some(family) = known.family.filter(|_| !name.is_empty()) {
+            return ObjectKey { scope: self.context.scope.clone(), ..ObjectKey::foreign(&namespace, name, family) };
+        }
+        ObjectKey { scope: self.context.scope.clone(), kind, namespace, name: name.into() }
+    }
+
+    /// Notes what is so wrong that it has no key.
+    fn wrong(&mut self, object: &str, line: u32, error: FieldError) {
+        let finding = self.finding(line, error).about(object);
+        self.diagnostics.push(finding);
+        self.content.has_nameless = true;
+    }
+
+    fn finding(&self, line: u32, error: FieldError) -> Finding {
+        let mut finding = Finding::new(FindingCode::WrongObject, error.message).at(self.context.file, line, 0);
+        finding.field = Some(error.field).filter(|field| !field.is_empty());
+        finding.help = error.help;
+        finding
+    }
+}
+
+/// True if a host object defines no records, or has an entry that defines none.
+fn lacks_records(fact: &Fact) -> bool {
+    match fact {
+        Fact::IngressRecord(record) => record.hosts.is_empty(),
+        Fact::ForeignRrsets(packed) => {
+            let mut entries = unpack_endpoints(packed).map(|(entry, _)| entry);
+            packed.is_empty()
+                || entries
+                    .any(|entry| entry.owner.is_empty() || entry.record_type.is_empty() || entry.targets.is_empty())
+        }
+        _ => false,
+    }
+}
+
+fn no_object() -> FieldError {
+    FieldError::about("", "is not a Kubernetes object").help("write a map with apiVersion, kind and metadata")
+}
+
+fn not_a_list(depth: usize) -> FieldError {
+    if depth >= MAX_LISTS {
+        FieldError::about("items", format!("Lists are nested more than {MAX_LISTS} deep"))
+    } else {
+        FieldError::about("items", "must be a list").help("write a list of objects")
+    }
+}
