@@ -4,10 +4,11 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 use mcdns_core::{
-    check::{Finding, FindingCode, delegation::ZoneSays},
+    check::{Finding, FindingCode, OneLine, delegation::ZoneSays},
     dns::OwnerName,
 };
 use mcdns_serve::{CertificateFiles, Service};
+use mcdns_sources::master_file;
 
 use super::{Outcome, core_options, delegation, load, say_ignored, small_runtime};
 use crate::{
@@ -21,10 +22,12 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
     let apex = arguments.delegation.as_ref();
     let mut findings = Vec::new();
     let mut ours = None;
+    let mut all_published = true;
     for path in &arguments.paths {
-        let (found, zone) = check_path(path, apex, settings, output)?;
-        findings.extend(found);
-        ours = ours.or(zone);
+        let checked = check_path(path, apex, settings, output)?;
+        findings.extend(checked.findings);
+        ours = ours.or(checked.zone);
+        all_published &= checked.covers_everything;
     }
     if let Some(apex) = apex {
         if ours.is_none() && !arguments.paths.is_empty() {
@@ -38,64 +41,92 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
     let outcome = Outcome::of(&findings);
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&findings)? + "\n"))?,
-        args::Output::Text => print(output, &findings, apex)?,
+        args::Output::Text => print(output, &findings, apex, all_published)?,
     }
     Ok(outcome)
 }
 
-/// What is wrong with one path, and what it says of the zone at `apex`.
-fn check_path(
-    path: &Path,
-    apex: Option<&OwnerName>,
-    settings: &Settings,
-    output: Output,
-) -> Result<(Vec<Finding>, Option<ZoneSays>)> {
-    let metadata = std::fs::metadata(path).with_context(|| format!("{} cannot be opened", path.display()))?;
-    if metadata.is_dir() {
-        let loaded = load::load(path, settings, output)?;
-        say_ignored(output, &loaded.ignored);
-        let zone = apex.and_then(|apex| delegation::in_snapshot(apex, loaded.engine.snapshot()));
-        return Ok((loaded.findings, zone));
+/// The result for one path.
+struct Checked {
+    findings: Vec<Finding>,
+    /// What the path says of the zone whose delegation is checked.
+    zone: Option<ZoneSays>,
+    /// True if a name that is wanted but not published would have a finding.
+    covers_everything: bool,
+}
+
+impl Checked {
+    fn partly(findings: Vec<Finding>, zone: Option<ZoneSays>) -> Self {
+        Self { findings, zone, covers_everything: false }
     }
+}
+
+fn check_path(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output: Output) -> Result<Checked> {
+    let cannot_open = || format!("{} cannot be opened", path.display());
+    if std::fs::metadata(path).with_context(cannot_open)?.is_dir() {
+        return check_directory(path, apex, settings, output);
+    }
+    master_file::ensure_readable(path).with_context(cannot_open)?;
     if is_settings(path) {
-        let settings = match Settings::resolve_with(
-            Some(path),
-            std::iter::empty(),
-            &Flags::default(),
-            super::check_providers,
-        ) {
-            Ok(settings) => settings,
-            Err(refused) if refused.findings.iter().any(|one| one.field.as_deref() == Some("apiVersion")) => bail!(
-                "{} holds a Kubernetes object, not settings\n  help: check the federation directory that it belongs to, \
-                 the one with the folder `host`",
-                path.display()
-            ),
-            Err(refused) => return Ok((refused.findings, None)),
-        };
-        let mut findings = settings.warnings.clone();
-        findings.extend(certificates(&settings));
-        let Some(directory) = &settings.directory.value else {
-            findings.extend(core_options(&settings).1);
-            let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
-            return Ok((findings, apex.and_then(file).and_then(|(apex, file)| delegation::in_file(&apex, &file))));
-        };
-        // The zone holds the names of its Domains in addition to those of the master file.
-        return match load::load(directory, &settings, output) {
-            Ok(loaded) => {
-                findings.extend(loaded.findings);
-                Ok((findings, apex.and_then(|apex| delegation::in_snapshot(apex, loaded.engine.snapshot()))))
-            }
-            Err(error) => {
-                findings.extend(core_options(&settings).1);
-                let finding = Finding::new(FindingCode::RefusedSetting, format!("{error:#}"));
-                findings.push(finding.at(&path.display().to_string().into(), 0, 0));
-                Ok((findings, None))
-            }
-        };
+        return check_settings(path, apex, output);
     }
-    std::fs::File::open(path).with_context(|| format!("{} cannot be opened", path.display()))?;
     let zone = apex.and_then(|apex| delegation::in_file(apex, path));
-    Ok((mcdns_sources::master_file::read(path, None).findings, zone))
+    let reading = master_file::read(path, None);
+    if let Some(guess) = reading.guessed_apex {
+        let file = path.display().to_string();
+        output.say(&format!(
+            "{}: the apex {guess} is taken from the file name; begin the file with `$ORIGIN {guess}.` to state it",
+            OneLine(&file)
+        ));
+    }
+    Ok(Checked::partly(reading.findings, zone))
+}
+
+fn check_directory(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output: Output) -> Result<Checked> {
+    let loaded = load::load(path, settings, output)?;
+    say_ignored(output, &loaded.ignored);
+    // A provider can skip a name for what it holds already, which only a plan shows.
+    let has_publishers = !settings.publish.value.to.is_empty();
+    if has_publishers {
+        output.say("publishers are not contacted; `mcdns plan` shows what they would skip");
+    }
+    let zone = apex.and_then(|apex| delegation::in_snapshot(apex, loaded.engine.snapshot()));
+    Ok(Checked { findings: loaded.findings, zone, covers_everything: loaded.ignored.is_empty() && !has_publishers })
+}
+
+fn check_settings(path: &Path, apex: Option<&OwnerName>, output: Output) -> Result<Checked> {
+    let settings = match Settings::resolve_with(
+        Some(path),
+        std::iter::empty(),
+        &Flags::default(),
+        super::check_providers,
+    ) {
+        Ok(settings) => settings,
+        Err(refused) if refused.findings.iter().any(|one| one.field.as_deref() == Some("apiVersion")) => bail!(
+            "{} holds a Kubernetes object, not settings\n  help: check the federation directory that it belongs to, \
+             the one with the folder `host`",
+            path.display()
+        ),
+        Err(refused) => return Ok(Checked::partly(refused.findings, None)),
+    };
+    let mut findings = settings.warnings.clone();
+    findings.extend(certificates(&settings));
+    let Some(directory) = &settings.directory.value else {
+        findings.extend(core_options(&settings).1);
+        let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
+        let zone = apex.and_then(file).and_then(|(apex, file)| delegation::in_file(&apex, &file));
+        return Ok(Checked::partly(findings, zone));
+    };
+    // The zone holds the names of its Domains in addition to those of the master file.
+    match check_directory(directory, apex, &settings, output) {
+        Ok(checked) => Ok(Checked { findings: [findings, checked.findings].concat(), ..checked }),
+        Err(error) => {
+            findings.extend(core_options(&settings).1);
+            let finding = Finding::new(FindingCode::RefusedSetting, format!("{error:#}"));
+            findings.push(finding.at(&path.display().to_string().into(), 0, 0));
+            Ok(Checked::partly(findings, None))
+        }
+    }
 }
 
 /// Findings for certificates that the listeners of the settings could not use.
@@ -115,7 +146,7 @@ fn certificates(settings: &Settings) -> Vec<Finding> {
 }
 
 /// Findings are what this command is for, so they go to standard output.
-fn print(output: Output, findings: &[Finding], delegation: Option<&OwnerName>) -> Result<()> {
+fn print(output: Output, findings: &[Finding], delegation: Option<&OwnerName>, all_published: bool) -> Result<()> {
     let mut text = String::new();
     for finding in findings {
         text.push_str(&output.finding(finding));
@@ -124,7 +155,8 @@ fn print(output: Output, findings: &[Finding], delegation: Option<&OwnerName>) -
     if findings.is_empty() {
         let fine = match delegation {
             Some(apex) => format!("no findings: the delegation of {apex} matches the zone"),
-            None => "no findings: everything wanted is published".to_owned(),
+            None if all_published => "no findings: everything wanted is published".to_owned(),
+            None => "no findings".to_owned(),
         };
         output.say(&output.paint(Paint::Good, &fine));
     }

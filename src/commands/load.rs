@@ -9,7 +9,7 @@ use mcdns_core::{
     records::Engine,
 };
 use mcdns_sources::{
-    directory::Directory,
+    directory::{Directory, unused_hosts_file},
     hosts::HostsFile,
     inputs::{directory_options, hosts_file},
     resolver::Resolver,
@@ -58,6 +58,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
         findings.extend(batch.findings);
         engine.observe(&observations, None);
     } else {
+        findings.extend(unused_hosts_file(path));
         engine.observe(&observations, None);
         progress.set_message("resolving host names");
         let resolved = resolve_once(&engine)?;
