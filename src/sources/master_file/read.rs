@@ -18,9 +18,9 @@ use mcdns_core::{
 use super::{Reading, Versions, stamp};
 use crate::directory::file::{self, MAX_FILE};
 
-/// Checks that [`read`] can open the file.
+/// Checks that [`read`] can open the file. A directory passes, and gets a finding there.
 pub fn ensure_readable(path: &Path) -> io::Result<()> {
-    file::open(path, true).map(drop)
+    if path.is_dir() { Ok(()) } else { file::open(path, true).map(drop) }
 }
 
 /// Reads the zone in a master file. Without `apex` it is the owner of the SOA.
