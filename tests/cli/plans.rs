@@ -125,7 +125,7 @@ fn every_format_lists_skipped_names_and_findings_as_plain_text(#[values("text", 
         entry("bad.example.com", "A", "<img src=x>\u{1b}[2J"),
     ]));
     let plan = finish(&mut fixture.command(&["plan", "--output", format])).expect_code(1).stdout;
-    for part in ["192.0.2.1", "type HINFO is not supported", "foreign-rrset", "bad.example.com"] {
+    for part in ["192.0.2.1", "type HINFO is not supported", "foreign-rrset", "is not an IP address"] {
         assert!(plan.contains(part), "{part}: {plan}");
     }
     assert!(!plan.contains('\u{1b}') && (format != "markdown" || !plan.contains("<img")), "{plan}");
