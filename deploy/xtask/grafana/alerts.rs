@@ -61,8 +61,16 @@ const ALERTS: &[Alert] = &[
         expression: "max by (job, pod) (mcdns_state_problems) > 0",
         duration: "10m",
         severity: "warning",
-        summary: "The state directory has a problem; a restart may forget what members said",
-        what_to_do: "/readyz of the pod names the file. Is the volume full?",
+        summary: "The state directory cannot be written, or has a file that is damaged, missing or of a newer format",
+        what_to_do: "/readyz of the pod names the file and the cause. Check that the volume is healthy and not full. Repaired damage is reported until a restart.",
+    },
+    Alert {
+        name: "McdnsWebhookRefusing",
+        expression: "sum by (job, pod, outcome) (increase(mcdns_webhook_calls_total{outcome=~\"failed|full|held\"}[10m])) > 0",
+        duration: "15m",
+        severity: "warning",
+        summary: "The webhook keeps refusing changes from external-dns",
+        what_to_do: "The log of the pod gives the reason: storage fails (failed), a limit is reached (full), or all names would be deleted (held).",
     },
     Alert {
         name: "McdnsSlowUpdates",
@@ -143,6 +151,14 @@ const ALERTS: &[Alert] = &[
         severity: "warning",
         summary: "A kind of objects of a cluster was never listed",
         what_to_do: "`mcdns clusters` and the conditions of the KubeFedCluster say why.",
+    },
+    Alert {
+        name: "McdnsMemberTokenExpiring",
+        expression: "max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() < clamp_max(max by (job, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 * 86400)",
+        duration: "15m",
+        severity: "warning",
+        summary: "The token for a member was not renewed and will expire",
+        what_to_do: "Restore access to the member; see the Events of its KubeFedCluster. Once the token has expired, run `mcdns join` again; `--non-expiring-token` prevents this.",
     },
     Alert {
         name: "McdnsSomebodyElseWrites",
