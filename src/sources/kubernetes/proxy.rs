@@ -8,8 +8,10 @@ use mcdns_api::has_valid_port;
 pub(super) fn add_from_environment(config: &mut Config) -> Result<(), String> {
     let url = &config.cluster_url;
     let (scheme, host) = (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default());
-    if config.proxy_url.is_none()
-        && let Some(proxy) = mcdns_core::proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok())
+    if let Some(own) = &config.proxy_url {
+        // The client's own error would quote the URL.
+        parse("proxy-url", &own.to_string())?;
+    } else if let Some(proxy) = mcdns_core::proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok())
     {
         config.proxy_url = Some(parse(proxy.variable, &proxy.url)?);
     }
@@ -24,4 +26,19 @@ pub(super) fn parse(origin: &str, url: &str) -> Result<Uri, String> {
         return Err(format!("{origin} must begin with http://, https:// or socks5://"));
     }
     Ok(uri)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_proxy_is_reported_without_its_password() {
+        for url in ["ftp://user:hunter2@proxy.example", "http://user:hunter2@proxy.example:99999"] {
+            let mut config = Config::new(Uri::from_static("https://a.example"));
+            config.proxy_url = Some(Uri::from_static(url));
+            let error = add_from_environment(&mut config).unwrap_err();
+            assert!(error.starts_with("proxy-url ") && !error.contains("hunter2"), "{error}");
+        }
+    }
 }
