@@ -93,12 +93,14 @@ finding_codes! {
     NextStart = "next-start", Info;
 
     // Files and objects.
-    /// A file or directory could not be read.
+    /// A file or directory could not be read or exceeds a limit, or a state file is damaged, missing or of a newer
+    /// format.
     Unreadable = "unreadable", Error;
-    /// A file is not valid YAML or JSON; its last good state, if there is one, stays in use.
+    /// A file is empty, or is not valid YAML or JSON; its last good state, if there is one, stays in use.
     Syntax = "syntax", Error;
-    /// An object has a field of the wrong type or lacks a required one; its last valid version is used, if any. As a
-    /// warning: a field that has no effect, such as a misspelt one, or a value that is probably a mistake.
+    /// An object has an invalid name, has a field of the wrong type or lacks a required one; its last valid version is
+    /// used, if any. As a warning: a field that has no effect, such as a misspelt one, or a value that is probably a
+    /// mistake.
     WrongObject = "wrong-object", Error;
     /// An object has an unsupported API version and is ignored.
     UnknownVersion = "unknown-version", Error;
@@ -106,18 +108,18 @@ finding_codes! {
     DuplicateObject = "duplicate-object", Warning;
     /// A federation directory without any relevant object.
     EmptyFederation = "empty-federation", Warning;
-    /// An object is in the wrong location for its kind; it is ignored.
+    /// An object, file or folder is in a location where it is not read.
     Misplaced = "misplaced", Warning;
-    /// Ten or more objects, or the last one they depend on, disappeared at once; they are served until the deletion is
-    /// confirmed.
+    /// A mass deletion is held; the objects are served until they return or it is released.
     Held = "held", Error;
 
     // Publishers.
     /// A publisher's DNS provider cannot be read or written; its records remain unchanged.
     PublisherFailing = "publisher-failing", Error;
-    /// Changes to published records are held until confirmed, because they exceed the deletion safety limits.
+    /// Changes to published records are held until confirmed, because they exceed the deletion safety limits, or
+    /// because a takeover would delete records or drop routing.
     PublishHeld = "publish-held", Error;
-    /// A publisher skipped a name that has another owner, was rejected, or cannot be published.
+    /// A publisher skipped a name, type or routing property that has another owner, was rejected, or cannot be published.
     NotPublished = "not-published", Warning;
 
     // Clusters.
@@ -178,7 +180,8 @@ finding_codes! {
     SkyDnsOutside = "skydns-outside", Info;
 
     // Zones.
-    /// A zone file has a syntax error.
+    /// A zone file has a syntax error. As a warning: a name that is probably a mistake, such as one without its final
+    /// dot.
     ZoneSyntax = "zone-syntax", Error;
     /// RDATA is invalid for its type, or an RRset is too large for a DNS message.
     ZoneRdata = "zone-rdata", Error;
@@ -192,11 +195,11 @@ finding_codes! {
     ZoneCname = "zone-cname", Error;
     /// Names below a DNAME (RFC 6672 section 2.4), or two DNAMEs.
     ZoneDname = "zone-dname", Error;
-    /// NS or MX or SRV that points to a CNAME (RFC 2181 section 10.3), or to nothing.
+    /// A target is an alias (RFC 2181 section 10.3), has no address, is an IP address or lacks its final dot.
     ZoneTarget = "zone-target", Warning;
     /// A delegation below the apex whose name server cannot be found, because the zone has no address for it.
     ZoneGlue = "zone-glue", Error;
-    /// Data below a delegation that is not glue; it is never answered.
+    /// Data below a delegation, in the zone or at a publisher's provider, that is not glue; it is never answered.
     ZoneOccluded = "zone-occluded", Warning;
     /// Records of one RRset with different TTLs (RFC 2181 section 5.2); the first one is used.
     ZoneTtl = "zone-ttl", Warning;
