@@ -47,10 +47,24 @@ groups:
       severity: warning
   - alert: McdnsStateProblem
     annotations:
-      description: /readyz of the pod names the file. Is the volume full?
-      summary: The state directory has a problem; a restart may forget what members said
+      description: >-
+        /readyz of the pod names the file and the cause. Check that the volume is
+        healthy and not full. Repaired damage is reported until a restart.
+      summary: >-
+        The state directory cannot be written, or has a file that is damaged, missing
+        or of a newer format
     expr: max by (job, pod) (mcdns_state_problems) > 0
     for: 10m
+    labels:
+      severity: warning
+  - alert: McdnsWebhookRefusing
+    annotations:
+      description: "The log of the pod gives the reason: storage fails (failed), a limit is reached (full), or all names would be deleted (held)."
+      summary: The webhook keeps refusing changes from external-dns
+    expr: >-
+      sum by (job, pod, outcome)
+      (increase(mcdns_webhook_calls_total{outcome=~"failed|full|held"}[10m])) > 0
+    for: 15m
     labels:
       severity: warning
   - alert: McdnsSlowUpdates
@@ -143,6 +157,19 @@ groups:
       summary: A kind of objects of a cluster was never listed
     expr: min by (job, cluster) (mcdns_source_synced) == 0
     for: 10m
+    labels:
+      severity: warning
+  - alert: McdnsMemberTokenExpiring
+    annotations:
+      description: >-
+        Restore access to the member; see the Events of its KubeFedCluster. Once the
+        token has expired, run `mcdns join` again; `--non-expiring-token` prevents this.
+      summary: The token for a member was not renewed and will expire
+    expr: >-
+      max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() <
+      clamp_max(max by (job, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 *
+      86400)
+    for: 15m
     labels:
       severity: warning
   - alert: McdnsSomebodyElseWrites
