@@ -334,6 +334,10 @@ impl State {
     fn apply(&mut self, source: SourceId, change: Change, now: Timestamp, commit: &mut Commit) {
         match change {
             Change::Objects(observations, word) => {
+                // The first objects of the host make this replica ready, so held names must come with them.
+                if let Some(shared) = self.shared_holds.take_if(|_| word.is_some() && !observations.is_empty()) {
+                    self.engine.adopt_holds_with_next_batch(shared);
+                }
                 self.compute(now, commit, |engine| match &word {
                     Some(word) => engine.observe_with(&observations, word, Some(now)),
                     None => engine.observe(&observations, Some(now)),
@@ -384,7 +388,6 @@ impl State {
     /// Does what time and the progress of the sources have made due.
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
-        // Before names count as complete, so that a held name is never denied.
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
             self.compute(now, commit, |engine| engine.adopt_holds(shared, Some(now)));
         }

@@ -276,6 +276,26 @@ fn one_source_never_deletes_what_another_still_has() {
     }
 }
 
+#[test]
+fn a_new_replica_serves_no_snapshot_without_the_held_names() {
+    let all: Vec<_> = Federation::new(Shape { records: 12, ..SHAPE }).unwrap().observations().collect();
+    let (records, rest): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|one| one.key.kind == Kind::ServiceRecord);
+    let mut leader = Engine::new(Options::default());
+    leader.observe(&all, None);
+    leader.observe(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
+
+    let event = |changes, synced| {
+        let sync = Some(InitialSync { zones: synced, names: synced });
+        SourceEvent::new(SOURCE, changes, Some(SourceStatus { sync, ..SourceStatus::default() }))
+    };
+    let setup = Setup { options: Some(Options::default()), events: vec![event(Vec::new(), false)], ..Setup::default() };
+    let (mut state, _) = State::start(setup, Arc::default(), START);
+    assert!(state.step(Input::SharedHolds(leader.shared_holds().for_server(false)), START).updates.is_empty());
+    let commit = state.step(Input::Source(event(vec![Change::Objects(rest, Some(HostWord::default()))], true)), START);
+    assert_eq!((commit.updates.len(), digest(state.engine().snapshot())), (1, digest(leader.snapshot())));
+    assert_eq!(state.status(START).holds, leader.holds());
+}
+
 fn federation() -> Federation {
     Federation::new(SHAPE).unwrap()
 }

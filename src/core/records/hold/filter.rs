@@ -28,8 +28,8 @@ impl Engine {
         let mut draft =
             Draft::new(&self.model, &self.records, &self.foreign, &mut self.counts, &self.options.system_namespace);
         holds.unwatched.extend(word.left.iter().cloned());
-        holds.adopt(&mut draft, now);
         let deletions = holds.sort(batch, &mut draft, now);
+        holds.adopt(&mut draft, now);
         let released = holds.released_groups();
         holds.end(&released, &mut draft);
 

@@ -106,9 +106,14 @@ impl Engine {
 
     /// Takes over the holds and releases of other replicas. Call it after the first objects of the host are observed.
     pub fn adopt_holds(&mut self, shared: SharedHolds, now: Option<Timestamp>) -> Update {
+        self.adopt_holds_with_next_batch(shared);
+        self.observe_with(&[], &HostWord::default(), now)
+    }
+
+    /// Like [`Engine::adopt_holds`], as part of the next update, so that no snapshot lacks the held objects.
+    pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
         self.holds.released.extend(shared.released);
         self.holds.local.incoming = shared.holds;
-        self.observe_with(&[], &HostWord::default(), now)
     }
 
     /// The load balancers that a record's status would list.
@@ -153,6 +158,9 @@ impl Holds {
             self.restore(carried.into_iter(), Reason::Carried, draft);
         }
         // An annotation may have been read before the hold that it releases.
+        for observation in &draft.accepted {
+            self.note_annotation(observation, draft);
+        }
         for (kind, objects) in [(Kind::Domain, &draft.model.domains), (Kind::Cluster, &draft.model.clusters)] {
             for (name, object) in objects {
                 let key = ObjectKey::host(kind, &name.namespace, &name.name);
