@@ -16,6 +16,7 @@ use mcdns_core::{
     dns::{OwnerName, RecordType},
 };
 use mcdns_runtime::{Input, faults, plural};
+use mcdns_serve::Condition;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -78,7 +79,9 @@ async fn ready(State(admin): State<Arc<Admin>>) -> Response {
     let status = admin.runtime.status();
     let (zones, generation) = {
         let snapshot = admin.runtime.store().load();
-        (snapshot.zones().count(), snapshot.generation())
+        // The first zones are served before the step that computes them has ended and left its status.
+        let zones = if status.condition == Condition::NotReady { 0 } else { snapshot.zones().count() };
+        (zones, snapshot.generation())
     };
     let mut lines = vec![match (zones, status.knows_zones) {
         _ if status.waits_for_addresses => "not ready: no resolver has answered for any load balancer yet".to_owned(),
