@@ -29,16 +29,32 @@ pub(super) struct Budget {
     includes: usize,
     included: BTreeSet<Arc<str>>,
     lines: usize,
+    /// Lines that the `$GENERATE`s of the files opened so far ask for.
+    announced: usize,
     octets: usize,
 }
 
 impl Budget {
+    /// Adds up the ranges in a text, so that too many are refused before any is expanded.
+    pub(super) fn announce(&mut self, text: &str) {
+        let starts =
+            text.match_indices('$').map(|(at, _)| at).filter(|&at| at == 0 || text.as_bytes()[at - 1] == b'\n');
+        for at in starts {
+            let mut words = text[at..].split_ascii_whitespace();
+            if words.next().is_some_and(|name| name.eq_ignore_ascii_case("$GENERATE"))
+                && let Some(Ok(range)) = words.next().map(range)
+            {
+                self.announced += usize::try_from((range.stop - range.start) / range.step + 1).unwrap_or_default();
+            }
+        }
+    }
+
     /// Describes the limit that is exceeded, if one is.
     fn excess(&self) -> Option<String> {
         const ADD: &str = "$GENERATE and repeated $INCLUDEs add more than";
         if self.includes > MAX_INCLUDES {
             Some(format!("files are included more than {MAX_INCLUDES} times"))
-        } else if self.lines > MAX_ADDED_LINES {
+        } else if self.lines.max(self.announced) > MAX_ADDED_LINES {
             Some(format!("{ADD} {MAX_ADDED_LINES} lines"))
         } else {
             (self.octets > MAX_ADDED_OCTETS).then(|| format!("{ADD} {} MiB", MAX_ADDED_OCTETS >> 20))

@@ -9,6 +9,9 @@ use crate::dns::{RecordType, rdata::period};
 /// again, so a limit keeps the cost in proportion to the text.
 const MAX_RESTARTS: u32 = 100;
 
+/// More words than any valid record has. The lexer keeps only one beyond these.
+pub(super) const MAX_WORDS: usize = 4 << 16;
+
 /// Splits one text.
 #[derive(Debug)]
 pub(super) struct Lexer<'a> {
@@ -119,6 +122,7 @@ impl<'a> Lexer<'a> {
         let mut open: Option<Opened<'a>> = None;
         let mut depth = 0u32;
         loop {
+            words.truncate(MAX_WORDS + 1);
             let Some(&octet) = octets.get(self.at) else {
                 if let Some(opened) = open {
                     return Err(self.unclosed(opened));

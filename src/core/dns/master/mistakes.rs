@@ -41,14 +41,14 @@ impl Reader<'_, '_> {
                 | RecordType::MX
                 | RecordType::SRV,
                 [.., target],
-            ) => self.check_unicode(target, scope),
+            ) => self.check_characters(target, scope),
             _ => {}
         }
     }
 
     pub(super) fn check_name(&mut self, word: &Word<'_>, scope: &Scope<'_>) {
         let text = word.text;
-        self.check_unicode(word, scope);
+        self.check_characters(word, scope);
         if is_foreign_comment(text) && !text.ends_with('.') {
             self.warn(word, scope, format!("`{text}` is read as a name"), COMMENT_HELP.to_owned());
         } else if ends_with_name(text, &self.zone) && self.zone.contains('.') && !scope.origin.is_root() {
@@ -57,8 +57,11 @@ impl Reader<'_, '_> {
         }
     }
 
-    fn check_unicode(&mut self, word: &Word<'_>, scope: &Scope<'_>) {
-        if let Some(ascii) = with_punycode(word.text, &scope.origin) {
+    fn check_characters(&mut self, word: &Word<'_>, scope: &Scope<'_>) {
+        if word.text.bytes().any(|octet| octet.is_ascii_control()) {
+            let message = format!("`{}` has a control character", word.text);
+            self.warn(word, scope, message, "remove it, or write it as `\\DDD`".to_owned());
+        } else if let Some(ascii) = with_punycode(word.text, &scope.origin) {
             let message = format!("`{}` is read as `{ascii}`; other name servers do not convert it", word.text);
             self.warn(word, scope, message, format!("write `{ascii}`"));
         }
@@ -89,10 +92,18 @@ pub(super) fn unknown_type(text: &str, first: &str) -> (String, &'static str) {
         "ALIAS" | "ANAME" => (": it is an alias that Route 53 and some other providers resolve themselves", ALIAS),
         "WINS" | "WINSR" => (": it is a setting of Windows DNS", "remove the record"),
         "$TTL" | "$ORIGIN" | "$INCLUDE" | "$GENERATE" => ("", "start a directive in the first column"),
-        _ if text.contains('\u{a0}') => (": it contains a no-break space", "separate the fields with plain spaces"),
         _ => ("", FORM),
     };
     (format!("`{text}` is not an RR type{note}"), help)
+}
+
+/// Replaces the help of an error if the line has a cause that cannot be seen.
+pub(super) fn with_invisible_cause(finding: Finding, words: &[Word<'_>]) -> Finding {
+    if words.iter().any(|word| !word.quoted && word.text.contains('\u{a0}')) {
+        finding.help("replace the no-break spaces in this line with plain spaces")
+    } else {
+        finding
+    }
 }
 
 fn is_foreign_comment(text: &str) -> bool {

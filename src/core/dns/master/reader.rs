@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::{
     Record, Records,
     directives::Budget,
-    lexer::{Lexer, LexerError, Place, Word},
-    mistakes::{is_ageing_mark, unknown_type},
+    lexer::{Lexer, LexerError, MAX_WORDS, Place, Word},
+    mistakes::{is_ageing_mark, unknown_type, with_invisible_cause},
     records::TooMany,
 };
 use crate::{
@@ -17,6 +17,8 @@ use crate::{
     },
 };
 
+/// Longest word: the largest RDATA with each octet as `\DDD`.
+const MAX_WORD: usize = 4 << 16;
 /// Messages longer than this quote an oversized word, and are cut.
 const MAX_MESSAGE: usize = 600;
 /// Largest TTL (RFC 2181 section 8).
@@ -137,6 +139,7 @@ impl<'r, 'i> Reader<'r, 'i> {
     pub(super) fn read_file(&mut self, text: &str, origin: OwnerName, owner: Owner) {
         let Some(file) = self.files.last().cloned() else { return };
         let mut scope = Scope { file, origin, owner, made_at: None, is_repetition: false, fields: Vec::new() };
+        self.budget.announce(text);
         let mut lexer = Lexer::new(text);
         let mut words = Vec::new();
         while !self.is_stopped() {
@@ -145,13 +148,18 @@ impl<'r, 'i> Reader<'r, 'i> {
                 Ok(Some(blank)) => {
                     let first = words[0];
                     let directive = !blank && !first.quoted && first.text.starts_with('$');
-                    let read = if directive {
+                    let read = if words.len() > MAX_WORDS || words.iter().any(|word| word.text.len() > MAX_WORD) {
+                        scope.owner = Owner::Wrong;
+                        let finding =
+                            scope.finding(FindingCode::ZoneSyntax, first.place(), "the line is too long for a record");
+                        Err(finding.help("check that this is a master file in text form").into())
+                    } else if directive {
                         self.directive(&words, &mut scope)
                     } else {
                         self.record(&words, blank, &mut scope)
                     };
                     if let Err(finding) = read {
-                        self.findings.push(*finding);
+                        self.findings.push(with_invisible_cause(*finding, &words));
                     }
                 }
                 Err(error) => {

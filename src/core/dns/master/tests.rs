@@ -271,12 +271,26 @@ fn the_name_of_a_file_tells_its_origin() {
 )]
 #[case("_a.Bücher TXT b", "_a.xn--bcher-kva.example.com. 60 TXT \"b\"", "write `_a.xn--bcher-kva`")]
 #[case("a MX 1 bücher.example.", "a.example.com. 60 MX 1 xn--bcher-kva.example.", "write `xn--bcher-kva.example.`")]
+#[case("a\0 TXT b", "a\\000.example.com. 60 TXT \"b\"", "remove it, or write it as `\\DDD`")]
 #[case("#old TXT b", "#old.example.com. 60 TXT \"b\"", "start a comment with `;`")]
 fn a_doubtful_name_gets_one_warning(#[case] lines: &str, #[case] record: &str, #[case] help: &str) {
     let (records, findings) = read_with(&format!("{HEAD}{lines}"), &BTreeMap::new());
     assert_eq!(show(records.at(0)), record);
     let findings: Vec<_> = findings.iter().map(|finding| (finding.severity, finding.help.as_deref())).collect();
     assert_eq!(findings, [(crate::check::Severity::Warning, Some(help))]);
+}
+
+#[test]
+fn no_break_spaces_and_binary_data_are_named() {
+    for (line, cause) in [
+        ("a\u{a0}A\u{a0}192.0.2.1".to_owned(), "no-break spaces"),
+        ("\0".repeat(300_000), "in text form"),
+        ("a ".repeat(300_000), "in text form"),
+    ] {
+        let (records, findings) = read_with(&format!("{HEAD}{line}\nb TXT c"), &BTreeMap::new());
+        assert_eq!((records.len(), findings.len()), (1, 1));
+        assert!(findings[0].help.as_ref().is_some_and(|help| help.contains(cause)), "{findings:?}");
+    }
 }
 
 #[test]
@@ -295,6 +309,7 @@ fn expansion_past_a_limit_refuses_the_whole_text() {
     for (text, expected) in [
         ("$INCLUDE hundred\n".repeat(100), "files are included more than 10000 times"),
         ("$INCLUDE lines\n".repeat(9) + generate, "add more than 1048576 lines"),
+        ("$GENERATE 0-65535 a$ TXT b\n".repeat(17), "add more than 1048576 lines"),
         ("$INCLUDE long\n".repeat(9), "add more than 64 MiB"),
     ] {
         let (records, findings) = read_with(&format!("a 5 TXT b\n{text}"), &files);
