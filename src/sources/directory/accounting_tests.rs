@@ -116,7 +116,7 @@ fn apply(change: &Change, folder: &str, stem: &str, object: &Value) -> (String, 
             let paths = [
                 format!("{stem}.yaml"),
                 format!("{path}.txt"),
-                format!("{folder}/{stem}.YAML"),
+                format!("{folder}/{stem}.yam"),
                 format!("{folder}/{stem}"),
                 format!("{other_cluster}/{stem}.yaml"),
                 format!("Host/{stem}.yaml"),

@@ -88,7 +88,7 @@ fn the_first_batch_lists_everything_and_the_next_only_what_changed() {
 
     assert_eq!(told(&directory.scan().expect("a scan")), Vec::<String>::new());
     tree.write("members/c1/deep/er/web.yaml", &service("web", "192.0.2.2"));
-    tree.write("members/c3/web.yml", &service("web", "192.0.2.3"));
+    tree.write("members/c3/WEB.YML", &service("web", "192.0.2.3"));
     fs::remove_file(tree.path("host/domains.yaml")).expect("a file");
     assert_eq!(
         told(&directory.scan().expect("a scan")),

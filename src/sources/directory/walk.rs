@@ -80,7 +80,7 @@ pub(super) struct Found {
 
 /// The format of a file by its name; `None` for files that are not ours.
 pub(super) fn format_of(path: &str) -> Option<Format> {
-    match Path::new(path).extension().and_then(OsStr::to_str) {
+    match Path::new(path).extension().and_then(OsStr::to_str).map(str::to_ascii_lowercase).as_deref() {
         Some("yaml" | "yml") => Some(Format::Yaml),
         Some("json") => Some(Format::Json),
         _ => None,

@@ -11,6 +11,7 @@
 //! object, field and what would be right; its key is reported, so that a caller can keep the last good state. Unknown
 //! fields are reported as warnings.
 
+mod advice;
 mod builtin;
 mod facts;
 mod field;
@@ -175,7 +176,10 @@ pub(crate) fn read_file(octets: &[u8], format: Format, context: &Context<'_>) ->
     if let Some(error) = undecodable.filter(|_| is_harmed()) {
         return Err(error.into());
     }
-    let converted = converted?;
+    let converted = converted.map_err(|refusal| Refusal {
+        help: advice::advice(&text, &refusal.error).unwrap_or(refusal.help),
+        ..refusal
+    })?;
     Ok(read_documents(&json::documents(&converted.json)?, Lines::new(&converted.json, &converted.lines), context))
 }
 

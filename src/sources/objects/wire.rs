@@ -9,6 +9,7 @@ use serde::{
     Deserialize, Deserializer,
     de::{self, IgnoredAny, MapAccess, Visitor},
 };
+use serde_json::Value;
 
 /// A string, and nothing that merely looks like one: `true` and `300` without quotes are refused.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -46,6 +47,15 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
         }
 
         deserializer.deserialize_str(TextVisitor).map(Self)
+    }
+}
+
+/// Reads an optional integer, which may be written as `60.0`: kubectl sends that as `60`.
+fn whole_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
+    let Some(value) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
+    match value.as_f64().filter(|_| value.is_f64()).and_then(|number| number.to_string().parse().ok()) {
+        Some(whole) => Ok(Some(whole)),
+        None => i64::deserialize(&value).map(Some).map_err(de::Error::custom),
     }
 }
 
@@ -234,7 +244,7 @@ pub(super) struct WithSpec<S> {
 pub(super) struct ServiceRecordSpec<'a> {
     #[serde(borrow)]
     pub(super) domain_ref: Option<Text<'a>>,
-    #[serde(rename = "recordTTL")]
+    #[serde(rename = "recordTTL", default, deserialize_with = "whole_number")]
     pub(super) record_ttl: Option<i64>,
     pub(super) dns_prefix: Option<String>,
     pub(super) external_name: Option<String>,
@@ -245,7 +255,7 @@ pub(super) struct ServiceRecordSpec<'a> {
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct IngressRecordSpec {
     pub(super) hosts: Option<Vec<String>>,
-    #[serde(rename = "recordTTL")]
+    #[serde(rename = "recordTTL", default, deserialize_with = "whole_number")]
     pub(super) record_ttl: Option<i64>,
 }
 
@@ -262,7 +272,7 @@ pub(super) struct EndpointItem {
     pub(super) dns_name: Option<String>,
     pub(super) record_type: Option<String>,
     pub(super) targets: Option<Vec<String>>,
-    #[serde(rename = "recordTTL")]
+    #[serde(rename = "recordTTL", default, deserialize_with = "whole_number")]
     pub(super) record_ttl: Option<i64>,
     pub(super) set_identifier: Option<String>,
     pub(super) provider_specific: Option<Vec<Property>>,

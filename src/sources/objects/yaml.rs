@@ -246,8 +246,7 @@ fn number(text: &str) -> Option<Value> {
     let is_decimal = text.bytes().all(|octet| octet.is_ascii_digit() || b"+-.eE".contains(&octet));
     // Words such as `inf` are numbers for this parser alone.
     let number = text.parse::<f64>().ok().filter(|number| is_decimal && number.is_finite())?;
-    // Go writes 60.0 as 60 in JSON.
-    Some(number.to_string().parse::<i64>().map_or_else(|_| number.into(), Value::from))
+    Some(number.into())
 }
 
 /// A whole number as Go writes it: `42`, `0x2a`, `0o52`, `052`, `0b101010`.
