@@ -142,6 +142,14 @@ fn files_are_read_as_windows_saves_them(#[case] encode: fn(&str) -> Vec<u8>) {
     assert_eq!(settings.policy().cookies.map(|cookies| cookies.current[0]), Some(0xe5));
 }
 
+#[rstest]
+#[case("```yaml\nversion: 1\n```\n", "Markdown fence in line 1")]
+#[case("version:\u{a0}1\nlog:\n  level: info\n", "no-break space (U+00A0) in line 1")]
+fn syntax_errors_from_pasting_are_explained(#[case] text: &str, #[case] help: &str) {
+    let error = refused(text);
+    assert!(error.contains(help), "{error}");
+}
+
 #[test]
 fn endless_files_are_refused() {
     let error = Settings::resolve(Some(Path::new("/dev/zero")), [], &Flags::default()).expect_err("refused");

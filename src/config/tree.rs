@@ -88,7 +88,8 @@ impl Node {
                 if let Some(end) = ends.into_iter().flatten().min() {
                     message.truncate(end);
                 }
-                Err(Box::new(Finding::new(FindingCode::Syntax, message).at(file, line, column)))
+                let finding = Finding::new(FindingCode::Syntax, message).at(file, line, column);
+                Err(Box::new(Finding { help: paste_hint(text), ..finding }))
             }
         }
     }
@@ -268,6 +269,17 @@ impl<'de> Visitor<'de> for ReadVisitor {
         }
         Ok(Content::Map(entries).into())
     }
+}
+
+/// Names what copying from a web page leaves behind, which the parser reports obscurely.
+fn paste_hint(text: &str) -> Option<String> {
+    text.lines().zip(1..).find_map(|(line, number): (_, usize)| {
+        if line.starts_with("```") {
+            return Some(format!("remove the Markdown fence in line {number}"));
+        }
+        let code = line.split('#').next().unwrap_or_default();
+        code.contains('\u{a0}').then(|| format!("replace the no-break space (U+00A0) in line {number} with a space"))
+    })
 }
 
 fn place_of(location: serde_saphyr::Location) -> (u32, u32) {
