@@ -2,7 +2,10 @@
 
 use std::io::{self, ErrorKind, Read};
 
-use crate::{text::decode, units::ByteSize};
+use crate::{
+    text::{DecodeError, decode, transcode},
+    units::ByteSize,
+};
 
 /// Size limit of a file with a password or a secret key, in bytes.
 pub const SECRET_LIMIT: u64 = 64 << 10;
@@ -11,17 +14,17 @@ pub const PEM_LIMIT: u64 = 4 << 20;
 
 /// Reads and [decodes](decode) at most `limit` bytes. Errors never quote the content.
 pub fn text(input: impl Read, limit: u64) -> io::Result<String> {
-    let invalid = |message| io::Error::new(ErrorKind::InvalidData, message);
-    let bytes = bytes(input, limit)?;
-    let text = decode(&bytes).map_err(|error| invalid(format!("{error} in line {}; save it as UTF-8", error.line)))?;
-    Ok(text.into_owned())
+    Ok(decode(&bytes(input, limit)?).map_err(invalid)?.into_owned())
 }
 
-/// Reads a PEM file. Text between its blocks may be in any encoding, so undecodable input is returned unchanged.
+/// Reads a PEM file. Text between its blocks need not be valid UTF-8.
 pub fn pem(input: impl Read) -> io::Result<Vec<u8>> {
-    let bytes = bytes(input, PEM_LIMIT)?;
-    let decoded = decode(&bytes).map(|text| text.as_bytes().to_vec());
-    Ok(decoded.unwrap_or(bytes))
+    Ok(transcode(&bytes(input, PEM_LIMIT)?).map_err(invalid)?.into_owned())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn invalid(error: DecodeError) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("{error} in line {}; save it as UTF-8", error.line))
 }
 
 fn bytes(input: impl Read, limit: u64) -> io::Result<Vec<u8>> {

@@ -38,6 +38,6 @@ pub use other::{Elsewhere, Mark, OtherQuestion, OtherZone, Part, RecordRef, Reco
 pub use patch::{Entry, Generation, Levels, Patch, Soa, ZonePatch};
 pub use query_name::QueryName;
 pub(crate) use query_name::{child_hash, name_hash};
-pub(crate) use snapshot::{MAX_RRSET, max_rrset_octets, rrset_fits};
 pub use snapshot::{PatchError, Snapshot, Zone};
+pub(crate) use snapshot::{max_rrset_octets, rrset_fits};
 pub use zone::AuthoritativeZone;

@@ -18,8 +18,6 @@ use super::{
     zone::AuthoritativeZone,
 };
 
-/// The [`max_rrset_octets`] of the longest name.
-pub(crate) const MAX_RRSET: usize = 65_535 - 12 - 259 - 11;
 /// Longest label, in octets (RFC 1035 section 2.3.4).
 const MAX_LABEL: usize = 63;
 /// Apexes with this many labels or more share one bit of [`ZoneSet::depths`].

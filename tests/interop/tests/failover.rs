@@ -121,12 +121,12 @@ async fn fail_each_follower(fail: fn(&mut EtcdCluster, usize)) {
 
 #[tokio::test]
 async fn a_dead_member_causes_no_error() {
-    fail_each_follower(EtcdCluster::kill).await;
+    Box::pin(fail_each_follower(EtcdCluster::kill)).await;
 }
 
 #[tokio::test]
 async fn a_hanging_member_causes_no_error() {
-    fail_each_follower(EtcdCluster::freeze).await;
+    Box::pin(fail_each_follower(EtcdCluster::freeze)).await;
 }
 
 #[tokio::test]
