@@ -171,8 +171,8 @@ fn blue_and_green_sets_converge_and_switch_by_weight() {
         let mut alias = Endpoint::parse("example.net - A lb.example.com");
         alias.properties.push(("alias".to_owned(), "true".to_owned()));
         let endpoints = [
-            Endpoint::parse("www.example.net - A 192.0.2.1").one_of("blue", "aws/weight", blue),
-            Endpoint::parse("www.example.net - A 192.0.2.2").one_of("green", "aws/weight", green),
+            Endpoint::parse("www.example.net - A 192.0.2.1").one_of("blue", "webhook/aws-weight", blue),
+            Endpoint::parse("www.example.net - A 192.0.2.2").one_of("green", "webhook/aws-weight", green),
             alias,
         ];
         stage.publish_endpoints("sync", &endpoints, "theirs").expect_code(0)

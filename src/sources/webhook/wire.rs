@@ -62,8 +62,11 @@ impl Endpoint {
     }
 
     /// The set identifier and the properties. Of a repeated property, external-dns reads the first.
+    ///
+    /// external-dns 0.21 sends a webhook no property of another provider, so `webhook/aws-weight` stands for `aws/weight`.
     pub(super) fn routing(&self) -> Routing {
-        let properties = self.provider_specific.iter().rev().map(|one| (one.name.clone(), one.value.clone()));
+        let name = |name: &str| name.strip_prefix("webhook/aws-").map_or(name.to_owned(), |rest| format!("aws/{rest}"));
+        let properties = self.provider_specific.iter().rev().map(|one| (name(&one.name), one.value.clone()));
         Routing { set_identifier: self.set_identifier.clone(), properties: properties.collect() }
     }
 }

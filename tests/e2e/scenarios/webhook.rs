@@ -70,8 +70,8 @@ fn routing_properties_reach_other_replicas_through_the_host() {
     let other = start(&world, free_address());
     for (blue, green, served) in [("100", "0", "192.0.2.1"), ("0", "100", "192.0.2.2")] {
         let sets = [
-            Endpoint::parse("www.example.net 60 A 192.0.2.1").one_of("blue", "aws/weight", blue),
-            Endpoint::parse("www.example.net 60 A 192.0.2.2").one_of("green", "aws/weight", green),
+            Endpoint::parse("www.example.net 60 A 192.0.2.1").one_of("blue", "webhook/aws-weight", blue),
+            Endpoint::parse("www.example.net 60 A 192.0.2.2").one_of("green", "webhook/aws-weight", green),
         ];
         publish_endpoints(address, &sets);
         other.until_data("www.example.net", &[served]);
