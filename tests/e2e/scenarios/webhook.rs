@@ -64,7 +64,7 @@ fn what_external_dns_publishes_is_kept_in_the_host_and_answered_by_every_replica
 fn routing_properties_reach_other_replicas_through_the_host() {
     let world = World::joined(1);
     let address = free_address();
-    let mcdns = start(&world, address);
+    let mut mcdns = start(&world, address);
     mcdns.until_ready();
     until_equal("it writes", &Some(1.0), || mcdns.metric("mcdns_leader", ""));
     let other = start(&world, free_address());
