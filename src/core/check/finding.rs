@@ -85,7 +85,8 @@ macro_rules! finding_codes {
 
 finding_codes! {
     // Settings.
-    /// A settings file, variable or flag has an invalid value; mcdns does not start.
+    /// A settings file, variable or flag has an invalid value; mcdns does not start. As a warning: a value that is
+    /// unsafe or has no effect.
     RefusedSetting = "refused-setting", Error;
     /// A TSIG secret is shorter than its algorithm's hash output, which weakens it (RFC 2104 section 3).
     ShortSecret = "short-secret", Warning;

@@ -137,6 +137,8 @@ impl<'r> Zone<'r> {
     /// True if resolvers can find the addresses of a name server of the delegation `cut`: here, outside of the zone, or by
     /// way of another delegation. What leads back to where it began is a cycle, which needs glue (RFC 9471 section 3.2).
     fn is_found(&self, server: NameRef<'_>, cut: u32) -> bool {
+        /// Longer chains of delegations without glue are not judged, which would take quadratic time.
+        const MAX_DELEGATIONS: usize = 64;
         let (mut open, mut known) = (vec![OwnerName::from(server)], BTreeSet::from([cut]));
         while let Some(server) = open.pop() {
             let is_here = match self.cut_of(server.view()) {
@@ -155,7 +157,7 @@ impl<'r> Zone<'r> {
                     self.exact(server.view()).is_some_and(|node| self.has_address(node))
                 }
             };
-            if is_here {
+            if is_here || known.len() > MAX_DELEGATIONS {
                 return true;
             }
         }
