@@ -40,7 +40,8 @@ pub(super) async fn add(
     let mut storage = WebhookStorage::ReadOnly;
     if !kubernetes.host_only.value {
         let members = Members { handle: source.handle().clone(), namespace: settings.system_namespace.value.clone() };
-        let (reports, endpoints) = controller.start_writing(client, settings, KubernetesSource::ID, Arc::new(members));
+        let (reports, endpoints) =
+            controller.start_writing(client.clone(), settings, KubernetesSource::ID, Arc::new(members));
         let handle = source.handle().clone();
         builder.admin.metrics.add(move |families| collect_tokens(&handle, families));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
@@ -48,7 +49,7 @@ pub(super) async fn add(
     }
     let leadership = controller.leadership();
     builder.components.setup.replicated = true;
-    builder.components.add_source((source, first));
+    builder.components.add_source((controller.share_holds(client, settings, source), first));
     builder.components.subscribers.push(Box::new(controller));
     Ok((leadership, storage))
 }
