@@ -421,6 +421,12 @@ impl ObjectKey {
         }
     }
 
+    /// True for an object in which the webhook stores records, with or without Kubernetes.
+    pub(crate) fn is_from_webhook(&self, system_namespace: &str) -> bool {
+        let is_in_host = *self.namespace == *system_namespace && self.name.starts_with("webhook-");
+        self.kind == Kind::ForeignRrsets && (is_in_host || self.plain_name().1 == Some("webhook"))
+    }
+
     /// Key of the fact that the member `cluster` itself is observed.
     pub fn observed_member(cluster: &ClusterName) -> Self {
         Self::member(cluster, Kind::Member, "", "")

@@ -176,15 +176,9 @@ impl Foreign {
 }
 
 impl Context<'_> {
-    /// True for an object in which the webhook stores records, with or without Kubernetes.
-    fn is_webhook(&self, key: &NamespacedName) -> bool {
-        key.name.ends_with("@webhook")
-            || key.namespace == self.options.system_namespace && key.name.starts_with("webhook-")
-    }
-
     /// True for what may be an ownership record of external-dns, about which its user can change nothing.
     fn is_webhook_text(&self, key: &NamespacedName, entry: &Entry) -> bool {
-        entry.written_type == RecordType::TXT && self.is_webhook(key)
+        entry.written_type == RecordType::TXT && subject(key).is_from_webhook(&self.options.system_namespace)
     }
 
     /// Returns the entry if its object may have it in one of the zones.
@@ -195,7 +189,8 @@ impl Context<'_> {
         findings: &mut Vec<Finding>,
     ) -> Option<(OwnerName, Entry)> {
         let Reading { owner, entry, errors, warnings } = reading;
-        let is_tenant = key.namespace != self.options.system_namespace && !self.is_webhook(key);
+        let system = &self.options.system_namespace;
+        let is_tenant = key.namespace != *system && !subject(key).is_from_webhook(system);
         if let Some(apex) = self.zones.admit(&key.namespace, &owner).err().filter(|_| is_tenant) {
             let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), apex: apex.clone() };
             findings.push(refusal.finding(*self, &key.namespace));

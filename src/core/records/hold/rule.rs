@@ -123,13 +123,10 @@ impl<'a> Draft<'a> {
 
     /// False for objects that never count and are never held.
     pub(super) fn is_guarded(&self, key: &ObjectKey) -> bool {
-        let is_system = || key.namespace == *self.system_namespace;
         match key.kind {
-            Kind::Domain | Kind::Cluster => is_system(),
+            Kind::Domain | Kind::Cluster => key.namespace == *self.system_namespace,
             // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
-            Kind::ForeignRrsets => {
-                key.plain_name().1 != Some("webhook") && !(is_system() && key.name.starts_with("webhook-"))
-            }
+            Kind::ForeignRrsets => !key.is_from_webhook(self.system_namespace),
             _ => key.scope != Scope::World,
         }
     }
@@ -210,7 +207,7 @@ impl<'a> Draft<'a> {
             names.insert(key.name, is_lost);
         }
         let loses = |name: &str| {
-            let above = std::iter::successors(OwnerName::parse(name).ok(), OwnerName::parent);
+            let above = std::iter::successors(name.parse().ok(), OwnerName::parent);
             above.filter_map(|apex| apexes.get(&Some(apex)).copied()).reduce(|one, other| one && other)
         };
         let mut loss = DomainLoss { affected: 0, total: 0, is_last: names.values().all(|is_lost| *is_lost) };
