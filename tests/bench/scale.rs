@@ -3,6 +3,7 @@
 use std::{
     fs,
     io::{Read as _, Write as _},
+    iter,
     net::{Ipv4Addr, SocketAddr, TcpStream},
     path::Path,
     thread,
@@ -19,6 +20,8 @@ use crate::{Setup, process::Server, report::Report, statistics::median};
 const TARGET: f64 = 15.0;
 const DEADLINE: Duration = Duration::from_mins(2);
 const SYSTEM: &str = "kube-federation-system";
+/// The settings file, relative to the federation directory.
+const SETTINGS: &str = "../settings.yaml";
 
 /// Paths and contents of the files that a dimension adds to a small federation.
 type Files = Vec<(String, String)>;
@@ -41,6 +44,15 @@ const DIMENSIONS: &[Dimension] = &[
     ("records that claim one name", 500, |n| (0..n).flat_map(|i| ingress(i, &[name(0)])).collect()),
     ("hosts of one record", 2000, |n| ingress(0, &(0..n).map(name).collect::<Vec<_>>())),
     ("clusters", 200, |n| (1..=n).flat_map(cluster).collect()),
+    ("records of a master file", 20_000, |n| {
+        let head = "$TTL 60\n@ SOA ns admin 1 1h 1h 1w 60\n@ NS ns.test.\n".to_owned();
+        let records = (0..n).map(|i| format!("n{i} A {}\n", address(i)));
+        let settings = "version: 1\nserve: {zones: [{apex: example.org, file: example.org.zone}]}\n".to_owned();
+        vec![
+            ("../example.org.zone".to_owned(), iter::once(head).chain(records).collect()),
+            (SETTINGS.to_owned(), settings),
+        ]
+    }),
     ("lines of the hosts file", 10_000, |n| {
         vec![("hosts".to_owned(), (0..n).flat_map(|i| [address(i), format!(" {}\n", name(i))]).collect())]
     }),
@@ -80,7 +92,11 @@ fn cost(setup: &Setup, files: Files) -> anyhow::Result<Cost> {
     let folder = tempfile::tempdir().context("no temporary folder")?;
     let directory = folder.path().join("federation");
     // A hosts file keeps the resolver out.
-    let base = [("hosts".to_owned(), String::new()), file("host/zone", [domain(u32::MAX, "example.com")])];
+    let base = [
+        ("hosts".to_owned(), String::new()),
+        file("host/zone", [domain(u32::MAX, "example.com")]),
+        (SETTINGS.to_owned(), "version: 1\n".to_owned()),
+    ];
     for (path, text) in base.into_iter().chain(cluster(0)).chain(files) {
         let path = directory.join(path);
         fs::create_dir_all(path.parent().context("a file has a folder")?)?;
@@ -94,8 +110,17 @@ fn cost(setup: &Setup, files: Files) -> anyhow::Result<Cost> {
 /// Runs mcdns until it has listed its findings, which visits every object.
 fn start(setup: &Setup, directory: &Path) -> anyhow::Result<Cost> {
     let (address, admin, log) = (free_address(), free_address(), directory.with_file_name("log"));
-    let arguments =
-        ["run", &directory.to_string_lossy(), "--listen", &address.to_string(), "--admin", &admin.to_string()];
+    let settings = directory.join(SETTINGS);
+    let arguments = [
+        "run",
+        &directory.to_string_lossy(),
+        "--listen",
+        &address.to_string(),
+        "--admin",
+        &admin.to_string(),
+        "--settings",
+        &settings.to_string_lossy(),
+    ];
     let mut server = Server::start(&setup.mcdns, &arguments.map(str::to_owned), address, None, &log)?;
     let started = Instant::now();
     while !lists_findings(admin).unwrap_or(false) {
