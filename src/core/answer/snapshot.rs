@@ -131,8 +131,14 @@ impl Snapshot {
     /// Like [`Snapshot::apply`], for a snapshot that nobody else holds, as when loading in several steps: parts that
     /// are not shared are changed in place, so that memory is not needed twice.
     pub fn apply_in_place(mut self, patch: &Patch) -> Result<Self, PatchError> {
+        self.update(patch)?;
+        Ok(self)
+    }
+
+    /// Applies a patch in place; after an error nothing has changed.
+    pub(crate) fn update(&mut self, patch: &Patch) -> Result<(), PatchError> {
         if patch.is_empty() {
-            return Ok(self);
+            return Ok(());
         }
         self.check(patch)?;
         let zones = Arc::make_mut(&mut self.zones);
@@ -155,7 +161,7 @@ impl Snapshot {
             zones.note_depths();
         }
         self.generation.0 += 1;
-        Ok(self)
+        Ok(())
     }
 
     /// The next snapshot, in which this zone replaces what was served under its apex: the same as a patch that removes

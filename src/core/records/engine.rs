@@ -218,7 +218,8 @@ impl Engine {
     pub fn set_serial(&mut self, patch: &mut Patch, apex: &OwnerName, soa: Soa) -> Result<(), PatchError> {
         let zone = ZonePatch { soa: Some(soa.clone()), ..ZonePatch::default() };
         let only = Patch { zones: BTreeMap::from([(apex.clone(), zone)]), ..Patch::default() };
-        self.snapshot = self.snapshot.apply(&only)?;
+        // A copy of the table of zones for each serial would take quadratic time.
+        self.snapshot.update(&only)?;
         if let Some(zone) = patch.zones.get_mut(apex) {
             zone.soa = Some(soa);
         }
