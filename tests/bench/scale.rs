@@ -20,8 +20,9 @@ use crate::{Setup, process::Server, report::Report, statistics::median};
 const TARGET: f64 = 15.0;
 const DEADLINE: Duration = Duration::from_mins(2);
 const SYSTEM: &str = "kube-federation-system";
-/// The settings file, relative to the federation directory.
-const SETTINGS: &str = "../settings.yaml";
+/// Static records, relative to the federation directory.
+const MASTER_FILE: &str = "../example.org.zone";
+const ZONE_HEAD: &str = "$TTL 60\n@ SOA ns admin 1 1h 1h 1w 60\n@ NS ns.test.\n";
 
 /// Paths and contents of the files that a dimension adds to a small federation.
 type Files = Vec<(String, String)>;
@@ -45,13 +46,8 @@ const DIMENSIONS: &[Dimension] = &[
     ("hosts of one record", 2000, |n| ingress(0, &(0..n).map(name).collect::<Vec<_>>())),
     ("clusters", 200, |n| (1..=n).flat_map(cluster).collect()),
     ("records of a master file", 20_000, |n| {
-        let head = "$TTL 60\n@ SOA ns admin 1 1h 1h 1w 60\n@ NS ns.test.\n".to_owned();
         let records = (0..n).map(|i| format!("n{i} A {}\n", address(i)));
-        let settings = "version: 1\nserve: {zones: [{apex: example.org, file: example.org.zone}]}\n".to_owned();
-        vec![
-            ("../example.org.zone".to_owned(), iter::once(head).chain(records).collect()),
-            (SETTINGS.to_owned(), settings),
-        ]
+        vec![(MASTER_FILE.to_owned(), iter::once(ZONE_HEAD.to_owned()).chain(records).collect())]
     }),
     ("lines of the hosts file", 10_000, |n| {
         vec![("hosts".to_owned(), (0..n).flat_map(|i| [address(i), format!(" {}\n", name(i))]).collect())]
@@ -95,7 +91,7 @@ fn cost(setup: &Setup, files: Files) -> anyhow::Result<Cost> {
     let base = [
         ("hosts".to_owned(), String::new()),
         file("host/zone", [domain(u32::MAX, "example.com")]),
-        (SETTINGS.to_owned(), "version: 1\n".to_owned()),
+        (MASTER_FILE.to_owned(), ZONE_HEAD.to_owned()),
     ];
     for (path, text) in base.into_iter().chain(cluster(0)).chain(files) {
         let path = directory.join(path);
@@ -110,7 +106,9 @@ fn cost(setup: &Setup, files: Files) -> anyhow::Result<Cost> {
 /// Runs mcdns until it has listed its findings, which visits every object.
 fn start(setup: &Setup, directory: &Path) -> anyhow::Result<Cost> {
     let (address, admin, log) = (free_address(), free_address(), directory.with_file_name("log"));
-    let settings = directory.join(SETTINGS);
+    let settings = directory.with_file_name("settings.yaml");
+    let zone = json!({"apex": "example.org", "file": directory.join(MASTER_FILE)});
+    fs::write(&settings, json!({"version": 1, "serve": {"zones": [zone]}}).to_string())?;
     let arguments = [
         "run",
         &directory.to_string_lossy(),
