@@ -437,7 +437,7 @@ fn server_address(text: &str) -> Result<SocketAddr, String> {
 }
 
 fn owner_name(text: &str) -> Result<OwnerName, String> {
-    OwnerName::parse(text).map_err(|error| format!("{error}; write a name such as web.shop.example.com"))
+    text.parse().map_err(|error| format!("{error}; write a name such as web.shop.example.com"))
 }
 
 fn record_type(text: &str) -> Result<RecordType, String> {

@@ -145,7 +145,7 @@ async fn with_name<T: Serialize + Send + 'static>(
     name: &str,
     read: impl FnOnce(&mcdns_runtime::State, &OwnerName) -> T + Send + 'static,
 ) -> Response {
-    match OwnerName::parse(name) {
+    match name.parse::<OwnerName>() {
         Ok(name) if admin.has_federation => available(admin.runtime.view(move |state| Json(read(state, &name))).await),
         Ok(_) => {
             (StatusCode::NOT_FOUND, "only master files are served; there is no federation to explain\n").into_response()

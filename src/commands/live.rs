@@ -187,7 +187,7 @@ fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<
         Some(Fact::Domain(domain)) => Some(domain),
         _ => None,
     });
-    let above = domains.filter_map(|domain| Some((OwnerName::parse(&domain.domain).ok()?, domain)));
+    let above = domains.filter_map(|domain| Some((domain.domain.parse::<OwnerName>().ok()?, domain)));
     let closest = above.filter(|(apex, _)| name.is_at_or_below(apex)).max_by_key(|(apex, _)| apex.label_count());
     closest.and_then(|(_, domain)| domain.name_server.as_deref())
 }
