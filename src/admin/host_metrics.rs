@@ -1,7 +1,8 @@
 //! Metrics about observing a host cluster and writing to it. Labels are clusters, kinds of objects and outcomes.
 
 use mcdns_control::{Leadership, WriterReport, writer};
-use mcdns_sources::kubernetes::{ClusterReport, Handle, Report};
+use mcdns_core::model::ClusterName;
+use mcdns_sources::kubernetes::{ClusterReport, Report, Validity};
 
 use super::families::{Buckets, Families};
 
@@ -15,10 +16,10 @@ pub fn collect_sources(report: &Report, now: i64, families: &mut Families) {
 }
 
 /// Appends the expiry of the members' tokens.
-pub fn collect_tokens(handle: &Handle, families: &mut Families) {
-    for (cluster, validity) in handle.member_tokens() {
+pub fn collect_tokens(tokens: &[(ClusterName, Validity)], families: &mut Families) {
+    for (cluster, validity) in tokens {
         let mut gauge = |name: &str, help: &str, seconds: i64| {
-            families.gauge(name, help).value(&[("cluster", &cluster)], u64::try_from(seconds).unwrap_or_default());
+            families.gauge(name, help).value(&[("cluster", cluster)], u64::try_from(seconds).unwrap_or_default());
         };
         let help = "When the token in a member's Secret expires, in Unix time";
         gauge("mcdns_member_token_expiry_timestamp_seconds", help, validity.expires.as_second());

@@ -38,7 +38,6 @@ pub struct MemberToken {
 
 /// How long a token is valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Validity {
     /// When it expires.
     pub expires: Timestamp,

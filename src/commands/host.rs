@@ -43,7 +43,7 @@ pub(super) async fn add(
         let (reports, endpoints) =
             controller.start_writing(client.clone(), settings, KubernetesSource::ID, Arc::new(members));
         let handle = source.handle().clone();
-        builder.admin.metrics.add(move |families| collect_tokens(&handle, families));
+        builder.admin.metrics.add(move |families| collect_tokens(&handle.member_tokens(), families));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
         storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
     }

@@ -18,7 +18,7 @@ use std::{
 use mcdns::settings::{Flags, Settings};
 use mcdns_admin::{
     Admin,
-    host_metrics::{collect_sources, collect_writer},
+    host_metrics::{collect_sources, collect_tokens, collect_writer},
     publish_metrics::collect_publishers,
     webhook_metrics::collect_webhook,
 };
@@ -30,7 +30,7 @@ use mcdns_control::{
 use mcdns_core::{check::FindingCode, model::Timestamp};
 use mcdns_publish::ZoneReport;
 use mcdns_serve::{Dnstap, DnstapOutput, Listener, PolicyStore, Server};
-use mcdns_sources::kubernetes::{ClusterReport, HealthMode, HealthReport, KindReport, Report};
+use mcdns_sources::kubernetes::{ClusterReport, HealthMode, HealthReport, KindReport, Report, Validity};
 
 /// Patience for an answer on the loopback interface.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -231,6 +231,8 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     let host = ClusterReport { kinds: vec![kind], health: Some(health()), ..ClusterReport::default() };
     let report = Report { host, ..Report::default() };
     admin.metrics.add(move |families| collect_sources(&report, 0, families));
+    let token = Validity { expires: jiff::Timestamp::UNIX_EPOCH, lifetime: 3600 };
+    admin.metrics.add(move |families| collect_tokens(&[("c1".into(), token)], families));
     let writer = writer_report();
     admin.metrics.add(move |families| collect_writer(&writer, families));
     // And others where something is published, or external-dns publishes here.

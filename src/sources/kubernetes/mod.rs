@@ -45,7 +45,8 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::{StandingChange, StandingKind, token::Validity};
+pub use mcdns_api::token::Validity;
+use mcdns_api::{StandingChange, StandingKind};
 use mcdns_core::{
     check::Diagnostic,
     health::Verdict,

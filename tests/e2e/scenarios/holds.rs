@@ -33,7 +33,7 @@ fn thirteen_records() -> (World, Mcdns) {
     (world, mcdns)
 }
 
-/// Waits until the ConfigMap lists a hold with this text, and returns its checksum.
+/// Waits until the `ConfigMap` lists a hold with this text, and returns its checksum.
 fn until_shared(world: &World, text: &str) -> String {
     wait_for("the hold is shared", || {
         let map =
