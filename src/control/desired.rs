@@ -191,7 +191,11 @@ fn is_warning(condition: &RecordCondition) -> bool {
     match condition.condition_type {
         // What is wrong with a cluster is told on its KubeFedCluster, not on each of ten thousand records.
         "Degraded" => {
-            condition.status && matches!(condition.reason, "HostNameUnresolved" | "NameLeftOut" | "UnknownCluster")
+            condition.status
+                && matches!(
+                    condition.reason,
+                    "HostNameUnresolved" | "NameLeftOut" | "OutsideZones" | "TargetLeftOut" | "UnknownCluster"
+                )
         }
         "Conflict" => condition.status,
         "Accepted" | "Ready" => !condition.status,
