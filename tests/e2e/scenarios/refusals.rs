@@ -128,6 +128,23 @@ fn a_host_that_grants_too_little_is_still_read_as_far_as_it_goes() {
 }
 
 #[test]
+fn without_access_to_shared_holds_a_replica_still_serves_and_holds() {
+    let world = galactic();
+    for number in 0..12 {
+        let record = service_record(&format!("test/many-{number}"), "galactic", &json!({}));
+        world.host().create(kinds::SERVICE_RECORD, &record);
+    }
+    let allow = forbid(&world, ROLE, "configmaps");
+    let mut mcdns = Mcdns::start(&world);
+    world.until_endpoints("test/service-nginx", &ENDPOINTS);
+    world.host().delete(kinds::DOMAIN, &format!("{SYSTEM}/galactic"));
+    mcdns.until_page("/readyz", |code, body| code == 200 && body.contains("holds are not shared"));
+    mcdns.until_data(GLOBAL, &[ONE, TWO]);
+    allow();
+    mcdns.until_page("/readyz", |_, body| body.contains("mcdns release") && !body.contains("holds are not shared"));
+}
+
+#[test]
 fn a_kind_that_the_host_does_not_have_hurts_nothing_and_is_used_when_it_comes() {
     let world = galactic();
     for plural in ["ingressdnsrecords.multiclusterdns.kubefed.io", "federatedservices.types.kubefed.io"] {
