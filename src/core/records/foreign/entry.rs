@@ -114,7 +114,7 @@ pub(super) fn read(
     for target in &written.targets {
         match rdata(record_type, target) {
             Ok(one) => {
-                warnings.extend(doubtful_target(&owner, record_type, target, &one));
+                warnings.extend(doubtful_target(&owner, record_type, target, &one, &is_apex));
                 data.push(one);
             }
             Err(mistake) => errors.push(mistake),
@@ -205,10 +205,24 @@ fn is_address(name: &str) -> bool {
     mistakes::bare_host(name).trim_end_matches('.').parse::<IpAddr>().is_ok()
 }
 
-fn doubtful_target(owner: &OwnerName, record_type: RecordType, written: &str, data: &[u8]) -> Option<Mistake> {
+fn doubtful_target(
+    owner: &OwnerName,
+    record_type: RecordType,
+    written: &str,
+    data: &[u8],
+    is_apex: impl Fn(&OwnerName) -> bool,
+) -> Option<Mistake> {
+    if record_type == RecordType::TXT && written.starts_with(['\u{201c}', '\u{201d}', '\u{201e}']) {
+        let message = format!("the typographic quotes in `{}` are part of the text", shorten(written));
+        return Some(Mistake::new(message, "remove them, or use straight quotes"));
+    }
     let ((_, text), name) = (target_name(record_type, written)?, rdata_target(record_type, data)?);
     if record_type == RecordType::CNAME && name == *owner {
         return Some(Mistake::new(format!("{owner} is a CNAME to itself"), "name the host that should answer for it"));
+    }
+    let apex = std::iter::successors(name.parent(), OwnerName::parent).filter(is_apex).last();
+    if let Some(mistake) = apex.and_then(|apex| mistakes::repeated_zone(&name, &apex)) {
+        return Some(mistake);
     }
     let is_incomplete =
         name.label_count() == 1 && !text.ends_with('.') || text == "@" || mistakes::ends_in_number(&name);

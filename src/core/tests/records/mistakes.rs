@@ -21,6 +21,8 @@ use crate::records::federation::{Federation, dns_endpoint, domain, of, with_stat
 #[case("a.example.com CNAME 60 www", true, "not a full host name")]
 #[case("a.example.com CNAME 60 a.example.com", true, "CNAME to itself")]
 #[case("https://a.example.com A 60 192.0.2.1", true, "did you mean `a.example.com`?")]
+#[case("a.example.com CNAME 60 b.example.com.example.com", true, "did you mean b.example.com?")]
+#[case("a.example.com TXT 60 \u{201c}v=spf1 -all\u{201d}", true, "typographic quotes")]
 #[case("a.*.example.com A 60 192.0.2.1", true, "matches only itself")]
 #[case("a.example.com.example.com A 60 192.0.2.1", true, "did you mean a.example.com?")]
 #[case("a.exmaple.com A 60 192.0.2.1", false, "did you mean a.example.com?")]
