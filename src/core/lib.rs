@@ -16,6 +16,7 @@
 pub mod answer;
 pub mod bounded;
 pub mod check;
+pub mod clients;
 pub mod dns;
 pub mod health;
 pub mod model;
@@ -25,4 +26,5 @@ pub mod records;
 pub mod redact;
 pub mod steering;
 pub mod text;
+pub mod traffic;
 pub mod units;

@@ -3,7 +3,11 @@
 use std::{collections::BTreeSet, future, time::Duration};
 
 use futures::future::BoxFuture;
-use mcdns_core::{check::Diagnostic, model::RecordKey, records::Update};
+use mcdns_core::{
+    check::Diagnostic,
+    model::RecordKey,
+    records::{TrafficChanges, Update},
+};
 
 use crate::{Published, SourceId, State};
 
@@ -14,6 +18,8 @@ pub struct Commit {
     pub initial: bool,
     /// What the engine computed, in order.
     pub updates: Vec<Update>,
+    /// Changes of probes, policies and drains.
+    pub traffic: TrafficChanges,
     /// Further records whose status may have changed.
     pub statuses: BTreeSet<RecordKey>,
     /// Findings that were not reported before.

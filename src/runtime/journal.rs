@@ -22,6 +22,8 @@ const PERSIST_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) const MEMORY_NOTE: &str = "engine";
 /// Key of the note with the cordons that were set at this replica.
 pub(crate) const CORDONS_NOTE: &str = "cordons";
+/// Key of the note with [`Engine::traffic_memory`].
+pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 
 /// A locked state directory with its contents.
 pub type OpenState = (Arc<StateDirectory>, Recovered);
@@ -100,11 +102,21 @@ impl Journal {
         }
         let Some(state) = &self.state else { return };
         state.record_observations(&update.accepted);
-        for (key, value) in [(MEMORY_NOTE, json!(engine.memory())), (CORDONS_NOTE, json!(engine.asked_cordons()))] {
-            if self.notes.get(key).unwrap_or(&json!({})) != &value {
-                state.record_note(key, value.clone());
-                self.notes.insert(key.to_owned(), value);
-            }
+        self.record_note(MEMORY_NOTE, json!(engine.memory()));
+        self.record_note(CORDONS_NOTE, json!(engine.asked_cordons()));
+    }
+
+    pub(crate) fn record_traffic(&mut self, engine: &Engine) {
+        if self.state.is_some() {
+            self.record_note(TRAFFIC_NOTE, json!(engine.traffic_memory()));
+        }
+    }
+
+    /// Writes a note if it has changed.
+    fn record_note(&mut self, key: &str, value: Value) {
+        if let Some(state) = self.state.as_ref().filter(|_| self.notes.get(key).unwrap_or(&json!({})) != &value) {
+            state.record_note(key, value.clone());
+            self.notes.insert(key.to_owned(), value);
         }
     }
 

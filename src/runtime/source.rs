@@ -9,6 +9,7 @@ use mcdns_core::{
     check::{Diagnostic, zone::ZoneContents},
     model::{HostWord, Observation},
     records::{HoldSummary, Options},
+    traffic::{ProbeKey, ProbeResult},
 };
 use tokio::sync::{mpsc, watch};
 
@@ -64,6 +65,8 @@ impl SourceEvent {
 pub enum Change {
     /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
     Objects(Vec<Observation>, Option<HostWord>),
+    /// Results of probes that differ from the last ones reported.
+    Probes(Vec<(ProbeKey, ProbeResult)>),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
     /// The generations that Domains are annotated with, by Domain name.

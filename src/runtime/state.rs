@@ -10,14 +10,15 @@ use mcdns_core::{
     answer::PatchError,
     check::{Diagnostic, Finding, FindingCode},
     model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
-    records::{DeletionGuard, Engine, HoldSummary, Options, SharedHolds, Update},
+    records::{DeletionGuard, DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update},
+    traffic::{Confirmation, Drain},
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{History, HistoryLimits, StateError};
 
 use crate::{
     Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, Status, error_chain, faults,
-    journal::{CORDONS_NOTE, Journal, MEMORY_NOTE},
+    journal::{CORDONS_NOTE, Journal, MEMORY_NOTE, TRAFFIC_NOTE},
     status::SourceStatuses,
 };
 
@@ -30,6 +31,10 @@ pub enum Input {
     Source(SourceEvent),
     /// An operator cordons (true) or uncordons a cluster at this replica. An unknown cluster gives no update.
     Cordon(ClusterName, bool),
+    /// An operator starts or ends (`None`) the drain of this name at this replica.
+    Drain(Arc<str>, Option<Drain>),
+    /// The publishers hold the content that a drain waits for.
+    ConfirmDrain(DrainCheckpoint, Confirmation),
     /// An operator releases the held objects with this checksum. An unknown checksum gives no update.
     Release(String),
     /// The holds and releases of all replicas.
@@ -56,6 +61,8 @@ pub struct Role {
 pub struct Setup {
     /// Options of the engine; `None` if only whole zones are served.
     pub options: Option<Options>,
+    /// Options of traffic management.
+    pub traffic: TrafficOptions,
     /// Thresholds for holding deletions.
     pub deletion_guard: DeletionGuard,
     /// Limits of the history without a state directory.
@@ -100,14 +107,15 @@ pub struct State {
 impl State {
     /// Recovers the state directory, applies the first events and serves the result from `store`.
     pub fn start(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
-        let Setup { options, deletion_guard, history, state, events, overlay, replicated, expects_objects } = setup;
+        let Setup { options, traffic, deletion_guard, history, state, events, overlay, replicated, expects_objects } =
+            setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let mut recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
         let defers = syncs && !recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster));
         let (computes, options) = (options.is_some(), options.unwrap_or_default());
         let mut this = Self {
             deferred_options: defers.then(|| options.clone()),
-            engine: Engine::new(withhold_zones(options, defers)),
+            engine: Engine::new(withhold_zones(options, defers)).with_traffic_options(traffic),
             catalog: Catalog::new(store, replicated),
             journal: Journal::new(history),
             sources: SourceStatuses::default(),
@@ -145,6 +153,7 @@ impl State {
             this.compute(now, &mut commit, |engine| engine.observe(&first, Some(now)));
         }
         this.advance(now, &mut commit);
+        this.collect_traffic(now, &mut commit);
         (this, commit)
     }
 
@@ -161,6 +170,12 @@ impl State {
                     return commit;
                 }
                 self.compute(now, &mut commit, |engine| engine.ask_cordon(&cluster, cordoned, Some(now)));
+            }
+            Input::Drain(name, drain) => {
+                self.compute(now, &mut commit, |engine| engine.request_drain(&name, drain, Some(now)));
+            }
+            Input::ConfirmDrain(checkpoint, confirmation) => {
+                self.compute(now, &mut commit, |engine| engine.confirm_drain(&checkpoint, confirmation, now));
             }
             Input::Release(checksum) => {
                 if !self.engine.holds().iter().any(|hold| hold.checksum == checksum) {
@@ -179,6 +194,7 @@ impl State {
         if !self.paused {
             self.advance(now, &mut commit);
         }
+        self.collect_traffic(now, &mut commit);
         commit
     }
 
@@ -296,6 +312,7 @@ impl State {
         if let Some((state, recovered)) = reopened {
             self.catalog.attach(state.clone(), recovered.serials.clone());
             self.journal.attach(state, recovered);
+            self.journal.record_traffic(&self.engine);
         }
     }
 
@@ -303,6 +320,7 @@ impl State {
         if let Some(memory) = read_note(&recovered.notes, MEMORY_NOTE) {
             self.engine.remember(memory);
         }
+        self.engine.remember_traffic(read_note(&recovered.notes, TRAFFIC_NOTE).unwrap_or_default());
         let objects: Vec<_> =
             recovered.objects.drain(..).map(|(key, object)| Observation { key, object: Some(object) }).collect();
         self.engine.preset_cordons(read_note(&recovered.notes, CORDONS_NOTE).unwrap_or_default());
@@ -347,6 +365,7 @@ impl State {
                     self.schedule_review(now);
                 }
             }
+            Change::Probes(results) => self.compute(now, commit, |engine| engine.observe_probes(results, Some(now))),
             Change::Options(options) => {
                 self.deferred_options = self.deferred_options.is_some().then(|| (*options).clone());
                 let options = withhold_zones(*options, self.deferred_options.is_some());
@@ -409,6 +428,17 @@ impl State {
         }
         if self.writes_serials() {
             commit.serials = self.catalog.take_due_serials(&self.engine, now);
+        }
+    }
+
+    /// Adds the changes of probes, policies and drains to a commit, and records what must survive a restart.
+    fn collect_traffic(&mut self, now: Timestamp, commit: &mut Commit) {
+        commit.traffic = self.engine.take_traffic_changes();
+        if commit.traffic.memory {
+            self.journal.record_traffic(&self.engine);
+        }
+        if !commit.traffic.policies.is_empty() || !commit.traffic.drains.is_empty() {
+            self.schedule_review(now);
         }
     }
 

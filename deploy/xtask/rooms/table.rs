@@ -253,8 +253,18 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "the runtime names no source and no provider",
     },
     Room {
+        folder: "src/probe",
+        may_use: Rooms::These(&["src/config", "src/core", "src/runtime", "src/sources"]),
+        tests_may_use: SUPPORT,
+        tests: Tests::Not,
+        never: &[KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[],
+        reason: "probes report to the runtime, and know neither Kubernetes nor a provider",
+    },
+    Room {
         folder: "src/admin",
         may_use: Rooms::These(&[
+            "src/probe",
             "src/control",
             "src/core",
             "src/publish",

@@ -23,6 +23,7 @@ mod overlay;
 mod patch;
 mod query_name;
 mod snapshot;
+mod steering;
 mod table;
 mod zone;
 
@@ -40,4 +41,5 @@ pub use query_name::QueryName;
 pub(crate) use query_name::{child_hash, name_hash};
 pub use snapshot::{PatchError, Snapshot, Zone};
 pub(crate) use snapshot::{max_rrset_octets, rrset_fits};
+pub use steering::SteeringTable;
 pub use zone::AuthoritativeZone;

@@ -15,6 +15,7 @@ use super::{
     other::{OtherSlot, OtherZone},
     patch::{Entry, Generation, Levels, Patch, Soa},
     query_name::{QueryName, name_hash},
+    steering::SteeringTable,
     zone::AuthoritativeZone,
 };
 
@@ -32,6 +33,7 @@ const DEEP: usize = 63;
 pub struct Snapshot {
     generation: Generation,
     zones: Arc<ZoneSet>,
+    steering: SteeringTable,
 }
 
 /// A zone, by how it finds its answers.
@@ -121,6 +123,15 @@ impl Snapshot {
     /// How many patches led here.
     pub fn generation(&self) -> Generation {
         self.generation
+    }
+
+    /// The names whose answers are chosen for each query. They are no part of any zone's content.
+    pub fn steering(&self) -> &SteeringTable {
+        &self.steering
+    }
+
+    pub(crate) fn steering_mut(&mut self) -> &mut SteeringTable {
+        &mut self.steering
     }
 
     /// Returns the next snapshot; this one stays as it is. An empty patch gives the same generation.

@@ -71,6 +71,11 @@ impl Model {
         }
     }
 
+    /// Counts the ready endpoints of a Service in a cluster; `None` if nothing of it has been read there.
+    pub(crate) fn ready_endpoints(&self, service: &NamespacedName, cluster: &ClusterName) -> Option<usize> {
+        Some(count_endpoints(self.services.get(service)?.shards.get(cluster)?).0)
+    }
+
     /// Whether a DNSEndpoint is the output of a record, and therefore never input.
     pub(crate) fn is_output(&self, endpoint: &NamespacedName) -> bool {
         // The output has the same name in every API group.
@@ -94,6 +99,11 @@ impl<'a> Workload<'a> {
     fn ingress((name, facts): (&'a NamespacedName, &'a IngressFacts)) -> Self {
         let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
         Self { name, record: facts.record.as_ref(), placement, status, members: Members::Ingresses(&facts.shards) }
+    }
+
+    /// Returns the namespace and name that its objects share.
+    pub(crate) fn name(self) -> &'a NamespacedName {
+        self.name
     }
 
     /// Returns the key of the workload's record, if it has one.

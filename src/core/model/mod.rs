@@ -1,5 +1,6 @@
 //! What is known: facts as sources observed them, filed by what depends on them.
 
+mod extension;
 mod kubefed;
 mod locality;
 mod neutral;
@@ -10,6 +11,7 @@ mod routing;
 mod store;
 mod time;
 
+pub use extension::{Extension, ExtensionKind};
 pub(crate) use kubefed::Workload;
 pub use locality::{Locality, level_label};
 pub(crate) use neutral::{Backends, Cluster, ClusterSelection, NameClaim, NameTemplate, Names, Placement, Readiness};

@@ -472,8 +472,8 @@ impl Kind {
 impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, family) = self.plain_name();
-        f.write_str(self.kind.as_str())?;
-        if let Some(family) = family {
+        f.write_str(self.kind_name())?;
+        if let Some(family) = family.filter(|_| self.extension_kind().is_none()) {
             write!(f, ".{family}")?;
         }
         match (self.namespace.is_empty(), name.is_empty()) {

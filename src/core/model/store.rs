@@ -8,7 +8,10 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterName, Fact, HostAddressesFact, Kind, NodeFact, Object, ObjectKey, Observation, Origin, Scope};
+use super::{
+    ClusterName, ExtensionKind, Fact, HostAddressesFact, Kind, NodeFact, Object, ObjectKey, Observation, Origin, Scope,
+    extension::Extensions,
+};
 
 /// Namespace and name of a namespaced object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -89,6 +92,7 @@ pub struct Model {
     pub(crate) ingresses: BTreeMap<NamespacedName, IngressFacts>,
     pub(crate) foreign: BTreeMap<NamespacedName, Arc<Object>>,
     pub(crate) host_addresses: BTreeMap<Arc<str>, HostAddressesFact>,
+    pub(super) extensions: BTreeMap<(ExtensionKind, Scope), Extensions>,
     /// Service of each EndpointSlice, to find where it was when its label changes.
     slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
 }
@@ -102,7 +106,7 @@ pub enum Touched {
     Cluster(ClusterName),
     /// One record, or an object that it depends on.
     Record(RecordKey),
-    /// Foreign RRsets.
+    /// Foreign RRsets, or an [`Extension`](super::Extension).
     Foreign(NamespacedName),
     /// The addresses of a host name.
     HostName(Arc<str>),
@@ -159,6 +163,9 @@ impl Model {
             return None;
         }
         let name = NamespacedName { namespace: key.namespace.clone(), name: key.name.clone() };
+        if let Some(kind) = key.extension_kind() {
+            return self.set_extension(kind, key, object).then_some(Touched::Foreign(name));
+        }
         let record = |kind| Touched::Record(RecordKey { kind, name: name.clone() });
         match (&key.scope, key.kind) {
             (Scope::Host, Kind::Domain) => replace(&mut self.domains, &name, object).then_some(Touched::Domain(name)),
@@ -240,7 +247,9 @@ impl Model {
         match key.kind {
             Kind::Domain => self.domains.get(&name),
             Kind::Cluster => self.clusters.get(&name),
-            Kind::ForeignRrsets => self.foreign.get(&name),
+            Kind::ForeignRrsets => {
+                key.extension_kind().map_or(self.foreign.get(&name), |kind| self.envelope(kind, key))
+            }
             Kind::ServiceRecord => service()?.record.as_ref(),
             Kind::ServicePlacement => service()?.placement.as_ref(),
             Kind::ServiceStatus => service()?.status.as_ref(),
@@ -272,6 +281,7 @@ impl Model {
             (Scope::Member(cluster), Kind::Node) => {
                 self.members.get(cluster).is_some_and(|member| member.nodes.contains_key(&key.name))
             }
+            (_, Kind::ForeignRrsets) => key.extension_kind().is_some_and(|kind| self.envelope(kind, key).is_some()),
             (Scope::World, Kind::HostAddresses) => self.host_addresses.contains_key(&key.name),
             _ => false,
         }
@@ -293,7 +303,7 @@ impl Model {
     /// Every object that is known in a member.
     pub(crate) fn objects_of(&self, cluster: &ClusterName) -> Vec<ObjectKey> {
         let key = |kind, name: &NamespacedName| ObjectKey::member(cluster, kind, &name.namespace, &name.name);
-        let mut keys = Vec::new();
+        let mut keys: Vec<_> = self.extension_keys(Scope::Member(cluster.clone())).collect();
         for (name, facts) in &self.services {
             let Some(shard) = facts.shards.get(cluster) else { continue };
             keys.extend(shard.service.is_some().then(|| key(Kind::Service, name)));

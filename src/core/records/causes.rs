@@ -50,6 +50,11 @@ impl Causes {
         Self { others, ..Self::default() }
     }
 
+    /// Changes that all have this cause.
+    pub(super) fn all(cause: &str) -> Self {
+        Self { others: cause.into(), ..Self::default() }
+    }
+
     /// The cause that a loss of this name counts for; see [`ChangedNames::names`](super::ChangedNames::names). Empty levels
     /// have that of the name above.
     pub(super) fn of(&self, name: &OwnerName) -> Arc<str> {
@@ -97,6 +102,10 @@ impl Engine {
                 self.model.apply(&leaves)
             });
             for touched in leaves.flatten().into_iter().chain(self.model.apply(observation)) {
+                if observation.key.extension_kind().is_some() {
+                    self.traffic.note_changed(&observation.key);
+                    continue;
+                }
                 match &touched {
                     _ if is_start => {}
                     Touched::Record(record) => self.note_event(record, &Arc::new(Event::of(observation)), &mut events),

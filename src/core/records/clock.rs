@@ -8,7 +8,12 @@ impl Engine {
     /// When to call [`Engine::observe`] again even if nothing is observed: the end of a grace period, of the wait for held
     /// objects to come back, or of that for a resolver. It does not hold if the clock [is set back](Engine::is_set_back).
     pub fn next_deadline(&self) -> Option<Timestamp> {
-        let deadlines = [self.clusters.next_deadline(), self.holds.next_deadline(), self.waits.next_deadline()];
+        let deadlines = [
+            self.clusters.next_deadline(),
+            self.holds.next_deadline(),
+            self.waits.next_deadline(),
+            self.traffic.next_deadline(),
+        ];
         deadlines.into_iter().flatten().min()
     }
 

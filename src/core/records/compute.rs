@@ -21,6 +21,7 @@ use super::{
     DEFAULT_TTL, EmptyLevels,
     clusters::ClusterState,
     engine::Context,
+    traffic::Evaluation,
     wire::{address_rrsets, alias_rrset},
     zones::DomainInfo,
 };
@@ -29,7 +30,7 @@ use crate::{
     check::mistakes::{Mistake, too_large},
     dns::{OwnerName, Rrset, Ttl},
     model::{ClusterName, Fact, NameClaim, NameTemplate, Names, NamespacedName, RecordKey, Workload},
-    steering::{Candidate, Chosen, Offer, choose},
+    steering::{Candidate, Chosen, Loopback, Offer, choose_with},
 };
 
 /// Largest TTL (RFC 2181 section 8).
@@ -93,19 +94,48 @@ pub(crate) struct Computed {
     /// Set on a family: TTL of the CNAMEs of its empty levels.
     pub(crate) climb: Option<Ttl>,
     pub(crate) ttl: Ttl,
+    /// The TTL before a drain has lowered it.
+    pub(crate) undrained_ttl: Ttl,
     pub(crate) claims: Vec<Claim>,
     /// Sorted by name.
     pub(crate) wanted: BTreeMap<OwnerName, Wanted>,
     pub(crate) left_out: Vec<LeftOut>,
     /// RRsets that are omitted because no message can carry them.
     pub(crate) too_large: Vec<Mistake>,
+    /// Names that the namespace may not claim or their zone cannot have.
+    removed: BTreeSet<OwnerName>,
+    /// The choice among clusters without a policy or a drain.
     pub(crate) chosen: Chosen,
+    /// Set if a policy or a drain applies; it then decides the addresses.
+    pub(crate) traffic: Option<Box<Evaluation>>,
 }
 
 impl Computed {
     /// True if the record is in force: it may claim names.
     pub(crate) fn in_force(&self) -> bool {
         self.refusals.iter().all(|refusal| matches!(refusal, Refusal::NamespaceNotAllowed { name: Some(_), .. }))
+    }
+
+    /// Whether a name that the record asks for was not admitted.
+    pub(crate) fn is_removed(&self, name: &OwnerName) -> bool {
+        self.removed.contains(name)
+    }
+
+    /// Whether the record wants addresses at a name.
+    pub(crate) fn has_addresses_at(&self, name: &OwnerName) -> bool {
+        matches!(self.wanted.get(name), Some(Wanted::Addresses(_)))
+    }
+
+    /// Returns the clusters and external targets in use at any name, each with its addresses.
+    pub(crate) fn used_pools(&self) -> Vec<(&ClusterName, &BTreeSet<IpAddr>)> {
+        let Some(traffic) = &self.traffic else {
+            let used = self.chosen.contributions.iter().filter(|one| one.choice.is_used());
+            return used.map(|one| (&one.cluster, &one.addresses)).collect();
+        };
+        let pools = traffic.pools.iter().zip(&traffic.published.pools);
+        let used =
+            pools.filter(|(_, decided)| if self.has_levels { decided.is_in_levels() } else { decided.is_live() });
+        used.map(|(pool, decided)| (&pool.name, &decided.addresses)).collect()
     }
 }
 
@@ -120,14 +150,16 @@ impl Context<'_> {
     /// Like `compute`, for a claim that has already been looked up.
     pub(crate) fn compute_claim(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all_clusters: bool) -> Computed {
         let chosen = self.choose_targets(workload, claim, all_clusters);
+        let traffic = self.evaluate(workload, claim, &chosen).map(Box::new);
+        let computed = Computed { chosen, traffic, ..Computed::default() };
         match claim.names {
-            Names::Levels(template) => self.compute_levels(claim, template, chosen),
-            Names::Hosts(hosts) => self.compute_hosts(claim, hosts, chosen),
+            Names::Levels(template) => self.compute_levels(claim, template, computed),
+            Names::Hosts(hosts) => self.compute_hosts(claim, hosts, computed),
         }
     }
 
-    fn compute_levels(&self, claim: &NameClaim<'_>, template: NameTemplate<'_>, chosen: Chosen) -> Computed {
-        let mut computed = Computed { has_levels: true, chosen, ..Computed::default() };
+    fn compute_levels(&self, claim: &NameClaim<'_>, template: NameTemplate<'_>, mut computed: Computed) -> Computed {
+        computed.has_levels = true;
         let domain = self.zones.domain(template.domain_ref);
         computed.domain = domain.map(|domain| domain.apex.clone());
         match domain {
@@ -178,7 +210,10 @@ impl Context<'_> {
         };
         let ttl = computed.ttl;
         let levels = LevelNames { prefix: &prefix, apex: &domain.apex };
-        let addresses = self.addresses_by_level(&computed.chosen, &levels, &global);
+        computed.global = Some(global.clone());
+        let addresses = self
+            .managed_addresses(computed)
+            .unwrap_or_else(|| self.addresses_by_level(&computed.chosen, &levels, &global));
         let expanded = self.zones.by_apex(&domain.apex).is_some_and(|zone| zone.expanded);
         let climbs = self.options.empty_levels == EmptyLevels::Climb;
         computed.claims.push(Claim { name: global.clone(), family: !expanded });
@@ -202,7 +237,6 @@ impl Context<'_> {
             self.prefix_name(alias, domain, &global, computed);
         }
         self.admit_names(claim, computed);
-        computed.global = Some(global);
     }
 
     /// The CNAME that `dnsPrefix` asks for; if its name is also a level of the record, the level keeps it.
@@ -222,6 +256,12 @@ impl Context<'_> {
                 computed.left_out.push(LeftOut { name: text, field: "spec.dnsPrefix", why: error.to_string() });
             }
         }
+    }
+
+    /// Addresses by name, if a policy or a drain decides them.
+    fn managed_addresses(&self, computed: &Computed) -> Option<BTreeMap<OwnerName, BTreeSet<IpAddr>>> {
+        let names = self.published_targets(computed.traffic.as_ref()?, computed).into_iter();
+        Some(names.map(|(name, targets)| (name, targets.into_iter().flat_map(|one| one.addresses).collect())).collect())
     }
 
     /// Addresses by name: global, region and each availability zone of every cluster in use.
@@ -247,17 +287,11 @@ impl Context<'_> {
         addresses
     }
 
-    fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], chosen: Chosen) -> Computed {
-        let mut computed = Computed { chosen, ..Computed::default() };
+    fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: Computed) -> Computed {
         computed.take_ttl(claim.ttl);
         if !computed.in_force() {
             return computed;
         }
-        let mut addresses = BTreeSet::new();
-        for contribution in computed.chosen.contributions.iter().filter(|one| one.choice.is_used()) {
-            addresses.extend(&contribution.addresses);
-        }
-        let rrsets = address_rrsets(&addresses, computed.ttl);
         let mut seen = BTreeSet::new();
         for host in hosts {
             let name = match OwnerName::parse_host(host, true) {
@@ -268,14 +302,18 @@ impl Context<'_> {
                     continue;
                 }
             };
-            if !seen.insert(name.clone()) {
-                continue;
-            }
-            computed.claims.push(Claim { name: name.clone(), family: false });
-            if !rrsets.is_empty() {
-                computed.wanted.insert(name, Wanted::Addresses(rrsets.clone()));
+            if seen.insert(name.clone()) {
+                computed.claims.push(Claim { name, family: false });
             }
         }
+        let addresses = self.managed_addresses(&computed).unwrap_or_else(|| {
+            let all: BTreeSet<IpAddr> = computed.used_pools().into_iter().flat_map(|(_, all)| all).copied().collect();
+            seen.into_iter().filter(|_| !all.is_empty()).map(|name| (name, all.clone())).collect()
+        });
+        let ttl = computed.ttl;
+        computed
+            .wanted
+            .extend(addresses.into_iter().map(|(name, all)| (name, Wanted::Addresses(address_rrsets(&all, ttl)))));
         self.admit_names(claim, &mut computed);
         computed
     }
@@ -290,6 +328,7 @@ impl Context<'_> {
             removed.extend(verdict.transpose().map(|why| (name.clone(), why)));
         }
         computed.claims.retain(|claim| claim.family || !removed.contains_key(&claim.name));
+        computed.removed = removed.keys().cloned().collect();
         for (name, why) in removed {
             let is_prefix = matches!(computed.wanted.remove(&name), Some(Wanted::Prefix(_)));
             let field = if is_prefix { "spec.dnsPrefix" } else { claim.names_field };
@@ -309,14 +348,17 @@ impl Context<'_> {
     }
 
     /// Chooses the targets of a claim among the workload's backends.
-    fn choose_targets(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all: bool) -> Chosen {
+    pub(super) fn choose_targets(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all: bool) -> Chosen {
         let placement = workload.placement();
-        let candidates = self.candidates(workload.clusters(), all, |cluster, state| {
+        let (pools, mut clusters) = (self.reported_pools(workload), workload.clusters());
+        clusters.extend(pools.iter().map(|pool| &pool.cluster));
+        let candidates = self.candidates(clusters, all, |cluster, state| {
             if !state.is_placed(cluster, placement.as_ref()) {
                 return Offer::NotPlaced;
             }
             if !state.observed {
-                return workload.reported_in(cluster).map_or(Offer::Unobserved, Offer::LoadBalancer);
+                let pool = pools.iter().find(|pool| pool.cluster == *cluster).map(|pool| &pool.items[..]);
+                return pool.or_else(|| workload.reported_in(cluster)).map_or(Offer::Unobserved, Offer::LoadBalancer);
             }
             let backends = workload.backends(cluster);
             match backends.addresses {
@@ -327,7 +369,11 @@ impl Context<'_> {
                 Some(addresses) => Offer::LoadBalancer(addresses),
             }
         });
-        choose(&candidates, &self.model.host_addresses)
+        choose_with(&candidates, &self.model.host_addresses, self.loopback())
+    }
+
+    pub(super) fn loopback(&self) -> Loopback {
+        if self.traffic.options.limits.allow_loopback { Loopback::Allowed } else { Loopback::Refused }
     }
 
     /// The candidates among `clusters`, or among all; clusters that the host does not know are skipped.
@@ -407,6 +453,10 @@ impl Computed {
             }
         };
         if let Some(limit) = self.chosen.ttl_limit {
+            self.ttl = self.ttl.min(limit);
+        }
+        self.undrained_ttl = self.ttl;
+        if let Some(limit) = self.traffic.as_ref().and_then(|traffic| traffic.ttl_limit) {
             self.ttl = self.ttl.min(limit);
         }
     }

@@ -27,6 +27,7 @@ use super::{
     hold::{Counts, Holds},
     host_users::HostUsers,
     record_state::RecordState,
+    traffic::Traffic,
     unsettled::{WaitingNames, Waits},
     update::{NameChange, Update},
     wire::alias_rrset,
@@ -52,6 +53,7 @@ pub struct Engine {
     pub(super) holds: Holds,
     pub(super) counts: Counts,
     pub(super) host_users: HostUsers,
+    pub(super) traffic: Traffic,
     /// Names that may have changed for publishers in more than their RRsets, since the last update.
     resettled: BTreeSet<OwnerName>,
     /// Records that wait for a resolver, and their names, once somebody has asked for them.
@@ -72,6 +74,8 @@ pub(crate) struct Context<'a> {
     pub(super) model: &'a Model,
     pub(super) clusters: &'a Clusters,
     pub(super) zones: &'a Zones,
+    pub(super) traffic: &'a Traffic,
+    pub(super) now: Option<Timestamp>,
 }
 
 /// [`Context`] with what all records want.
@@ -112,6 +116,7 @@ impl Engine {
             holds: Holds::default(),
             counts: Counts::default(),
             host_users: HostUsers::default(),
+            traffic: Traffic::default(),
             resettled: BTreeSet::new(),
             waiting: BTreeSet::new(),
             waiting_names: None,
@@ -158,6 +163,7 @@ impl Engine {
         let (mut touched, events) = self.apply(&accepted);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));
         touched.extend(self.waits.take_ended(now).into_iter().map(Touched::Record));
+        self.touch_traffic(&mut touched, is_set_back);
         // Clusters are examined only when one of them is touched or a grace period ends, so that the many changes of
         // endpoints in between do not cost more with more clusters.
         let overruled = self.overrule_cordons(&word.heard);
@@ -202,9 +208,13 @@ impl Engine {
 
     /// Applies all differences to the snapshot.
     pub(super) fn update(&mut self, affected: Affected, accepted: Vec<Observation>) -> Update {
+        let steered = self.steering_changes(&affected);
         let (patch, changes) = self.difference(affected);
         let Accepted { snapshot, patch, changes, refused } = accept(&self.snapshot, patch, changes);
         self.snapshot = snapshot;
+        for (name, answers) in steered {
+            self.snapshot.steering_mut().set(name, answers);
+        }
         let host_names_changed = self.host_users.settle();
         let resettled = std::mem::take(&mut self.resettled);
         Update { patch, accepted, changes, refused, host_names_changed, resettled, ..Update::default() }
@@ -281,7 +291,14 @@ impl Engine {
     }
 
     pub(super) fn context(&self) -> Context<'_> {
-        Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones }
+        Context {
+            options: &self.options,
+            model: &self.model,
+            clusters: &self.clusters,
+            zones: &self.zones,
+            traffic: &self.traffic,
+            now: self.now,
+        }
     }
 
     pub(super) fn published(&self) -> Published<'_> {
@@ -290,12 +307,19 @@ impl Engine {
 
     fn recompute_everything(&mut self) {
         self.claims = Claims::default();
-        let context =
-            Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
+        let context = Context {
+            options: &self.options,
+            model: &self.model,
+            clusters: &self.clusters,
+            zones: &self.zones,
+            traffic: &self.traffic,
+            now: self.now,
+        };
         for name in self.zones.reserved_names() {
             self.claims.add_reserved(name, context.globals_above(name));
         }
-        for state in std::mem::take(&mut self.records).into_values() {
+        for (key, state) in std::mem::take(&mut self.records) {
+            state.traffic.iter().for_each(|traffic| self.traffic.withdraw(&key, traffic));
             self.resettled.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
         }
         self.host_users.remove_all();
@@ -306,18 +330,41 @@ impl Engine {
             self.recompute_record(key, None);
         }
         self.waits.retain(|key| self.records.contains_key(key));
+        self.traffic.retain(|key| self.records.contains_key(key));
         let before = std::mem::take(&mut self.foreign);
         self.resettled.extend(before.names().filter(|name| before.is_routed(name)).cloned());
-        let context =
-            Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
+        let context = Context {
+            options: &self.options,
+            model: &self.model,
+            clusters: &self.clusters,
+            zones: &self.zones,
+            traffic: &self.traffic,
+            now: self.now,
+        };
         for (key, object) in self.model.foreign.iter().filter(|(key, _)| !self.model.is_output(key)) {
             self.foreign.insert(context, key, object);
         }
         self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
+        self.recompute(&BTreeSet::new(), &[]);
     }
 
     /// Recomputes what depends on `touched` and `clusters`; returns the names and the records that may have changed.
     pub(super) fn recompute(
+        &mut self,
+        touched: &BTreeSet<Touched>,
+        clusters: &[ClusterName],
+    ) -> (BTreeSet<OwnerName>, BTreeSet<RecordKey>) {
+        let (mut names, mut records) = self.recompute_once(touched, clusters);
+        // The progress of a drain depends on its records, and they depend on it.
+        while let Some(touched) = self.review_drains() {
+            let (more_names, more_records) = self.recompute_once(&touched, &[]);
+            names.extend(more_names);
+            records.extend(more_records);
+        }
+        (names, records)
+    }
+
+    fn recompute_once(
         &mut self,
         touched: &BTreeSet<Touched>,
         clusters: &[ClusterName],
@@ -341,6 +388,9 @@ impl Engine {
         for cluster in clusters {
             self.records_of_cluster(cluster, &mut records);
         }
+        if !clusters.is_empty() {
+            records.extend(self.traffic.governed().cloned());
+        }
         let mut affected = AffectedSets::default();
         for key in &records {
             self.recompute_record(key, Some(&mut affected));
@@ -354,8 +404,14 @@ impl Engine {
         rivals.append(&mut self.take_rivals(&mut affected));
         records.extend(rivals);
         let mut names = affected.names;
-        let context =
-            Context { options: &self.options, model: &self.model, clusters: &self.clusters, zones: &self.zones };
+        let context = Context {
+            options: &self.options,
+            model: &self.model,
+            clusters: &self.clusters,
+            zones: &self.zones,
+            traffic: &self.traffic,
+            now: self.now,
+        };
         for key in &foreign {
             self.foreign.update(context, key, &mut names, &mut self.resettled);
         }
@@ -380,7 +436,9 @@ impl Engine {
                 self.withdraw_claims(before);
             }
             self.withdraw_hosts(key, before);
+            before.traffic.iter().for_each(|traffic| self.traffic.withdraw(key, traffic));
         }
+        self.traffic.enter(key, state.as_ref().and_then(|state| state.traffic.as_deref()));
         if let Some(state) = &state {
             if !keeps_claims {
                 self.enter_claims(state);
@@ -413,10 +471,11 @@ impl Engine {
         });
         let hosts = hosts.collect();
         let unsettled = self.unsettled(&computed);
+        let traffic = self.record_traffic(key, &computed).map(Box::new);
         let Computed { global, climb, claims, wanted, .. } = computed;
         let claimant = Claimant::new(key, claim.created, self.is_held(key));
         let wanted = wanted.into_iter().collect();
-        Some(RecordState { claimant, global, climb, claims, wanted, hosts, unsettled, findings })
+        Some(RecordState { claimant, global, climb, claims, wanted, hosts, unsettled, findings, traffic })
     }
 
     /// A record as last seen.

@@ -37,6 +37,8 @@ impl Engine {
         findings.extend(self.name_server_findings());
         findings.extend(self.conflict_findings());
         findings.extend(self.foreign_findings());
+        findings.extend(self.policy_findings());
+        findings.extend(self.drain_findings());
         findings.extend(self.holds.findings(&self.options.system_namespace, &self.model));
         if self.model.clusters.is_empty() && self.records.is_empty() && self.zones.list.is_empty() {
             findings.push(
@@ -286,13 +288,14 @@ impl Engine {
 
     /// Findings about one record by itself.
     pub(super) fn record_findings(&self, key: &RecordKey, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Finding> {
-        let about = |code, message: String| Finding::new(code, message).about(&claim.source).at_origin(claim.origin);
         let locate = |finding: Finding| finding.about(&claim.source).at_origin(claim.origin);
+        let about = |code, message: String| locate(Finding::new(code, message));
         let refusals = computed.refusals.iter().map(|refusal| refusal.finding(self.context(), claim.namespace));
         let too_large =
             computed.too_large.iter().map(|one| one.clone().finding(FindingCode::NameLeftOut, Severity::Error));
+        let probes = computed.traffic.iter().flat_map(|traffic| self.probe_findings(traffic));
         let mut findings: Vec<Finding> =
-            refusals.chain(too_large).chain(self.name_advice(claim, computed)).map(locate).collect();
+            refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
         for left_out in &computed.left_out {
             let usual = "use a host name of letters, digits and inner hyphens, at most 253 characters long, that \
                          the zone itself does not use";
@@ -319,7 +322,7 @@ impl Engine {
             let message = "every cluster with targets is unready; the last known targets stay in use".to_owned();
             findings.push(about(FindingCode::AllDown, message));
         }
-        if computed.in_force() && !computed.chosen.contributions.iter().any(|one| one.choice.is_used()) {
+        if computed.in_force() && computed.used_pools().is_empty() {
             findings.push(
                 about(FindingCode::NoTargets, no_targets(computed).to_owned())
                     .help(format!("`mcdns explain` shows the reason for each cluster of {}", key.name)),

@@ -11,6 +11,7 @@
 //! | two objects claim one name | `claims.rs` |
 //! | precedence of static records, records and foreign RRsets; climbing and withheld levels | `compose.rs` |
 //! | RRsets of foreign DNSEndpoints | `foreign.rs` |
+//! | traffic policies, probes and drains | `traffic/` |
 //! | the deletion guard | `hold/` |
 //! | what made a name change | `causes.rs` |
 //! | what is kept over a restart | `memory.rs` |
@@ -44,6 +45,7 @@ mod memory;
 mod options;
 mod record_state;
 mod status;
+mod traffic;
 mod unsettled;
 mod update;
 mod wanted;
@@ -65,6 +67,7 @@ pub use options::{
     ZoneOptions,
 };
 pub use status::{ClusterEntry, RecordCondition, RecordStatus};
+pub use traffic::*;
 pub use unsettled::WaitingNames;
 pub use update::{NameChange, Update};
 pub use wanted::ChangedNames;

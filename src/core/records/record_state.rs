@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use super::{
     claims::Claimant,
     compute::{Claim, Wanted},
+    traffic::RecordTraffic,
     unsettled::Unsettled,
 };
 use crate::{
@@ -23,6 +24,7 @@ pub(crate) struct RecordState {
     pub(super) hosts: BTreeSet<Arc<str>>,
     pub(super) unsettled: Option<Unsettled>,
     pub(super) findings: Vec<Finding>,
+    pub(super) traffic: Option<Box<RecordTraffic>>,
 }
 
 impl RecordState {
@@ -32,9 +34,10 @@ impl RecordState {
         Some(&self.wanted[index].1)
     }
 
-    /// Names at which the record wants anything.
+    /// Names at which the record wants anything, in the zone's content or in this server's answers.
     pub(super) fn names(&self) -> impl Iterator<Item = &OwnerName> {
-        self.wanted.iter().map(|(name, _)| name)
+        let steered = self.traffic.iter().flat_map(|traffic| traffic.steered.keys());
+        self.wanted.iter().map(|(name, _)| name).chain(steered.filter(|name| self.wanted(name).is_none()))
     }
 
     /// True if both claim the same with the same precedence, so that every name goes to the same record with either.

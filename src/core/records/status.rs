@@ -12,6 +12,7 @@ use crate::{
     health::Health,
     model::{ClusterName, Kind, LoadBalancerItem, RecordKey, Workload},
     steering::{Choice, TargetProblem},
+    traffic::Removal,
 };
 
 /// Status of a record, in the shape of KubeFed with conditions added.
@@ -121,7 +122,7 @@ impl Engine {
         let repeat = |other: &RecordCondition, is_bad: bool| {
             (other.reason, Vec::from_iter(is_bad.then(|| other.message.clone())))
         };
-        let complaints: [Complaint; 12] = [
+        let complaints: [Complaint; 14] = [
             // First what is wrong with the record itself: of the rest, its clusters tell.
             repeat(accepted, !accepted.status),
             ("HostNameUnresolved", target_problems(computed, true)),
@@ -133,6 +134,8 @@ impl Engine {
             repeat(conflict, conflict.status),
             ("TargetLeftOut", target_problems(computed, false)),
             ("UnknownCluster", self.unknown(workload)),
+            ("HealthCheckFailing", removed_pools(computed, |removal| *removal == Removal::Failing)),
+            ("ClusterDrained", removed_pools(computed, |removal| matches!(removal, Removal::Drained(_)))),
             ("ClusterUnready", self.unready(computed)),
             ("ClusterCordoned", self.cordoned(computed)),
             ("ClusterUnreadable", self.unreadable(computed, workload.backend_kinds())),
@@ -142,9 +145,7 @@ impl Engine {
         let messages: Vec<&str> = complaints.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
         match complaints.iter().find(|(_, messages)| !messages.is_empty()) {
             Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
-            None if !computed.chosen.contributions.iter().any(|one| one.choice.is_used())
-                || computed.claims.is_empty() =>
-            {
+            None if computed.used_pools().is_empty() || computed.claims.is_empty() => {
                 condition("Degraded", false, "NoTargets", "nothing is published; see the Ready condition".to_owned())
             }
             None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
@@ -158,7 +159,7 @@ impl Engine {
 
     /// Messages about unready clusters that the record is placed in, with what happened to their targets.
     fn unready(&self, computed: &Computed) -> Vec<String> {
-        let mut messages = Vec::new();
+        let (mut messages, used) = (Vec::new(), computed.used_pools());
         for one in &computed.chosen.contributions {
             let Some(state) = self.clusters.states.get(&one.cluster) else { continue };
             // A cordon matters more than being unready.
@@ -169,6 +170,9 @@ impl Engine {
                 Choice::KeptInGrace => ", and its last known targets are kept during the grace period",
                 Choice::KeptAllDown => {
                     ", and its last known targets are kept because every cluster with targets is unready"
+                }
+                Choice::Withdrawn if used.iter().any(|(pool, _)| **pool == one.cluster) => {
+                    ", and its last known targets are kept while they pass their health check"
                 }
                 Choice::Withdrawn => ", and its targets are withdrawn",
                 _ => "",
@@ -220,9 +224,9 @@ impl Engine {
             matches!(wanted, super::compute::Wanted::Addresses(_))
                 && state.is_some_and(|state| self.published().holds(&state.claimant, name))
         });
-        let used = computed.chosen.contributions.iter().filter(|one| one.choice.is_used());
-        let (names, clusters) = (held.count(), used.clone().count());
-        let addresses: std::collections::BTreeSet<_> = used.flat_map(|one| &one.addresses).collect();
+        let used = computed.used_pools();
+        let (names, clusters) = (held.count(), used.len());
+        let addresses: std::collections::BTreeSet<_> = used.into_iter().flat_map(|(_, addresses)| addresses).collect();
         if names == 0 {
             let message = if clusters == 0 {
                 why_no_targets(computed)
@@ -264,6 +268,14 @@ fn target_problems(computed: &Computed, unresolved: bool) -> Vec<String> {
     problems.map(|(one, problem)| format!("cluster {}: {problem}", one.cluster)).collect()
 }
 
+/// Messages about the pools that traffic management has removed from the zone's content for some reasons.
+fn removed_pools(computed: &Computed, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
+    let pools = computed.traffic.iter().flat_map(|traffic| traffic.pools.iter().zip(&traffic.published.pools));
+    let removed =
+        pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
+    removed.map(|(pool, removal)| format!("{} is not in the answers: {removal}", pool.name)).collect()
+}
+
 fn left_out(computed: &Computed) -> Vec<String> {
     let too_large = computed.too_large.iter().map(|one| one.message.clone());
     computed.left_out.iter().map(ToString::to_string).chain(too_large).collect()
@@ -274,7 +286,12 @@ fn unobserved(computed: &Computed) -> Vec<String> {
     unobserved.map(|one| format!("cluster {} is not observed", one.cluster)).collect()
 }
 
-fn condition(condition_type: &'static str, status: bool, reason: &'static str, message: String) -> RecordCondition {
+pub(super) fn condition(
+    condition_type: &'static str,
+    status: bool,
+    reason: &'static str,
+    message: String,
+) -> RecordCondition {
     RecordCondition { condition_type, status, reason, message }
 }
 

@@ -22,7 +22,6 @@ use crate::{
     dns::{OwnerName, RecordType, Rrset},
     model::RecordKey,
     plan::{ClusterTarget, WantedName},
-    steering::{Target, usable},
 };
 
 /// Names of one zone that may have changed for publishers.
@@ -215,22 +214,13 @@ impl Engine {
 
     fn targets_by_name(&self, key: &RecordKey) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
         let Some(computed) = self.context().compute(key, false) else { return BTreeMap::new() };
+        if let Some(traffic) = &computed.traffic {
+            return self.context().published_targets(traffic, &computed);
+        }
         let mut by_name: BTreeMap<OwnerName, BTreeSet<ClusterTarget>> = BTreeMap::new();
         for contribution in computed.chosen.contributions.iter().filter(|one| one.choice.is_used()) {
             let names = self.names_of(&computed, &contribution.cluster);
-            for target in &contribution.targets {
-                let addresses: BTreeSet<_> = match target {
-                    Target::Address(address) => [*address].into(),
-                    Target::HostName(host) => {
-                        let known = self.model.host_addresses.get(host);
-                        known.into_iter().flat_map(|known| &known.addresses).filter_map(|one| usable(*one)).collect()
-                    }
-                };
-                if addresses.is_empty() {
-                    continue;
-                }
-                let cluster = contribution.cluster.clone();
-                let target = ClusterTarget { cluster, target: target.clone(), addresses };
+            for target in self.context().cluster_targets(contribution) {
                 for name in &names {
                     by_name.entry(name.clone()).or_default().insert(target.clone());
                 }

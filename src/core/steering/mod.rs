@@ -21,7 +21,7 @@ use crate::{
     model::{ClusterName, HostAddressesFact, LoadBalancerItem},
 };
 
-pub(crate) use target::usable;
+pub(crate) use target::Loopback;
 pub use target::{Target, TargetProblem};
 
 /// One cluster as a record sees it, before the choice.
@@ -114,8 +114,17 @@ pub struct Chosen {
 
 /// Chooses among the candidates; `addresses` is what host names resolve to.
 pub fn choose(candidates: &[Candidate<'_>], addresses: &BTreeMap<Arc<str>, HostAddressesFact>) -> Chosen {
+    choose_with(candidates, addresses, Loopback::Refused)
+}
+
+/// Like [`choose`], with a rule for loopback addresses.
+pub(crate) fn choose_with(
+    candidates: &[Candidate<'_>],
+    addresses: &BTreeMap<Arc<str>, HostAddressesFact>,
+    loopback: Loopback,
+) -> Chosen {
     let mut contributions: Vec<Contribution> =
-        candidates.iter().map(|candidate| contribution(candidate, addresses)).collect();
+        candidates.iter().map(|candidate| contribution(candidate, addresses, loopback)).collect();
     let with_addresses = || {
         let pairs = candidates.iter().zip(&contributions);
         let standings = pairs
@@ -158,7 +167,11 @@ pub fn choose(candidates: &[Candidate<'_>], addresses: &BTreeMap<Arc<str>, HostA
 }
 
 /// What the candidate could contribute if it were ready.
-fn contribution(candidate: &Candidate<'_>, known: &BTreeMap<Arc<str>, HostAddressesFact>) -> Contribution {
+fn contribution(
+    candidate: &Candidate<'_>,
+    known: &BTreeMap<Arc<str>, HostAddressesFact>,
+    loopback: Loopback,
+) -> Contribution {
     let nothing = |choice| Contribution {
         cluster: candidate.cluster.clone(),
         choice,
@@ -174,7 +187,7 @@ fn contribution(candidate: &Candidate<'_>, known: &BTreeMap<Arc<str>, HostAddres
         Offer::NoReadyEndpoint { endpoints } => return nothing(Choice::NoReadyEndpoint { endpoints }),
         Offer::LoadBalancer(written) => written,
     };
-    let mut normalised = target::normalise(written);
+    let mut normalised = target::normalise(written, loopback);
     let mut addresses = BTreeSet::new();
     for target in &normalised.targets {
         match target {
@@ -183,12 +196,12 @@ fn contribution(candidate: &Candidate<'_>, known: &BTreeMap<Arc<str>, HostAddres
             }
             Target::HostName(host) => {
                 let resolved = known.get(host).map_or(&[][..], |known| &known.addresses);
-                if !resolved.iter().any(|&address| target::usable(address).is_some()) {
+                if !resolved.iter().any(|&address| loopback.usable(address).is_some()) {
                     normalised.problems.push(TargetProblem::Unresolved(host.clone()));
                     continue;
                 }
                 for &address in resolved {
-                    if let Some(address) = target::usable(address) {
+                    if let Some(address) = loopback.usable(address) {
                         addresses.insert(address);
                     } else {
                         let text = format!("{address} of {host}");

@@ -35,20 +35,40 @@ pub(super) struct Normalised {
     pub(super) problems: Vec<TargetProblem>,
 }
 
-/// The address in canonical form (RFC 5952; a mapped IPv4 address becomes IPv4), if clients can reach it.
-pub(crate) fn usable(address: IpAddr) -> Option<IpAddr> {
-    let address = address.to_canonical();
-    (!address.is_loopback() && !address.is_unspecified() && !address.is_multicast()).then_some(address)
+/// Whether loopback addresses are targets, as in demos and tests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Loopback {
+    Refused,
+    Allowed,
+}
+
+impl Loopback {
+    /// The address in canonical form (RFC 5952; a mapped IPv4 address becomes IPv4), if clients can reach it.
+    pub(crate) fn usable(self, address: IpAddr) -> Option<IpAddr> {
+        let address = address.to_canonical();
+        let is_refused = address.is_loopback() && self == Self::Refused;
+        (!is_refused && !address.is_unspecified() && !address.is_multicast()).then_some(address)
+    }
+}
+
+impl Target {
+    /// The load balancer item that gives this target.
+    pub(crate) fn to_item(&self) -> LoadBalancerItem {
+        match self {
+            Self::Address(address) => LoadBalancerItem { ip: Some(address.to_string().into()), hostname: None },
+            Self::HostName(host) => LoadBalancerItem { ip: None, hostname: Some(host.clone()) },
+        }
+    }
 }
 
 /// Sorts by (`ip`, `hostname`), drops duplicates and empty items. The two fields are interpreted by their content, so
 /// an address in `hostname` is an address.
-pub(super) fn normalise(written: &[LoadBalancerItem]) -> Normalised {
+pub(super) fn normalise(written: &[LoadBalancerItem], loopback: Loopback) -> Normalised {
     let mut result = Normalised::default();
     for item in written {
         let fields = [&item.ip, &item.hostname];
         let mut targets = fields.into_iter().flatten().filter(|text| !text.is_empty()).filter_map(|text| {
-            let read = read(text);
+            let read = read(text, loopback);
             read.map_err(|problem| result.problems.push(problem)).ok()
         });
         // One item can show one address and one host name; two of a kind become two items.
@@ -58,12 +78,7 @@ pub(super) fn normalise(written: &[LoadBalancerItem]) -> Normalised {
             match &target {
                 Target::Address(ip) if address.is_none() => address = Some(Arc::from(ip.to_string())),
                 Target::HostName(host) if host_name.is_none() => host_name = Some(host.clone()),
-                Target::Address(ip) => {
-                    spilled.push(LoadBalancerItem { ip: Some(ip.to_string().into()), hostname: None });
-                }
-                Target::HostName(host) => {
-                    spilled.push(LoadBalancerItem { ip: None, hostname: Some(host.clone()) });
-                }
+                _ => spilled.push(target.to_item()),
             }
             result.targets.push(target);
         }
@@ -81,9 +96,9 @@ pub(super) fn normalise(written: &[LoadBalancerItem]) -> Normalised {
     result
 }
 
-fn read(text: &Arc<str>) -> Result<Target, TargetProblem> {
+fn read(text: &Arc<str>, loopback: Loopback) -> Result<Target, TargetProblem> {
     if let Ok(address) = text.parse::<IpAddr>() {
-        let address = usable(address).ok_or_else(|| TargetProblem::Unreachable(text.clone()))?;
+        let address = loopback.usable(address).ok_or_else(|| TargetProblem::Unreachable(text.clone()))?;
         return Ok(Target::Address(address));
     }
     let unreadable = || TargetProblem::Unreadable(text.clone());
@@ -117,6 +132,10 @@ impl fmt::Display for Target {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn normalise(written: &[LoadBalancerItem]) -> Normalised {
+        super::normalise(written, Loopback::Refused)
+    }
 
     fn item(ip: &str, hostname: &str) -> LoadBalancerItem {
         let field = |text: &str| (!text.is_empty()).then(|| text.into());

@@ -126,7 +126,7 @@ impl<'a> Draft<'a> {
         match key.kind {
             Kind::Domain | Kind::Cluster => key.namespace == *self.system_namespace,
             // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
-            Kind::ForeignRrsets => !key.is_from_webhook(self.system_namespace),
+            Kind::ForeignRrsets => !key.is_from_webhook(self.system_namespace) && key.extension_kind().is_none(),
             _ => key.scope != Scope::World,
         }
     }

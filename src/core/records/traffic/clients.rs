@@ -1,0 +1,1 @@
+//! The networks of members, which locate clients.

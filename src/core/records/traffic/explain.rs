@@ -1,0 +1,1 @@
+//! Why each pool is or is not in the answers at a name.

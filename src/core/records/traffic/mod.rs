@@ -1,0 +1,204 @@
+//! Policies, probes and drains in the engine. The rules themselves are in [`traffic`](crate::traffic).
+//!
+//! | File | Job |
+//! |---|---|
+//! | `policies.rs` | which policy governs a record; findings and status of policies |
+//! | `evaluate.rs` | the pools, views and decisions of one record |
+//! | `names.rs` | what those decisions put at each name |
+//! | `probes.rs` | which probes are wanted, and their results |
+//! | `drains.rs` | which drains are in force, and their progress |
+//! | `clients.rs` | the networks of members |
+//! | `explain.rs`, `simulate.rs`, `routing.rs` | views for commands and publishers |
+//! | `track.rs` | what is kept from one computation of a record to the next |
+
+mod clients;
+mod drains;
+mod evaluate;
+mod explain;
+mod names;
+mod policies;
+mod probes;
+mod routing;
+mod simulate;
+mod track;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+pub use drains::{DrainCheckpoint, DrainReport};
+pub(super) use evaluate::Evaluation;
+pub use explain::*;
+pub use policies::PolicyReport;
+pub use routing::*;
+pub use simulate::*;
+pub(super) use track::RecordTraffic;
+pub use track::{TrafficEvent, TrafficEventKind};
+
+use super::{
+    Update,
+    causes::Causes,
+    engine::{Affected, Engine},
+};
+use crate::{
+    dns::OwnerName,
+    model::{ExtensionKind, NamespacedName, ObjectKey, RecordKey, RecordKind, Timestamp, Touched},
+    traffic::{HealthView, ProbeKey, ProbeLimits},
+};
+
+/// The settings of traffic management.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrafficOptions {
+    /// Where probes may go, and whether loopback addresses are published.
+    pub limits: ProbeLimits,
+    /// Whether drains wait for [`Engine::confirm_drain`].
+    pub awaits_publishers: bool,
+}
+
+/// What has changed since [`Engine::take_traffic_changes`] was last called.
+#[derive(Debug, Default)]
+pub struct TrafficChanges {
+    /// Probes to start (true) and to stop (false).
+    pub probes: BTreeMap<ProbeKey, bool>,
+    /// Policies whose [`Engine::policy_report`] may differ.
+    pub policies: BTreeSet<NamespacedName>,
+    /// Drains whose [`Engine::drain_report`] may differ.
+    pub drains: BTreeSet<Arc<str>>,
+    /// The latest change of active tiers of each record, in this server's view.
+    pub events: BTreeMap<RecordKey, TrafficEvent>,
+    /// Whether the networks or the location of a member may differ.
+    pub networks: bool,
+    /// Whether [`Engine::traffic_memory`] may differ.
+    pub memory: bool,
+}
+
+/// What must survive a restart beside the objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrafficMemory {
+    /// The views that differ in effect from knowing nothing.
+    views: Vec<(RecordKey, HealthView)>,
+    drains: drains::DrainMemory,
+}
+
+/// The engine's state for traffic management.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    pub(super) options: TrafficOptions,
+    policies: policies::Policies,
+    probes: probes::Probes,
+    drains: drains::Drains,
+    /// By record with a policy. Unlike the records' states, these survive a full recomputation.
+    tracked: BTreeMap<RecordKey, track::Tracked>,
+    /// The ingress records whose weights follow the endpoints of a Service.
+    backend_users: BTreeMap<NamespacedName, BTreeSet<RecordKey>>,
+    /// When records must be computed again.
+    deadlines: BTreeSet<(Timestamp, RecordKey)>,
+    /// Names whose steered answers may differ from those in the snapshot.
+    stale_names: BTreeSet<OwnerName>,
+    /// Extensions that the current batch has changed.
+    changed: Vec<ObjectKey>,
+    changes: TrafficChanges,
+}
+
+impl Traffic {
+    /// Notes an extension that has changed in the model.
+    pub(super) fn note_changed(&mut self, key: &ObjectKey) {
+        self.changed.push(key.clone());
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadlines.first().map(|(at, _)| *at).into_iter().chain(self.drains.next_deadline()).min()
+    }
+
+    /// The records that depend on every cluster, including those that have no object of theirs.
+    pub(super) fn governed(&self) -> impl Iterator<Item = &RecordKey> {
+        self.tracked.keys()
+    }
+}
+
+impl Engine {
+    /// Sets the options of an engine that has not observed anything yet.
+    #[must_use]
+    pub fn with_traffic_options(mut self, options: TrafficOptions) -> Self {
+        self.traffic.options = options;
+        self
+    }
+
+    /// The options of traffic management.
+    pub fn traffic_options(&self) -> &TrafficOptions {
+        &self.traffic.options
+    }
+
+    /// Takes what the updates since the last call have changed beside names and records.
+    pub fn take_traffic_changes(&mut self) -> TrafficChanges {
+        std::mem::take(&mut self.traffic.changes)
+    }
+
+    /// Returns what to pass to [`Engine::remember_traffic`] after a restart.
+    pub fn traffic_memory(&self) -> TrafficMemory {
+        let notable = self.traffic.tracked.iter().filter(|(_, tracked)| tracked.is_notable);
+        let views = notable.map(|(key, tracked)| (key.clone(), tracked.view.clone())).collect();
+        TrafficMemory { views, drains: self.traffic.drains.memory.clone() }
+    }
+
+    /// Restores verdicts and drains before the first observation.
+    pub fn remember_traffic(&mut self, memory: TrafficMemory) {
+        self.traffic.tracked = memory.views.into_iter().map(|(key, view)| (key, track::Tracked::of(view))).collect();
+        self.traffic.drains.recover(memory.drains);
+    }
+
+    /// Adds the records that the changed extensions, the touched Services and the time concern.
+    pub(super) fn touch_traffic(&mut self, touched: &mut BTreeSet<Touched>, is_set_back: bool) {
+        let mut records = BTreeSet::new();
+        for key in std::mem::take(&mut self.traffic.changed) {
+            let name = NamespacedName::new(&key.namespace, key.plain_name().0);
+            match key.extension_kind() {
+                Some(ExtensionKind::TrafficPolicy | ExtensionKind::PolicyStatus) => {
+                    self.index_policy(&name, &mut records);
+                }
+                Some(ExtensionKind::Drain | ExtensionKind::DrainStatus) => {
+                    if name.namespace == self.options.system_namespace {
+                        self.traffic.drains.reload(name.name);
+                    }
+                }
+                Some(ExtensionKind::ServicePools) => {
+                    records.insert(RecordKey { kind: RecordKind::Service, name });
+                }
+                Some(ExtensionKind::IngressPools | ExtensionKind::IngressBackends) => {
+                    records.insert(RecordKey { kind: RecordKind::Ingress, name });
+                }
+                Some(ExtensionKind::NodeNetworks) => self.traffic.changes.networks = true,
+                None => {}
+            }
+        }
+        for one in touched.iter() {
+            match one {
+                Touched::Record(key) => {
+                    records.extend(self.traffic.backend_users.get(&key.name).into_iter().flatten().cloned());
+                    self.traffic.changes.policies.extend(self.traffic.policies.of(key).cloned());
+                    self.traffic.drains.review_unstarted();
+                }
+                Touched::Cluster(_) => {
+                    self.traffic.changes.networks = true;
+                    self.traffic.drains.review_unstarted();
+                }
+                _ => {}
+            }
+        }
+        let is_due = |at: &Timestamp| is_set_back || self.now.is_none_or(|now| *at <= now);
+        records.extend(self.traffic.deadlines.iter().take_while(|(at, _)| is_due(at)).map(|(_, key)| key.clone()));
+        self.traffic.drains.review_due(is_due);
+        touched.extend(records.into_iter().map(Touched::Record));
+    }
+
+    /// Computes records again for a reason other than an observation, which `cause` and `reason` put in words.
+    fn update_records(&mut self, records: BTreeSet<RecordKey>, cause: &str, reason: String) -> Update {
+        let (names, records) = self.recompute(&records.into_iter().map(Touched::Record).collect(), &[]);
+        let update = self.update(Affected::Names(names), Vec::new());
+        Update { asked: Some(reason), records, causes: Causes::all(cause), ..update }
+    }
+}

@@ -1,0 +1,249 @@
+//! Which policy governs a record, and what is wrong with each policy.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use crate::{
+    check::{Diagnostic, Finding, FindingCode, Severity, suggestion},
+    model::{ClusterName, Extension, ExtensionKind, NamespacedName, Object, RecordKey, Scope, Timestamp},
+    records::{Engine, RecordCondition, engine::Context, status::condition},
+    traffic::{AddressVerdict, HealthView, PolicyStatus, RecordHealth, TargetRef, TrafficPolicy, Weights},
+};
+
+/// Sorts the oldest policy first, and one without a creation time last.
+type Rank = (bool, Option<Timestamp>, NamespacedName);
+
+/// The policies by the records that they refer to.
+#[derive(Debug, Default)]
+pub(super) struct Policies {
+    by_record: BTreeMap<RecordKey, BTreeSet<Rank>>,
+    indexed: BTreeMap<NamespacedName, (Rank, Arc<TrafficPolicy>)>,
+}
+
+/// The policy that governs a record.
+pub(super) struct Governing<'a> {
+    pub(super) name: &'a NamespacedName,
+    pub(super) policy: &'a Arc<TrafficPolicy>,
+    /// A file has no status that a leader could write.
+    pub(super) is_from_file: bool,
+    /// The leader's view of the record.
+    pub(super) published: Option<&'a HealthView>,
+}
+
+/// What the leader writes in the status of a TrafficPolicy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PolicyReport {
+    /// The spec in force.
+    pub policy: Arc<TrafficPolicy>,
+    /// Its object, for the generation, the UID and the origin.
+    pub object: Arc<Object>,
+    /// This server's views of the records that it governs.
+    pub status: PolicyStatus,
+    /// Accepted, Conflict, Degraded and Healthy.
+    pub conditions: Vec<RecordCondition>,
+}
+
+impl Policies {
+    /// Returns the policies that refer to a record, the governing one first.
+    pub(super) fn of(&self, record: &RecordKey) -> impl Iterator<Item = &NamespacedName> {
+        self.by_record.get(record).into_iter().flatten().map(|(.., name)| name)
+    }
+
+    /// Whether any policy has an external target of this name.
+    pub(super) fn has_external_target(&self, name: &str) -> bool {
+        self.indexed.values().flat_map(|(_, policy)| &policy.external_targets).any(|target| *target.name == *name)
+    }
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn governing(&self, record: &RecordKey) -> Option<Governing<'a>> {
+        let name = self.traffic.policies.of(record).next()?;
+        let (object, policy) = self.policy(name)?;
+        let is_from_file = object.origin.is_some();
+        let published = match self.model.extension(ExtensionKind::PolicyStatus, &Scope::Host, name) {
+            Some((_, Extension::PolicyStatus(status))) if !is_from_file => {
+                let target = TargetRef::to(record);
+                status.records.iter().find(|one| one.target == target).map(|one| &one.view)
+            }
+            _ => None,
+        };
+        Some(Governing { name, policy, is_from_file, published })
+    }
+
+    fn policy(&self, name: &NamespacedName) -> Option<(&'a Arc<Object>, &'a Arc<TrafficPolicy>)> {
+        match self.model.extension(ExtensionKind::TrafficPolicy, &Scope::Host, name)? {
+            (object, Extension::TrafficPolicy(policy)) => Some((object, policy)),
+            _ => None,
+        }
+    }
+}
+
+impl Engine {
+    /// Returns the names of all policies.
+    pub fn policy_names(&self) -> impl Iterator<Item = &NamespacedName> {
+        self.traffic.policies.indexed.keys()
+    }
+
+    /// Returns the policy that governs a record.
+    pub fn policy_of(&self, record: &RecordKey) -> Option<&NamespacedName> {
+        self.traffic.policies.of(record).next()
+    }
+
+    /// Returns the status of a policy; `None` if there is no valid version of it.
+    pub fn policy_report(&self, name: &NamespacedName) -> Option<PolicyReport> {
+        let (object, policy) = self.context().policy(name)?;
+        let governed: BTreeSet<_> =
+            policy.records(&name.namespace).filter(|key| self.policy_of(key) == Some(name)).collect();
+        let tracked: Vec<_> = governed.iter().filter_map(|key| self.traffic.tracked.get_key_value(key)).collect();
+        let findings = self.findings_of_policy(name, policy);
+        let summary = |is_conflict: bool| {
+            let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
+            let messages: Vec<String> = matching.clone().map(|(_, finding)| finding.summary()).collect();
+            matching.map(|(reason, _)| *reason).next().map(|reason| (reason, messages.join("; ")))
+        };
+        let unless = |kind, problem: Option<(&'static str, String)>, reason, message: &str| match problem {
+            Some((reason, message)) => condition(kind, true, reason, message),
+            None => condition(kind, false, reason, message.to_owned()),
+        };
+        let health = tracked.iter().filter_map(|(key, tracked)| {
+            let failing = tracked.view.addresses.values().filter(|one| **one == AddressVerdict::Failing).count();
+            let pools: Vec<&str> = tracked.view.active_pools.iter().map(|pool| &**pool).collect();
+            let is_failed_over = tracked.view.active_tiers.is_some_and(|(_, last)| last > 0);
+            let (rank, reason, message) = match (tracked.failed_open, is_failed_over, failing) {
+                (true, ..) => (0, "FailedOpen", "no address passes, so checks and tiers are ignored".to_owned()),
+                (_, true, _) => (1, "FailedOver", format!("traffic goes to {}", pools.join(", "))),
+                (.., 0) => return None,
+                _ => (2, "TargetsFailing", format!("{failing} of {} addresses fail", tracked.view.addresses.len())),
+            };
+            Some((rank, reason, format!("{key}: {message}")))
+        });
+        let health: BTreeSet<_> = health.collect();
+        let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
+        let conditions = vec![
+            condition("Accepted", true, "Accepted", "the policy is valid".to_owned()),
+            unless("Conflict", summary(true), "NoConflict", "no older policy refers to its records"),
+            unless("Degraded", summary(false), "Complete", "every field is in effect"),
+            match (health.first(), tracked.is_empty()) {
+                (Some((_, reason, _)), _) => condition("Healthy", false, reason, messages.join("; ")),
+                (None, true) => condition("Healthy", false, "NoRecords", "it governs no record".to_owned()),
+                (None, false) => condition("Healthy", true, "Healthy", "no address fails its check".to_owned()),
+            },
+        ];
+        let records =
+            tracked.iter().map(|(key, one)| RecordHealth { target: TargetRef::to(key), view: one.view.clone() });
+        let status = PolicyStatus { records: records.collect() };
+        Some(PolicyReport { policy: policy.clone(), object: object.clone(), status, conditions })
+    }
+
+    /// Brings the index up to date with a policy in the model, and adds the records that it concerns.
+    pub(super) fn index_policy(&mut self, name: &NamespacedName, records: &mut BTreeSet<RecordKey>) {
+        let now = self.context().policy(name);
+        let now =
+            now.map(|(object, policy)| ((object.created.is_none(), object.created, name.clone()), policy.clone()));
+        let Policies { by_record, indexed } = &mut self.traffic.policies;
+        let mut concerned = BTreeSet::new();
+        if let Some((rank, policy)) = indexed.remove(name) {
+            for record in policy.records(&name.namespace) {
+                if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
+                    by_record.remove(&record);
+                }
+                concerned.insert(record);
+            }
+        }
+        if let Some((rank, policy)) = now {
+            for record in policy.records(&name.namespace) {
+                by_record.entry(record.clone()).or_default().insert(rank.clone());
+                concerned.insert(record);
+            }
+            indexed.insert(name.clone(), (rank, policy));
+        }
+        let rivals = concerned.iter().flat_map(|record| self.traffic.policies.of(record));
+        self.traffic.changes.policies.extend(rivals.chain([name]).cloned());
+        records.extend(concerned);
+    }
+
+    /// Returns the findings about all policies.
+    pub(in crate::records) fn policy_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        for name in self.policy_names() {
+            let Some((object, policy)) = self.context().policy(name) else { continue };
+            let subject = ExtensionKind::TrafficPolicy.host_key(&name.namespace, &name.name);
+            let own = self.findings_of_policy(name, policy).into_iter();
+            findings.extend(own.map(|(_, finding)| finding.at_origin(object.origin.as_ref()).with_subject(&subject)));
+        }
+        findings
+    }
+
+    /// Returns the findings about a policy, each with the reason of its condition.
+    fn findings_of_policy(&self, name: &NamespacedName, policy: &TrafficPolicy) -> Vec<(&'static str, Finding)> {
+        let mut findings = Vec::new();
+        let warning = |code, message: String| Finding { severity: Severity::Warning, ..Finding::new(code, message) };
+        for (index, record) in policy.records(&name.namespace).enumerate() {
+            let field = format!("spec.targetRefs[{index}]");
+            let Some(state) = self.records.get(&record) else {
+                let finding = warning(FindingCode::WrongObject, format!("there is no {record}")).field(field);
+                findings.push(("TargetNotFound", finding.help("name a record in the policy's own namespace")));
+                continue;
+            };
+            if let Some(winner) = self.policy_of(&record).filter(|winner| *winner != name) {
+                let message = format!("{record} is governed by TrafficPolicy {winner}");
+                let finding = Finding::new(FindingCode::NameTaken, message).field(field);
+                findings.push((CONFLICT, finding.help("the oldest policy wins; remove the record from one of them")));
+                continue;
+            }
+            for (target, reason) in state.traffic.iter().flat_map(|traffic| &traffic.refused) {
+                let finding =
+                    warning(FindingCode::WrongObject, format!("{target} of {record} is not probed: {reason}"));
+                let help = "the address stays in the answers unchecked; change it, the port or the settings";
+                findings.push(("ProbeForbidden", finding.field("spec.healthCheck").help(help)));
+            }
+        }
+        let known = || self.clusters.states.keys().chain(policy.external_targets.iter().map(|target| &target.name));
+        for (field, cluster) in named_pools(policy).filter(|(_, cluster)| !known().any(|other| other == *cluster)) {
+            let finding =
+                Finding::new(FindingCode::UnknownCluster, format!("there is no cluster or external target {cluster}"));
+            let help = suggestion(cluster, known().map(|name| &**name), "names");
+            findings.push(("UnknownCluster", finding.field(field).help(help)));
+        }
+        for (index, tier) in policy.failover.tiers.iter().enumerate() {
+            let external = policy.external_targets.iter().filter_map(|target| target.region.as_deref());
+            let known = external.chain(self.clusters.levels.regions.keys().map(|region| &**region));
+            for region in
+                tier.regions.iter().filter(|region| !known.clone().any(|one| one.eq_ignore_ascii_case(region)))
+            {
+                let finding = Finding::new(FindingCode::UnknownCluster, format!("no cluster is in region {region}"));
+                let finding = finding.field(format!("spec.failover.tiers[{index}].regions"));
+                findings.push(("UnknownRegion", finding.help(suggestion(region, known.clone(), "regions"))));
+            }
+        }
+        for (index, target) in policy.external_targets.iter().enumerate() {
+            let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
+            if self.clusters.states.contains_key(&target.name) {
+                let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);
+                let finding = Finding::new(FindingCode::TargetLeftOut, message).field(field("name"));
+                findings.push(("TargetLeftOut", finding.help("choose another name")));
+            }
+            for address in target.addresses.iter().filter(|one| self.context().loopback().usable(**one).is_none()) {
+                let message = format!("{address} is a loopback, unspecified or multicast address");
+                let finding = Finding::new(FindingCode::TargetLeftOut, message).field(field("addresses"));
+                findings.push(("TargetLeftOut", finding.help("use an address that clients can reach")));
+            }
+        }
+        findings
+    }
+}
+
+/// The reason of the condition Conflict.
+const CONFLICT: &str = "RecordTaken";
+
+/// Returns the clusters and external targets that a policy names, each with its field.
+fn named_pools(policy: &TrafficPolicy) -> impl Iterator<Item = (String, &ClusterName)> {
+    let in_tiers = policy.failover.tiers.iter().enumerate().flat_map(|(index, tier)| {
+        tier.clusters.iter().map(move |cluster| (format!("spec.failover.tiers[{index}].clusters"), cluster))
+    });
+    let weighted = if let Some(Weights::Static(weights)) = &policy.weights { Some(weights.keys()) } else { None };
+    let weighted = weighted.into_iter().flatten().filter(|cluster| ***cluster != *Weights::OTHERS);
+    in_tiers.chain(weighted.map(|cluster| ("spec.weights.clusters".to_owned(), cluster)))
+}

@@ -1,0 +1,1 @@
+//! What the loss of a cluster or a region would do.
