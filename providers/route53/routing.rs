@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_core::{
     check::shorten,
     dns::{OwnerName, RecordType, rdata_target},
+    model::Routing,
     plan::{Content, RecordSet},
 };
 use mcdns_publish::{RoutedName, Unpublishable};
@@ -21,7 +22,7 @@ use crate::{
     },
 };
 
-const ALIAS: &str = "alias";
+const ALIAS: &str = Routing::ALIAS;
 /// Restricts a set to one hosted zone.
 const HOSTED_ZONE: &str = "aws/hosted-zone-id";
 

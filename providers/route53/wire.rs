@@ -21,6 +21,7 @@ use aws_sdk_route53::types::{
 };
 use mcdns_core::{
     dns::{OwnerName, RecordType, display_rdata, parse_rdata_text},
+    model::Routing,
     plan::{Content, RecordSet},
 };
 
@@ -29,11 +30,11 @@ pub(crate) const TARGET_ZONE: &str = "aws/target-hosted-zone";
 /// Whether an alias follows the health of its target.
 pub(crate) const EVALUATE: &str = "aws/evaluate-target-health";
 /// Share among sets of one name and type.
-pub(crate) const WEIGHT: &str = "aws/weight";
+pub(crate) const WEIGHT: &str = Routing::WEIGHT;
 /// Health check of a set.
 pub(crate) const HEALTH_CHECK: &str = "aws/health-check-id";
 pub(crate) const REGION: &str = "aws/region";
-pub(crate) const FAILOVER: &str = "aws/failover";
+pub(crate) const FAILOVER: &str = Routing::FAILOVER;
 pub(crate) const MULTI_VALUE: &str = "aws/multi-value-answer";
 pub(crate) const CONTINENT: &str = "aws/geolocation-continent-code";
 pub(crate) const COUNTRY: &str = "aws/geolocation-country-code";

@@ -15,6 +15,7 @@ use std::{collections::BTreeMap, fmt};
 use mcdns_core::{
     check::said,
     dns::{OwnerName, RecordType, display_rdata, parse_rdata_text, parse_txt},
+    model::Routing,
     plan::{Content, RecordSet},
 };
 use serde::{Deserialize, Deserializer, Serialize};
@@ -193,7 +194,7 @@ fn parse_name(text: &str) -> Result<OwnerName, String> {
 
 /// The target name, if the endpoint is an alias.
 fn alias_target(endpoint: &Endpoint, record_type: RecordType) -> Option<OwnerName> {
-    let is_alias = |one: &Property| one.name == "alias" && matches!(one.value.as_str(), "true" | "A" | "AAAA");
+    let is_alias = |one: &Property| one.name == Routing::ALIAS && Routing::is_alias_value(&one.value);
     let address = matches!(record_type, RecordType::A | RecordType::AAAA);
     if !address || !endpoint.provider_specific.iter().any(is_alias) {
         return None;

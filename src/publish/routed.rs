@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use mcdns_core::{
     check::shorten,
     dns::{RecordType, rdata_target},
+    model::Routing,
     plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, WantedName, type_family},
 };
 
@@ -95,7 +96,7 @@ impl RoutedName {
             }
             ignored.extend((!set.routing.set_identifier.is_empty()).then(|| "setIdentifier".to_owned()));
             let properties = set.routing.properties.iter();
-            let effective = properties.filter(|(name, value)| *name != "alias" || *value != "false");
+            let effective = properties.filter(|(name, value)| *name != Routing::ALIAS || *value != "false");
             ignored.extend(effective.map(|(name, _)| shorten(name)));
         }
         let ignored = Vec::from_iter(ignored).join(", ");

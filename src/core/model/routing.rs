@@ -21,6 +21,23 @@ pub struct Routing {
 }
 
 impl Routing {
+    /// The property that asks for an alias instead of a CNAME; see [`Routing::is_alias_value`].
+    pub const ALIAS: &str = "alias";
+    /// The property with the weight of a weighted set.
+    pub const WEIGHT: &str = "aws/weight";
+    /// The property with the role of a failover set: `PRIMARY` or `SECONDARY`.
+    pub const FAILOVER: &str = "aws/failover";
+
+    /// Whether this value of [`Routing::ALIAS`] asks for an alias: `true` for both families, or `A` or `AAAA` for one.
+    pub fn is_alias_value(value: &str) -> bool {
+        matches!(value, "true" | "A" | "AAAA")
+    }
+
+    /// Whether the entry asks for an alias.
+    pub fn is_alias(&self) -> bool {
+        self.properties.get(Self::ALIAS).is_some_and(|value| Self::is_alias_value(value))
+    }
+
     /// True for a plain entry.
     pub fn is_empty(&self) -> bool {
         self.set_identifier.is_empty() && self.properties.is_empty()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_core::{
     dns::{OwnerName, RecordType, Ttl},
+    model::Routing,
     plan::{Content, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet, Standing},
 };
 use sha2::{Digest, Sha256};
@@ -227,9 +228,9 @@ impl TxtRegistry {
             mark.properties = set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect();
         }
         // Route 53 requires a health check for a primary TXT set, which the alias that it marks may not have.
-        if mark.properties.remove("aws/failover").is_some() {
+        if mark.properties.remove(Routing::FAILOVER).is_some() {
             mark.properties.remove("aws/health-check-id");
-            mark.properties.insert("aws/weight".to_owned(), "1".to_owned());
+            mark.properties.insert(Routing::WEIGHT.to_owned(), "1".to_owned());
         }
         Ok(Mark { owner: place, set: mark })
     }
