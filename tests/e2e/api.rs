@@ -32,6 +32,7 @@ pub struct Kind {
 }
 
 const DNS: &str = "apis/multiclusterdns.kubefed.io/v1alpha1";
+const TRAFFIC: &str = "apis/mcdns.io/v1alpha1";
 const CORE: &str = "api/v1";
 
 const fn kind(group: &'static str, plural: &'static str) -> Kind {
@@ -41,12 +42,14 @@ const fn kind(group: &'static str, plural: &'static str) -> Kind {
 /// Kinds that scenarios have to do with.
 #[allow(missing_docs, reason = "each is named as its kind")]
 pub mod kinds {
-    use super::{CORE, DNS, Kind, kind};
+    use super::{CORE, DNS, Kind, TRAFFIC, kind};
 
     pub const DOMAIN: Kind = kind(DNS, "domains");
     pub const SERVICE_RECORD: Kind = kind(DNS, "servicednsrecords");
     pub const INGRESS_RECORD: Kind = kind(DNS, "ingressdnsrecords");
     pub const DNS_ENDPOINT: Kind = kind(DNS, "dnsendpoints");
+    pub const TRAFFIC_POLICY: Kind = kind(TRAFFIC, "trafficpolicies");
+    pub const DRAIN: Kind = kind(TRAFFIC, "drains");
     pub const CLUSTER: Kind = kind("apis/core.kubefed.io/v1beta1", "kubefedclusters");
     pub const FEDERATED_SERVICE: Kind = kind("apis/types.kubefed.io/v1beta1", "federatedservices");
     pub const FEDERATED_INGRESS: Kind = kind("apis/types.kubefed.io/v1beta1", "federatedingresses");

@@ -28,6 +28,15 @@ pub fn ingress_record(name: &str, hosts: &[&str], ttl: u32) -> Value {
     record("IngressDNSRecord", name, &json!({"hosts": hosts, "recordTTL": ttl}))
 }
 
+/// A TrafficPolicy for the ServiceDNSRecord of the same `namespace/name`.
+pub fn traffic_policy(name: &str, more: &Value) -> Value {
+    let (namespace, name) = split(name);
+    let mut spec = json!({"targetRefs": [{"kind": "ServiceDNSRecord", "name": name}]});
+    merge(&mut spec, more);
+    json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy",
+        "metadata": {"name": name, "namespace": namespace}, "spec": spec})
+}
+
 /// A FederatedService or FederatedIngress that places into these clusters.
 pub fn federated(kind: &str, name: &str, clusters: &[&str]) -> Value {
     let (namespace, name) = split(name);

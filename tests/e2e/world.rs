@@ -27,7 +27,9 @@ use crate::{
 static POOL: Mutex<Vec<Inner>> = Mutex::new(Vec::new());
 
 /// What scenarios leave behind in a host, and what they leave in a member.
-const LEFT_BEHIND: [Kind; 17] = [
+const LEFT_BEHIND: [Kind; 19] = [
+    kinds::TRAFFIC_POLICY,
+    kinds::DRAIN,
     kinds::CLUSTER,
     kinds::SERVICE_RECORD,
     kinds::INGRESS_RECORD,
@@ -322,7 +324,7 @@ impl World {
     fn tell(&self) -> String {
         let kinds = [kinds::CLUSTER, kinds::DOMAIN, kinds::SERVICE_RECORD, kinds::INGRESS_RECORD, kinds::DNS_ENDPOINT];
         let mut told = String::new();
-        for kind in kinds {
+        for kind in kinds.into_iter().chain([kinds::TRAFFIC_POLICY, kinds::DRAIN]) {
             for mut object in self.host().list(kind).unwrap_or_default() {
                 if let Some(metadata) = object["metadata"].as_object_mut() {
                     metadata.remove("managedFields");
