@@ -27,6 +27,7 @@ pub mod families;
 pub mod host_metrics;
 mod metrics;
 pub mod plan;
+pub mod probe_metrics;
 pub mod publish_metrics;
 mod release;
 mod routes;

@@ -91,6 +91,7 @@ async fn add_sources(
     let records = StaticRecords::open(settings, state);
     let components = &mut builder.components;
     components.setup.options = Some(records.0.options());
+    components.setup.traffic = settings.traffic_options();
     let guard = &settings.deletion_guard;
     components.setup.deletion_guard = DeletionGuard {
         min_objects: guard.min_objects.value,

@@ -4,7 +4,7 @@
 //! visits absent keys too, because a variable or flag may set them. Values are parsed later, by
 //! [`crate::layers::Layers`].
 
-use std::{borrow::Cow, cell::RefCell, ops::Deref, sync::Arc};
+use std::{borrow::Cow, cell::RefCell, collections::BTreeMap, ops::Deref, sync::Arc};
 
 use mcdns_core::check::{Finding, FindingCode, suggestion};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -36,6 +36,9 @@ impl<T> Deref for Field<T> {
 
 /// A list of mappings.
 pub(crate) type List<T> = Vec<Field<T>>;
+
+/// Mappings under names that the user chooses.
+pub(crate) type Named<T> = BTreeMap<String, Field<T>>;
 
 /// A list of scalars. A single scalar counts as a list of one.
 #[derive(Deserialize)]
@@ -173,6 +176,18 @@ impl<'de> Deserializer<'de> for Cursor<'_, '_> {
         visitor.visit_seq(SeqDeserializer::new(items.into_iter()))
     }
 
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let path = self.location().path;
+        let mut children = Vec::new();
+        match self.content {
+            Content::Map(entries) => children.extend(entries.iter().map(|(key, node)| {
+                (key.text.as_str(), self.walk.add(format!("{path}.{}", key.text), Some(node), (key.line, key.column)))
+            })),
+            _ => self.mismatch("a mapping"),
+        }
+        visitor.visit_map(MapDeserializer::new(children.into_iter()))
+    }
+
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, keys: &[&str], visitor: V) -> Result<V::Value, Error> {
         let Location { path, node, position } = self.location();
         let path_of = |key: &str| if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") };
@@ -195,7 +210,7 @@ impl<'de> Deserializer<'de> for Cursor<'_, '_> {
     }
 
     serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit tuple map enum identifier
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit tuple enum identifier
         ignored_any
     }
 }

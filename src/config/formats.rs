@@ -4,10 +4,12 @@ use std::{
     borrow::Cow,
     net::{IpAddr, SocketAddr},
     num::NonZeroU32,
+    ops::RangeInclusive,
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use ipnet::IpNet;
 use mcdns_core::{
     dns::OwnerName,
     model::LabelOperator,
@@ -20,9 +22,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use crate::{
-    HealthMode, LOG_FORMATS, OWN_GROUP, SkyDnsZones, UserSettings, keys, kubernetes, listeners,
+    HealthMode, LOG_FORMATS, OWN_GROUP, SkyDnsZones, UserSettings, clients, keys, kubernetes, listeners,
     parse::{self, Misfit},
-    publish, server, skydns, traces, transfer,
+    probes, publish, server, skydns, traces, transfer,
 };
 
 /// The syntax of a scalar setting.
@@ -83,6 +85,8 @@ formats! {
     Payload: u16 = number(), listeners::payload, display;
     Ipv4Prefix: u8 = number(), |text| server::prefix(text, 32), display;
     Ipv6Prefix: u8 = number(), |text| server::prefix(text, 128), display;
+    Latitude: f64 = decimal(), |text| clients::degrees(text, 90.0), display;
+    Longitude: f64 = decimal(), |text| clients::degrees(text, 180.0), display;
     Size: u64 = quantity(r"^[0-9]+((\.[0-9]+)?\s*([KMG]iB|[KMGT]i|[kMGT]))?\s*$"), parse::size, |size| parse::show_size(*size);
 
     Time: Duration = duration(), parse::duration, |time| parse::show_duration(*time);
@@ -107,6 +111,9 @@ formats! {
     Advertised: IpAddr = text(), crate::advertised_address, display;
     SourceIp: IpAddr = text(), transfer::source, display;
     Cidr: Network = text(), transfer::network, transfer::show_network;
+    Prefix: IpNet = text(), probes::network, display;
+    Ports: RangeInclusive<u16> = text(), probes::ports, probes::show_ports;
+    PeerUrl: http::Uri = text(), probes::peer, probes::show_peer;
     NotifyTarget: Secondary = text(), transfer::secondary, transfer::show_secondary;
     EtcdUrl: String = text(), skydns::endpoint, display;
     Collector: http::Uri = text(), traces::collector, display;
@@ -119,6 +126,8 @@ formats! {
     SkyDnsZone: SkyDnsZones = text(), skydns::zones_of, display;
     Manager: ManagerId = text(), publish::manager, display;
     DestinationName: String = text(), publish::name, display;
+    Level: Box<str> = text(), clients::level, display;
+    VantagePoint: String = text(), probes::vantage_point, display;
     User: UserSettings = text(), server::user, server::show_user;
     Nsid: Box<[u8]> = text(), server::nsid, |bytes| server::show_nsid(bytes);
     KeyAlgorithm: (&'static str, Algorithm, usize) = text(), keys::algorithm, |(name, ..)| display(name);
@@ -173,6 +182,10 @@ fn quantity(pattern: &str) -> Schema {
 
 fn number() -> Schema {
     quantity(r"^\+?[0-9]+$")
+}
+
+fn decimal() -> Schema {
+    json_schema!({"type": ["number", "string"]})
 }
 
 fn seconds() -> Schema {

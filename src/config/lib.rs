@@ -8,6 +8,7 @@
 //! remedy. Unknown keys are refused with the nearest known one: a setting that nothing acts on is worse than none.
 //! Relative paths are below the working directory, like those of flags.
 
+mod clients;
 mod deletion_guard;
 mod field;
 mod formats;
@@ -16,6 +17,7 @@ mod kubernetes;
 mod layers;
 mod listeners;
 pub mod parse;
+mod probes;
 mod publish;
 mod schema;
 mod selector;
@@ -55,10 +57,12 @@ use std::{
 use mcdns_core::{
     bounded,
     check::{Finding, FindingCode},
+    clients::ClientOptions,
     dns::OwnerName,
     model::LabelSelector,
-    records::{EmptyLevels, StatusEntries},
+    records::{EmptyLevels, StatusEntries, TrafficOptions},
     redact,
+    traffic::ProbeLimits,
 };
 use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, TransferLimits, ZonePolicy};
 use mcdns_state::HistoryLimits;
@@ -70,9 +74,11 @@ use parse::Misfit;
 use schema::Document;
 use tree::Node;
 
+pub use clients::ClientSettings;
 pub use deletion_guard::DeletionGuardSettings;
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
+pub use probes::{ProbeSettings, is_vantage_point};
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
 pub use schema::{schema, schema_with};
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
@@ -129,6 +135,12 @@ pub struct Settings {
     pub empty_levels: Setting<EmptyLevels>,
     /// `statusEntries`.
     pub status_entries: Setting<StatusEntries>,
+    /// `allowLoopbackTargets`: whether loopback addresses may be published and probed.
+    pub allow_loopback_targets: Setting<bool>,
+    /// `clients`: where clients are.
+    pub clients: ClientSettings,
+    /// `probes`: limits of health checks, and peers.
+    pub probes: ProbeSettings,
     /// `deletionGuard`.
     pub deletion_guard: DeletionGuardSettings,
     /// `dnsEndpoints.groups`: API groups that DNSEndpoints are written in.
@@ -342,6 +354,26 @@ impl Settings {
         }
     }
 
+    /// The engine's options for traffic management.
+    pub fn traffic_options(&self) -> TrafficOptions {
+        let limits = ProbeLimits {
+            allow_loopback: self.allow_loopback_targets.value,
+            networks: self.probes.allowed_networks.value.clone(),
+            ports: self.probes.allowed_ports.value.clone(),
+        };
+        TrafficOptions { limits, awaits_publishers: !self.publish.value.to.is_empty() }
+    }
+
+    /// The options that queries are steered with.
+    pub fn client_options(&self) -> ClientOptions {
+        ClientOptions {
+            networks: self.clients.networks.clone(),
+            geoip_database: self.clients.geoip_database.value.clone(),
+            regions: self.clients.regions.clone(),
+            rotate_addresses: self.server.rotate_addresses.value,
+        }
+    }
+
     /// The listeners, in the order of the settings.
     pub fn listeners(&self) -> Vec<Listener> {
         self.listen.value.clone()
@@ -374,7 +406,10 @@ impl Settings {
         keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
         keep!(self, running, document.serve => listen);
         keep!(self.server, running.server, document.serve => query_log, dnstap, user, handover, workers);
-        keep!(self, running, document => member_selector);
+        keep!(self, running, document => member_selector, allow_loopback_targets);
+        let (new, old) = (&mut self.probes, &running.probes);
+        keep!(new, old, document.probes => allowed_networks, allowed_ports, vantage_point, peers, listen);
+        keep!(new, old, document.probes => token_file, certificate, key, ca);
         keep!(self, running, document.dns_endpoints => dns_endpoint_groups = groups, dns_endpoint_reads = read);
         keep!(self.deletion_guard, running.deletion_guard, document.deletion_guard => min_objects, percent, settle, window);
         keep!(self, running, document => publish);
@@ -432,6 +467,9 @@ impl Settings {
             member_selector: selector::read(layers, &document.member_selector),
             empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),
             status_entries: layers.value(&document.status_entries, StatusEntries::All),
+            allow_loopback_targets: layers.value(&document.allow_loopback_targets, false),
+            clients: clients::read(layers, &document.clients),
+            probes: probes::read(layers, &document.probes),
             deletion_guard: deletion_guard::read(layers, &document.deletion_guard),
             dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),

@@ -7,7 +7,7 @@ use schemars::{JsonSchema, generate::SchemaSettings};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::field::{Entries, Field, List, Mapping, Values};
+use crate::field::{Entries, Field, List, Mapping, Named, Values};
 #[allow(clippy::wildcard_imports, reason = "every format is used here")]
 use crate::formats::*;
 
@@ -50,6 +50,9 @@ sections! {
         member_selector: Selector, "Label selector for objects in member clusters.";
         empty_levels: Fallback, "Whether a level without targets falls back by CNAME or is omitted.";
         status_entries: StatusFilter, "Which clusters appear in record status.";
+        allow_loopback_targets: Switch, "Whether loopback addresses may be published and probed, for demos and tests.";
+        clients: Clients, "Where clients are, for proximity.";
+        probes: Probes, "Health checks of addresses.";
         deletion_guard: DeletionGuard, "When mass deletions are held.";
         dns_endpoints: DnsEndpoints, "API groups of DNSEndpoints.";
         publish: Publish, "Publishing to other DNS systems.";
@@ -112,6 +115,7 @@ sections! {
         user: User, "The user, or user:group, to become after binding.";
         handover: NewPath, "Socket for zero-downtime restarts.";
         workers: Workers, "UDP threads per address.";
+        rotate_addresses: Switch, "Whether generated addresses change their order from answer to answer.";
         keys: List<TsigKey>, "TSIG keys.";
         transfer: Transfer, "Defaults and limits for zone transfers.";
         zones: List<Zone>, "Settings of individual zones.";
@@ -216,6 +220,32 @@ sections! {
         key: Text, "Label name.";
         operator: Operator, "How the label is compared.";
         values: Values<AnyText>, "List of label values.";
+    }
+    Clients {
+        networks: List<ClientNetwork>, "Locations of client networks; the longest prefix wins.";
+        geoip_database: FilePath, "A MaxMind database with coordinates, such as GeoLite2-City.mmdb.";
+        regions: Named<Region>, "Coordinates by region; those of AWS are built in.";
+    }
+    ClientNetwork {
+        cidr: Prefix, "Address or prefix.";
+        cluster: Text, "The cluster or external target that these clients are in.";
+        region: Level, "Their region; an alternative to cluster.";
+        availability_zone: Level, "Their availability zone, with region or cluster.";
+    }
+    Region {
+        latitude: Latitude, "Degrees north, -90 to 90.";
+        longitude: Longitude, "Degrees east, -180 to 180.";
+    }
+    Probes {
+        allowed_networks: Values<Prefix>, "The only networks that are probed; empty allows all.";
+        allowed_ports: Values<Ports>, "The only ports or ranges that are probed; empty allows all.";
+        vantage_point: VantagePoint, "The name under which this server votes; replicas with one name share one vote.";
+        peers: Values<PeerUrl>, "HTTPS URLs of servers whose probe results are read.";
+        listen: Socket, "Address at which peers read this server's results.";
+        token_file: FilePath, "File with the token that all peers share.";
+        certificate: FilePath, "Certificate chain of the listener (PEM), leaf first.";
+        key: FilePath, "Private key of the listener (PEM).";
+        ca: FilePath, "CA bundle that peers are verified with (PEM).";
     }
     DeletionGuard {
         min_objects: SmallCount, "Fewest deleted or dependent objects that are held; 0 turns the guard off.";

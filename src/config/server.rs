@@ -50,6 +50,8 @@ pub struct ServerSettings {
     pub handover: Setting<Option<PathBuf>>,
     /// `serve.workers`: UDP threads for each address; none: one for each core.
     pub workers: Setting<Option<usize>>,
+    /// `serve.rotateAddresses`: whether generated addresses change their order from answer to answer.
+    pub rotate_addresses: Setting<bool>,
 }
 
 /// `serve.dnstap`.
@@ -86,6 +88,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Serve) -> ServerSe
         user: layers.optional(&section.user, None),
         handover: layers.optional(&section.handover, None),
         workers: layers.optional(&section.workers, None),
+        rotate_addresses: layers.value(&section.rotate_addresses, true),
     }
 }
 
@@ -179,7 +182,7 @@ fn read_dnstap(layers: &mut Layers<'_>, section: &schema::Dnstap) -> Setting<Opt
 }
 
 /// Refuses a setting without the one it depends on, since it would have no effect.
-fn refuse_alone<T, U, V>(layers: &mut Layers<'_>, field: &Field<T>, setting: &Setting<V>, needs: &Field<U>) {
+pub(super) fn refuse_alone<T, U, V>(layers: &mut Layers<'_>, field: &Field<T>, setting: &Setting<V>, needs: &Field<U>) {
     if setting.is_set() {
         let message = format!("has no effect without {}", layers.path(needs));
         layers.refuse_from(field, &setting.origin, &message, "set both, or remove it");

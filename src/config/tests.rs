@@ -129,6 +129,7 @@ serve.dnstap.queries                        false                       default
 serve.user                                  -                           default
 serve.handover                              -                           default
 serve.workers                               -                           default
+serve.rotateAddresses                       true                        default
 serve.transfer.keys                         -                           default
 serve.transfer.allow                        127.0.0.0/8, ::1            default
 serve.transfer.notify                       -                           default
@@ -143,6 +144,17 @@ webhook.emptying                            hold                        default
 memberSelector                              kubefed.io/managed=true     default
 emptyLevels                                 climb                       default
 statusEntries                               all                         default
+allowLoopbackTargets                        false                       default
+clients.geoipDatabase                       -                           default
+probes.allowedNetworks                      -                           default
+probes.allowedPorts                         -                           default
+probes.vantagePoint                         -                           default
+probes.peers                                -                           default
+probes.listen                               -                           default
+probes.tokenFile                            -                           default
+probes.certificate                          -                           default
+probes.key                                  -                           default
+probes.ca                                   -                           default
 deletionGuard.minObjects                    10                          default
 deletionGuard.percent                       80                          default
 deletionGuard.settle                        1s                          default

@@ -26,6 +26,7 @@ fn fits(schema: &Value, value: &Value) -> bool {
             "items" => value.as_array().into_iter().flatten().all(|item| fits(rule, item)),
             "properties" => entries.all(|(key, value)| rule.get(key).is_none_or(|schema| fits(schema, value))),
             "additionalProperties" if rule == false => entries.all(|(key, _)| schema["properties"].get(key).is_some()),
+            "additionalProperties" => entries.all(|(_, value)| fits(rule, value)),
             "minimum" => !value.is_number() || value.as_f64() >= rule.as_f64(),
             "pattern" => value
                 .as_str()
@@ -54,6 +55,8 @@ fn the_documented_example_fits() {
 #[case("history: {disk: 1.5Gi, memory: 8Mi}", true)]
 #[case("history: {disk: 16MB}", false)]
 #[case("log: {level: loud}", false)]
+#[case("clients: {regions: {lima: {latitude: -12.05, longitude: -77}}}", true)]
+#[case("clients: {regions: {lima: {lat: -12.05}}}", false)]
 fn short_forms_fit_and_mistakes_do_not(#[case] text: &str, #[case] valid: bool) {
     let schema = crate::schema_with(&[("etcd", &[("lease", "a duration")])]);
     assert_eq!(fits(&schema, &serde_saphyr::from_str(&format!("version: 1\n{text}")).expect("YAML")), valid);

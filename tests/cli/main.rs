@@ -19,6 +19,7 @@ mod master_files;
 mod members;
 mod names;
 mod plans;
+mod probes;
 mod program;
 mod publishing;
 mod reload;

@@ -1,0 +1,1 @@
+//! Metrics of health checks and peers.

@@ -1,0 +1,1 @@
+//! Health checks in a running program.
