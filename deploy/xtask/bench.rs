@@ -21,6 +21,9 @@ pub(crate) struct Benchmarks {
     /// Rounds of the comparison with other name servers; the median counts.
     #[arg(long, value_name = "N")]
     rounds: Option<u32>,
+    /// Seconds of load for each server in each round.
+    #[arg(long, value_name = "SECONDS")]
+    seconds: Option<u32>,
     /// Also build from nothing, in a folder of its own, and say how long that took.
     #[arg(long)]
     build: bool,
@@ -46,15 +49,21 @@ pub(crate) enum Benchmark {
     Control,
     /// What publishers need, and how soon other systems answer.
     Publish,
+    /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
+    Traffic,
     /// Size of the program, and with `--build` the time that it takes to build.
     Build,
 }
 
 /// Builds for release, and measures with what was built.
 pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
-    let with_servers = wanted.names.is_empty() || wanted.names.contains(&Benchmark::Dns);
+    let includes = |benchmark| wanted.names.is_empty() || wanted.names.contains(&benchmark);
+    let with_servers = includes(Benchmark::Dns);
     let mut folders: Vec<PathBuf> = search_path();
     tools::debian::provide(top)?;
+    if includes(Benchmark::Traffic) {
+        tools::debian::provide_steering_servers(top)?;
+    }
     if with_servers {
         folders.extend(tools::COREDNS.provide()?.parent().map(Path::to_owned));
     }
@@ -73,9 +82,10 @@ impl Benchmarks {
     fn arguments(&self) -> Vec<String> {
         let names = self.names.iter().filter_map(ValueEnum::to_possible_value).map(|value| value.get_name().to_owned());
         let rounds = self.rounds.iter().map(|rounds| format!("--rounds={rounds}"));
+        let seconds = self.seconds.map(|seconds| format!("--seconds={seconds}"));
         let build = self.build.then(|| "--build".to_owned());
         let markdown = self.markdown.then(|| "--markdown".to_owned());
-        names.chain(rounds).chain(build).chain(markdown).collect()
+        names.chain(rounds).chain(seconds).chain(build).chain(markdown).collect()
     }
 }
 
@@ -85,8 +95,9 @@ mod tests {
 
     #[test]
     fn what_to_measure_is_handed_on() {
-        let wanted = Benchmarks { names: vec![Benchmark::Dns], rounds: Some(5), build: false, markdown: true };
-        assert_eq!(wanted.arguments(), ["dns", "--rounds=5", "--markdown"]);
+        let wanted =
+            Benchmarks { names: vec![Benchmark::Dns], rounds: Some(5), seconds: Some(2), build: false, markdown: true };
+        assert_eq!(wanted.arguments(), ["dns", "--rounds=5", "--seconds=2", "--markdown"]);
         assert_eq!(Benchmarks::default().arguments(), Vec::<String>::new());
     }
 }

@@ -20,6 +20,7 @@ mod question;
 mod report;
 mod scale;
 mod statistics;
+mod traffic;
 
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
@@ -47,6 +48,9 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
+    /// Run `traffic` with few records, to check that it works.
+    #[arg(long)]
+    small: bool,
     /// Also build from nothing, and say how long that took.
     #[arg(long)]
     build: bool,
@@ -99,6 +103,8 @@ enum Benchmark {
     Control,
     /// What publishers need, and how soon other systems answer.
     Publish,
+    /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
+    Traffic,
     /// Size of the program, and the time that it takes to build.
     Build,
 }
@@ -110,6 +116,7 @@ struct Setup {
     mcdns: PathBuf,
     rounds: u32,
     seconds: u32,
+    small: bool,
     build: bool,
     instructions: Option<f64>,
 }
@@ -143,6 +150,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
         mcdns: arguments.mcdns.unwrap_or_else(|| here.with_file_name("mcdns")),
         rounds: arguments.rounds,
         seconds: arguments.seconds,
+        small: arguments.small,
         build: arguments.build,
         instructions: arguments.instructions,
     };
@@ -164,6 +172,10 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Publish => publish::measure(&setup, &mut report),
+            Benchmark::Traffic => {
+                traffic::measure(&setup, &mut report);
+                Ok(())
+            }
             Benchmark::Build => program::measure(&setup, &mut report),
         };
         if let Err(error) = result {

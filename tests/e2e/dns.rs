@@ -4,6 +4,7 @@ use std::{
     fmt,
     io::{Read, Write},
     net::{SocketAddr, TcpStream, UdpSocket},
+    process::Command,
     str::FromStr,
     time::Duration,
 };
@@ -12,6 +13,8 @@ use hickory_proto::{
     op::{Message, MessageType, OpCode, Query},
     rr::{Name, RecordType},
 };
+
+use crate::programs;
 
 /// What came back.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +48,24 @@ pub fn ask(server: SocketAddr, question: &str) -> Result<Answer, String> {
     let mut octets = [0; 4096];
     let length = socket.recv(&mut octets).map_err(|error| format!("{question}: {error}"))?;
     read(&octets[..length], kind).map(|(_, answer)| answer)
+}
+
+/// Asks until the data is as given.
+#[track_caller]
+pub fn until_data(server: SocketAddr, question: &str, data: &[&str]) {
+    let mut wanted: Vec<String> = data.iter().map(|&one| one.to_owned()).collect();
+    wanted.sort_unstable();
+    crate::until_equal(&format!("{question} is answered at {server}"), &Ok(wanted), || {
+        ask(server, question).map(|answer| answer.data)
+    });
+}
+
+/// Returns the addresses of a name for a client subnet, one on each line, as `dig` prints them.
+#[track_caller]
+pub fn ask_for_subnet(server: SocketAddr, name: &str, subnet: &str) -> String {
+    let mut dig = Command::new(programs::debian("dig"));
+    dig.args(["-r", "+short", &format!("+subnet={subnet}"), &format!("@{}", server.ip())]);
+    programs::output(dig.args(["-p", &server.port().to_string(), name])).trim().to_owned()
 }
 
 /// Every record of a zone in presentation format, as a secondary gets them, sorted, its SOA once.
@@ -85,6 +106,7 @@ pub fn serial(records: &[String]) -> u32 {
 #[track_caller]
 pub fn query(id: u16, name: &str, kind: RecordType) -> Vec<u8> {
     let mut message = Message::new(id, MessageType::Query, OpCode::Query);
+    message.metadata.recursion_desired = true;
     let mut name = Name::from_str(name).expect("a name");
     name.set_fqdn(true);
     message.add_query(Query::query(name, kind));

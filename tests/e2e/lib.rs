@@ -21,15 +21,19 @@
 pub mod api;
 pub mod asker;
 pub mod authority;
+pub mod backend;
+pub mod client;
 pub mod collector;
 pub mod dns;
 pub mod keeper;
 pub mod manifests;
 pub mod mcdns;
 pub mod objects;
+pub mod peers;
 pub mod programs;
 pub mod proxy;
 pub mod server;
+pub mod unbound;
 pub mod world;
 
 use std::{

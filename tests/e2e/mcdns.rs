@@ -240,11 +240,13 @@ impl Mcdns {
     /// Asks until the data is as given.
     #[track_caller]
     pub fn until_data(&self, question: &str, data: &[&str]) {
-        let mut wanted: Vec<String> = data.iter().map(|&one| one.to_owned()).collect();
-        wanted.sort_unstable();
-        until_equal(&format!("{question} is answered at {}", self.server), &Ok(wanted), || {
-            self.ask(question).map(|answer| answer.data)
-        });
+        dns::until_data(self.server, question, data);
+    }
+
+    /// Waits until everything that it has observed is in its state directory.
+    #[track_caller]
+    pub fn until_persisted(&mut self) {
+        self.until_page("/metrics", |_, metrics| metrics.lines().any(|line| line == "mcdns_state_waiting 0"));
     }
 
     /// Asks until the code of the answer is this, without data.

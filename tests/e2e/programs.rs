@@ -34,8 +34,14 @@ pub fn otelcol() -> PathBuf {
 /// `etcd`, from Debian.
 #[track_caller]
 pub fn etcd() -> PathBuf {
-    let found = tools::process::find("etcd");
-    found.unwrap_or_else(|| panic!("etcd is missing; `cargo xtask e2e` installs what the tests need"))
+    debian("etcd")
+}
+
+/// A program from a Debian package.
+#[track_caller]
+pub fn debian(program: &str) -> PathBuf {
+    let found = tools::process::find(program);
+    found.unwrap_or_else(|| panic!("{program} is missing; `cargo xtask e2e` installs what the tests need"))
 }
 
 /// The library of Debian's `libfaketime` that is put before the system's clock.

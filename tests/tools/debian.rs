@@ -23,7 +23,7 @@ pub(crate) struct Package {
     purpose: &'static str,
 }
 
-/// Every Debian package that the project uses, beside a C compiler for Rust's own needs.
+/// Every Debian package that the tests use, beside a C compiler for Rust's own needs.
 const PACKAGES: &[Package] = &[
     Package { name: "bind9", program: "named", purpose: "a name server to compare with" },
     Package { name: "bind9-utils", program: "named-checkzone", purpose: "a second opinion on the golden zones" },
@@ -60,6 +60,17 @@ const PACKAGES: &[Package] = &[
     Package { name: "dnsperf", program: "dnsperf", purpose: "load for name servers, over HTTPS too" },
 ];
 
+/// What only `cargo xtask bench traffic` needs.
+const STEERING_SERVERS: &[Package] = &[
+    Package { name: "gdnsd", program: "gdnsd", purpose: "weighted and proximity answers to compare with" },
+    Package {
+        name: "knot-module-geoip",
+        // The path of the module depends on the architecture and the version.
+        program: "/var/lib/dpkg/info/knot-module-geoip.list",
+        purpose: "weighted and proximity answers to compare with",
+    },
+];
+
 /// Installs packages whose names follow as `$@`. A service that is installed is not started: tests start their own,
 /// and a name server on port 53 is nothing that a test may leave behind.
 const INSTALL: &str = r#"
@@ -80,7 +91,16 @@ pub(crate) const GO: &str = "/usr/local/go/bin/go";
 
 /// Sees to it that everything in the table is there.
 pub fn provide(top: &Path) -> anyhow::Result<()> {
-    let missing = absent(|program| find(program).is_some());
+    provide_all(top, PACKAGES)
+}
+
+/// Installs the servers that steered answers are compared with.
+pub fn provide_steering_servers(top: &Path) -> anyhow::Result<()> {
+    provide_all(top, STEERING_SERVERS)
+}
+
+fn provide_all(top: &Path, packages: &[Package]) -> anyhow::Result<()> {
+    let missing = absent(packages, |program| find(program).is_some());
     if missing.is_empty() {
         return Ok(());
     }
@@ -88,7 +108,7 @@ pub fn provide(top: &Path) -> anyhow::Result<()> {
         say(format_args!("missing: {:<21} {}", package.name, package.purpose));
     }
     install(top, &missing)?;
-    let still = absent(|program| find(program).is_some());
+    let still = absent(packages, |program| find(program).is_some());
     if !still.is_empty() {
         bail!("installed, but still without the programs of: {}", names(&still));
     }
@@ -123,9 +143,8 @@ fn install(top: &Path, missing: &[Package]) -> anyhow::Result<()> {
     installed.with_context(|| format!("packages could not be installed; run:\n\n    {by_hand}\n"))
 }
 
-/// Benchmarks compare with what tests use too.
-fn absent(has: impl Fn(&str) -> bool) -> Vec<Package> {
-    PACKAGES.iter().copied().filter(|package| !has(package.program)).collect()
+fn absent(packages: &[Package], has: impl Fn(&str) -> bool) -> Vec<Package> {
+    packages.iter().copied().filter(|package| !has(package.program)).collect()
 }
 
 fn names(packages: &[Package]) -> String {
@@ -142,7 +161,7 @@ mod tests {
 
     #[test]
     fn only_what_is_missing_is_installed() {
-        let missing = absent(|program| program != "dig");
+        let missing = absent(PACKAGES, |program| program != "dig");
         assert_eq!(names(&missing), "bind9-dnsutils");
     }
 

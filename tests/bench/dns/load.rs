@@ -35,12 +35,18 @@ pub(crate) struct Load {
 
 /// Asks. A lost packet makes dnsperf wait; few questions under way keep that rare.
 pub(crate) fn dnsperf(server: SocketAddr, questions: Questions<'_>) -> anyhow::Result<Load> {
+    dnsperf_with(server, questions, &[])
+}
+
+/// The same with further options of dnsperf.
+pub(crate) fn dnsperf_with(server: SocketAddr, questions: Questions<'_>, options: &[&str]) -> anyhow::Result<Load> {
     let mut command = Command::new("taskset");
     let seconds = questions.seconds.to_string();
     let core = CORE_OF_LOAD.to_string();
     command
         .args(["--cpu-list", &core, "dnsperf", "-c", "8", "-q", "200", "-l", &seconds])
-        .args(questions.over.options());
+        .args(questions.over.options())
+        .args(options);
     if let Some(rate) = questions.rate {
         command.args(["-Q", &rate.to_string()]);
     }

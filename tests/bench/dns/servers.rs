@@ -125,7 +125,7 @@ pub(super) fn patched(folder: &Path, rate: u32) -> anyhow::Result<Server> {
 }
 
 /// The echo, which knows no zone, compiled here.
-pub(super) fn echo(folder: &Path) -> anyhow::Result<Server> {
+pub(crate) fn echo(folder: &Path) -> anyhow::Result<Server> {
     let (source, program) = (folder.join("echo.c"), folder.join("echo"));
     fs::write(&source, include_str!("echo.c"))?;
     let compiled = Command::new("cc").arg("-O2").arg("-o").arg(&program).arg(&source).status();
@@ -155,13 +155,24 @@ pub(super) fn start(
     folder: &Path,
     arguments: impl FnOnce(SocketAddr) -> anyhow::Result<Vec<String>>,
 ) -> anyhow::Result<Server> {
+    start_with(name, program, folder, 4, arguments)
+}
+
+/// Starts a server and waits until it answers the known name with `count` addresses.
+pub(crate) fn start_with(
+    name: &'static str,
+    program: &Path,
+    folder: &Path,
+    count: usize,
+    arguments: impl FnOnce(SocketAddr) -> anyhow::Result<Vec<String>>,
+) -> anyhow::Result<Server> {
     let address = free_address();
     let arguments = arguments(address)?;
     let log = folder.join(format!("{name}.log"));
     let mut server = Server::start(program, &arguments, address, Some(CORE_OF_SERVERS), &log)?;
     let mut asker = Asker::new(address, Duration::from_millis(200))?;
     let started = Instant::now();
-    while asker.addresses(KNOWN_NAME)?.is_none_or(|addresses| addresses.len() != 4) {
+    while asker.addresses(KNOWN_NAME)?.is_none_or(|addresses| addresses.len() != count) {
         server.check(&log)?;
         if started.elapsed() > LOADING {
             bail!("{name} does not know {KNOWN_NAME} after {} s", LOADING.as_secs());
@@ -172,8 +183,8 @@ pub(super) fn start(
     Ok(server)
 }
 
-pub(super) fn find(program: &str) -> anyhow::Result<PathBuf> {
-    on_path(program).with_context(|| format!("{program} is missing; `cargo xtask bench dns` installs it or says how"))
+pub(crate) fn find(program: &str) -> anyhow::Result<PathBuf> {
+    on_path(program).with_context(|| format!("{program} is missing; `cargo xtask bench` installs it or says how"))
 }
 
 fn on_path(program: &str) -> Option<PathBuf> {
