@@ -23,5 +23,7 @@ mod replicas;
 mod sources;
 mod tokens;
 mod traces;
+mod traffic;
+mod traffic_guides;
 mod versions;
 mod webhook;

@@ -1,0 +1,124 @@
+//! Follows docs/traffic-guides.md, with its objects, settings and commands.
+
+use std::{collections::BTreeMap, fs};
+
+use e2e::{
+    World,
+    api::kinds,
+    dns,
+    manifests::parse,
+    objects::{domain, service_record},
+    programs, until_equal,
+};
+use serde_json::{Value, json};
+
+use crate::traffic::{ONE as OHIO, TWO as TOKYO, backends, command, host_only, replica};
+
+const NAME: &str = "web.shop.galactic.svc.example.com";
+const POLICIES: &str = "/apis/mcdns.io/v1alpha1/namespaces/shop/trafficpolicies";
+
+/// The code blocks of one section.
+#[derive(Debug, Default)]
+struct Guide {
+    documents: Vec<Value>,
+    commands: Vec<String>,
+}
+
+#[test]
+fn every_traffic_guide_does_what_it_says() {
+    let (mut world, [mut ohio, _tokyo]) = (World::with_members(2), backends());
+    let port = ohio.address.port();
+    world.host().namespace("shop");
+    world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
+    world.host().create(kinds::SERVICE_RECORD, &service_record("shop/web", "galactic", &json!({"recordTTL": 1})));
+    for (number, cluster, region, address) in
+        [(1, "ohio-1", "us-east-2", OHIO), (2, "tokyo-1", "ap-northeast-1", TOKYO)]
+    {
+        world.api(number).node("node-1", region, &format!("{region}a"));
+        world.api(number).serve("shop/web", &[address]);
+        world.register(cluster, &world.credentials(number));
+    }
+    let mut guides = read();
+    let mut take = |title: &str| guides.remove(title).unwrap_or_else(|| panic!("no guide {title:?}"));
+    let nearest = take("Nearest region");
+    let mut mcdns = replica(&world).settings(&nearest.documents[1]).start();
+    mcdns.until_data(NAME, &[OHIO, TOKYO]);
+
+    let moving = take("Move a service between clusters");
+    for (index, expected) in [&[OHIO, TOKYO][..], &[TOKYO], &[OHIO, TOKYO]].into_iter().enumerate() {
+        moving.run(&world, index);
+        mcdns.until_data(NAME, expected);
+    }
+
+    take("Canary").apply(&world, port);
+    until_equal("about a tenth of the answers have Tokyo alone", &true, || {
+        let is_tokyo = |_: &u32| mcdns.ask(NAME).is_ok_and(|answer| answer.data == [TOKYO]);
+        (60..140).contains(&(0..1000).filter(is_tokyo).count())
+    });
+
+    nearest.apply(&world, port);
+    mcdns.until_data(NAME, &[OHIO, TOKYO]);
+    for (subnet, address) in [("192.0.2.0/24", OHIO), ("198.51.100.0/24", TOKYO)] {
+        until_equal(subnet, &address.to_owned(), || dns::ask_for_subnet(mcdns.server, NAME, subnet));
+    }
+    assert!(nearest.run(&world, 0).contains(TOKYO));
+
+    let active_passive = take("Active-passive");
+    active_passive.apply(&world, port);
+    until_equal("only Ohio is answered", &true, || {
+        (0..200).all(|_| mcdns.ask(NAME).is_ok_and(|answer| answer.data == [OHIO]))
+    });
+    assert!(active_passive.run(&world, 0).contains(OHIO));
+    assert!(active_passive.run(&world, 1).contains("tokyo-1"));
+
+    let surviving = take("Survive the loss of the host's region");
+    surviving.apply(&world, port);
+    assert!(surviving.run(&world, 0).contains("tokyo-1"));
+    let survivor = host_only(&world).start();
+    survivor.until_data(NAME, &[OHIO, TOKYO]);
+    until_equal("the survivor probes", &true, || survivor.metric("mcdns_probes_total", "") > Some(0.0));
+    mcdns.kill();
+    world.host_server().kill();
+    ohio.stop();
+    survivor.until_data(NAME, &[TOKYO]);
+    assert!(guides.is_empty(), "not followed: {guides:#?}");
+}
+
+impl Guide {
+    /// Applies the policy with the backends' port, and waits until the leader has accepted it.
+    #[track_caller]
+    fn apply(&self, world: &World, port: u16) {
+        let mut policy = self.documents[0].clone();
+        policy["spec"]["healthCheck"]["port"] = port.into();
+        world.request_strictly(POLICIES, &policy);
+        let generation = world.host().apply(kinds::TRAFFIC_POLICY, &policy)["metadata"]["generation"].clone();
+        until_equal("the leader has seen the policy", &generation, || {
+            world.status(kinds::TRAFFIC_POLICY, "shop/web")["observedGeneration"].clone()
+        });
+        world.until_condition(kinds::TRAFFIC_POLICY, "shop/web", "Accepted", "True", "Accepted");
+    }
+
+    /// Runs a command, with a shorter drain, and returns its output.
+    #[track_caller]
+    fn run(&self, world: &World, index: usize) -> String {
+        let arguments = self.commands[index].strip_prefix("mcdns ").expect("a command of mcdns");
+        programs::output(&mut command(world, &arguments.replace("--over 10m", "--over 1s")))
+    }
+}
+
+/// Returns the guides by title.
+fn read() -> BTreeMap<String, Guide> {
+    let page = fs::read_to_string(programs::repository().join("docs/traffic-guides.md")).expect("the guides");
+    let guide = |section: &str| {
+        let mut guide = Guide::default();
+        for block in section.split("```").skip(1).step_by(2) {
+            match block.split_once('\n') {
+                Some(("yaml", text)) => guide.documents.extend(parse(text)),
+                Some(("sh", text)) => guide.commands.extend(text.trim().lines().map(|line| line.trim().to_owned())),
+                _ => panic!("a block that is not tested: {block}"),
+            }
+        }
+        (section.lines().next().unwrap_or_default().to_owned(), guide)
+    };
+    page.split("\n## ").skip(1).map(guide).collect()
+}
