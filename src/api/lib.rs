@@ -3,7 +3,7 @@
 //! Group `multiclusterdns.kubefed.io/v1alpha1` is what mcdns writes ([`dns`]); groups `core.kubefed.io` and
 //! `types.kubefed.io` are what it reads from the host ([`federation`]). Field names, what is required and what
 //! is left out when empty follow KubeFed v0.6.1, so that its controllers, external-dns and `kubectl` read what
-//! is printed here.
+//! is printed here. Group `mcdns.io` holds the kinds of traffic management ([`traffic`]).
 //!
 //! Fields stand in the alphabetical order of their JSON names, because that is how `kubectl get -o yaml` prints them:
 //! what mcdns prints can be compared with it line by line. Only types are checked here; whether a value makes sense is
@@ -15,6 +15,7 @@ pub mod federation;
 pub mod meta;
 pub mod standing;
 pub mod token;
+pub mod traffic;
 
 pub use dns::{
     ClusterDns, DnsEndpoint, DnsEndpointSpec, Domain, DomainStatus, EndpointItem, IngressDnsRecord,

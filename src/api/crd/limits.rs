@@ -135,9 +135,11 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
             ("status.conditions.[].lastProbeTime", json!({"format": "date-time"})),
             ("status.conditions.[].lastTransitionTime", json!({"format": "date-time"})),
         ],
+        "TrafficPolicy" => traffic_policy(),
+        "Drain" => vec![("spec", json!({"required": ["cluster"]}))],
         _ => Vec::new(),
     };
-    if matches!(kind, "Domain" | "ServiceDNSRecord" | "IngressDNSRecord") {
+    if matches!(kind, "Domain" | "ServiceDNSRecord" | "IngressDNSRecord" | "TrafficPolicy" | "Drain") {
         limits.extend([
             (
                 "status.conditions",
@@ -155,6 +157,22 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
         limits.push(("status.dns.[].loadBalancer.ingress.[]", json!({"x-kubernetes-preserve-unknown-fields": true})));
     }
     limits
+}
+
+/// The structure of a policy. Its values are validated by the reader, which files go through as well.
+fn traffic_policy() -> Vec<(&'static str, Value)> {
+    vec![
+        ("spec", json!({"required": ["targetRefs"]})),
+        ("spec.targetRefs.[]", json!({"required": ["kind", "name"]})),
+        ("spec.targetRefs.[].kind", json!({"enum": ["ServiceDNSRecord", "IngressDNSRecord"]})),
+        ("spec.healthCheck", json!({"required": ["protocol"]})),
+        ("spec.healthCheck.protocol", json!({"enum": ["TCP", "HTTP", "HTTPS", "GRPC"]})),
+        // A number, a string or a list of both.
+        ("spec.healthCheck.expectedStatuses", json!({"x-kubernetes-preserve-unknown-fields": true})),
+        ("spec.weights.from", json!({"enum": ["Static", "ReadyEndpoints"]})),
+        ("spec.affinity", json!({"enum": ["None", "ClientSubnet"]})),
+        ("spec.externalTargets.[]", json!({"required": ["name", "addresses"]})),
+    ]
 }
 
 fn host() -> Value {

@@ -19,12 +19,14 @@ mod shape;
 #[cfg(test)]
 mod tests;
 
+use schemars::JsonSchema;
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{dns, federation};
+use crate::{dns, federation, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -48,12 +50,21 @@ struct Kind {
     fields: fn() -> (Value, &'static [&'static str]),
 }
 
+/// The whole status of a record.
+#[derive(JsonSchema, Serialize)]
+struct RecordStatus<Status> {
+    #[serde(flatten)]
+    status: Status,
+    #[serde(flatten)]
+    pools: traffic::PoolsStatus,
+}
+
 /// A column of `kubectl get`. A path can select but not count, so counts are in the messages of conditions.
 struct Column {
     name: &'static str,
     path: &'static str,
     description: &'static str,
-    /// `string` or `date`.
+    /// `string`, `integer` or `date`.
     kind: &'static str,
     /// Shown with `-o wide` alone.
     wide: bool,
@@ -66,6 +77,14 @@ const DEGRADED_REASON: &str = r#".status.conditions[?(@.type=="Degraded")].reaso
 const DEGRADED_MESSAGE: &str = r#".status.conditions[?(@.type=="Degraded")].message"#;
 const HELD: &str = r#".status.conditions[?(@.type=="Held")].status"#;
 const HELD_MESSAGE: &str = r#".status.conditions[?(@.type=="Held")].message"#;
+
+const ACCEPTED: &str = r#".status.conditions[?(@.type=="Accepted")].status"#;
+const ACCEPTED_MESSAGE: &str = r#".status.conditions[?(@.type=="Accepted")].message"#;
+const CONFLICT: &str = r#".status.conditions[?(@.type=="Conflict")].status"#;
+const HEALTHY_REASON: &str = r#".status.conditions[?(@.type=="Healthy")].reason"#;
+const HEALTHY_MESSAGE: &str = r#".status.conditions[?(@.type=="Healthy")].message"#;
+const DRAINED: &str = r#".status.conditions[?(@.type=="Drained")].status"#;
+const DRAINED_MESSAGE: &str = r#".status.conditions[?(@.type=="Drained")].message"#;
 
 const AGE: Column = Column {
     name: "Age",
@@ -97,6 +116,45 @@ const KINDS: &[Kind] = &[
             AGE,
         ],
         fields: || (shape::spec_and_status::<federation::ClusterSpec, federation::ClusterStatus>(), &["spec"]),
+    },
+    Kind {
+        group: "mcdns.io",
+        version: "v1alpha1",
+        name: "Drain",
+        plural: "drains",
+        short_names: &["drn"],
+        description: "Moves traffic away from a cluster on a schedule. Ignored outside the system namespace.",
+        columns: &[
+            column("Cluster", ".spec.cluster", "The cluster that loses its traffic"),
+            column("To", ".spec.to", "The cluster that takes its place, if one is named"),
+            column("Accepted", ACCEPTED, "Whether the spec is valid"),
+            column("Phase", ".status.phase", "The current step"),
+            Column { kind: "integer", ..column("Percent", ".status.percent", "The share that has moved") },
+            column("Drained", DRAINED, "Whether the cluster can be stopped"),
+            wide("Message", DRAINED_MESSAGE, "What the drain is waiting for"),
+            AGE,
+        ],
+        fields: || (shape::spec_and_status::<traffic::DrainSpec, traffic::DrainStatus>(), &["spec"]),
+    },
+    Kind {
+        group: "mcdns.io",
+        version: "v1alpha1",
+        name: "TrafficPolicy",
+        plural: "trafficpolicies",
+        short_names: &["tpol"],
+        description: "Health checks, failover, proximity and weights for records in the same namespace.",
+        columns: &[
+            column("Record", ".spec.targetRefs[0].name", "The first record that it applies to"),
+            column("Accepted", ACCEPTED, "Whether the spec is valid"),
+            column("Conflict", CONFLICT, "Whether an older policy governs one of its records"),
+            column("Health", HEALTHY_REASON, "Healthy, or what is failing"),
+            column("Active", ".status.records[0].activePools", "The pools that receive the first record's traffic"),
+            column("State", DEGRADED_REASON, "Complete, or why a field has no effect"),
+            wide("Failing", HEALTHY_MESSAGE, "What is failing in each record"),
+            wide("Validation", ACCEPTED_MESSAGE, "Why the spec is invalid"),
+            AGE,
+        ],
+        fields: || (shape::spec_and_status::<traffic::TrafficPolicySpec, traffic::TrafficPolicyStatus>(), &["spec"]),
     },
     Kind {
         group: "multiclusterdns.kubefed.io",
@@ -147,7 +205,9 @@ const KINDS: &[Kind] = &[
             wide("Missing", DEGRADED_MESSAGE, "All that is missing"),
             AGE,
         ],
-        fields: || (shape::spec_and_status::<dns::IngressDnsRecordSpec, dns::IngressDnsRecordStatus>(), &[]),
+        fields: || {
+            (shape::spec_and_status::<dns::IngressDnsRecordSpec, RecordStatus<dns::IngressDnsRecordStatus>>(), &[])
+        },
     },
     Kind {
         group: "multiclusterdns.kubefed.io",
@@ -164,7 +224,9 @@ const KINDS: &[Kind] = &[
             wide("Missing", DEGRADED_MESSAGE, "All that is missing"),
             AGE,
         ],
-        fields: || (shape::spec_and_status::<dns::ServiceDnsRecordSpec, dns::ServiceDnsRecordStatus>(), &[]),
+        fields: || {
+            (shape::spec_and_status::<dns::ServiceDnsRecordSpec, RecordStatus<dns::ServiceDnsRecordStatus>>(), &[])
+        },
     },
 ];
 

@@ -124,7 +124,8 @@ fn every_schema_is_structural_and_changes_no_object() {
     ];
     for (kind, schema) in schemas() {
         walk("", &schema, &mut |path, schema| {
-            assert!(schema["type"].is_string(), "{kind} {path} has no type of its own: {schema}");
+            let is_untyped = schema["type"].is_null() && schema["x-kubernetes-preserve-unknown-fields"] == true;
+            assert!(schema["type"].is_string() || is_untyped, "{kind} {path} has no type of its own: {schema}");
             for member in schema.as_object().expect("a schema").keys() {
                 assert!(ALLOWED.contains(&member.as_str()), "{kind} {path} has {member}");
             }
@@ -138,7 +139,7 @@ fn every_schema_is_structural_and_changes_no_object() {
 #[test]
 fn what_kubefed_accepted_has_its_fields_and_nothing_more_is_required() {
     let schemas = schemas();
-    assert_eq!(schemas.len(), OF_KUBEFED.len());
+    assert_eq!(crds().iter().filter(|crd| crd["spec"]["group"] != "mcdns.io").count(), OF_KUBEFED.len());
     for (kind, fields, required) in OF_KUBEFED {
         let mut found = BTreeMap::new();
         let mut demanded = BTreeSet::new();
@@ -167,6 +168,15 @@ fn every_limit_has_a_field_to_hold() {
         for (path, _) in limits::of(&kind) {
             assert!(paths.contains(path), "{kind} has no {path}");
         }
+    }
+}
+
+#[test]
+fn records_have_pools_beside_their_released_status() {
+    for kind in ["ServiceDNSRecord", "IngressDNSRecord"] {
+        let status = &schemas()[kind]["properties"]["status"]["properties"];
+        assert_eq!(status["pools"]["items"]["properties"]["readyEndpoints"]["type"], "integer", "{kind}");
+        assert_eq!(status["dns"]["type"], "array", "{kind}");
     }
 }
 
