@@ -27,6 +27,7 @@ impl Engine {
         let holds = &mut self.holds;
         let mut draft =
             Draft::new(&self.model, &self.records, &self.foreign, &mut self.counts, &self.options.system_namespace);
+        let is_due = holds.next_deadline().is_some_and(|due| now.is_none_or(|now| due <= now));
         holds.unwatched.extend(word.left.iter().cloned());
         let deletions = holds.sort(batch, &mut draft, now);
         holds.adopt(&mut draft, now);
@@ -41,11 +42,19 @@ impl Engine {
         let finished = holds.finished_groups(&draft, now);
         holds.end(&finished, &mut draft);
         holds.follow_clusters(&mut draft);
+        // The steady changes of objects in members end no hold.
+        if batch.is_empty() || is_due || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
+            holds.remove_unattached(&mut draft, now);
+        }
         // The first observation is named as the cause of an update: a cluster before the host before a member.
         let mut accepted = draft.accepted;
         accepted.sort_by(|a, b| rank(&a.key).cmp(&rank(&b.key)));
         accepted
     }
+}
+
+fn may_detach(observation: &Observation) -> bool {
+    observation.object.is_none() || observation.key.scope == Scope::Host
 }
 
 fn rank(key: &ObjectKey) -> (bool, &Scope, Kind) {
@@ -60,6 +69,7 @@ impl Holds {
         for observation in batch {
             let key = &observation.key;
             if observation.object.is_some() {
+                self.local.deferred.remove(key);
                 if let Some(keys) = deletions.get_mut(&group_of(key)) {
                     keys.remove(key);
                 }
@@ -69,6 +79,9 @@ impl Holds {
                 }
                 self.note_annotation(observation, draft);
             } else if self.is_held(key) {
+                continue;
+            } else if key.extension_kind().is_some() && draft.exists(key) {
+                self.defer(key, draft, now);
                 continue;
             } else if draft.is_guarded(key) && draft.exists(key) {
                 deletions.entry(group_of(key)).or_default().insert(key.clone());

@@ -14,9 +14,11 @@
 //! | `rule.rs` | which objects count, and whether a deletion is held |
 //! | `series.rs` | which deletions in the host count as one |
 //! | `filter.rs` | applies both to a batch |
+//! | `attached.rs` | policies and drains, which stay with what they refer to |
 //! | `report.rs` | findings, conditions and lists |
 //! | `shared.rs` | agreement between replicas |
 
+mod attached;
 mod filter;
 mod report;
 mod rule;
@@ -63,6 +65,8 @@ pub struct Holds {
 struct Local {
     guard: DeletionGuard,
     series: BTreeMap<Kind, Series>,
+    /// Deleted extensions that are still in effect, each with the end of its wait for further deletions.
+    deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// Checksums of holds that ended here without a release. Other replicas may still list them.
     ended: BTreeSet<String>,
     /// Holds of other replicas, for the next batch.
@@ -166,12 +170,14 @@ impl Holds {
     /// When the next deletion settles, or the rest of a hold is removed.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
         let holds = self.held.values().filter_map(|hold| hold.until);
+        let holds = holds.chain(self.local.deferred.values().flatten().copied());
         holds.chain(self.local.series.values().filter_map(Series::deadline)).min()
     }
 
     /// All times, for a clock that was set back.
     pub(super) fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
         let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
+        let holds = holds.chain(self.local.deferred.values_mut().flatten());
         holds.chain(self.local.series.values_mut().flat_map(Series::times_mut))
     }
 

@@ -6,7 +6,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::DeletionGuard;
-use crate::model::{Kind, ObjectKey, Timestamp};
+use crate::{
+    model::{Kind, ObjectKey, Timestamp},
+    traffic::after,
+};
 
 /// No deletion waits longer, however many follow.
 const LONGEST_WAIT: Duration = Duration::from_mins(5);
@@ -67,8 +70,4 @@ impl Series {
     pub(super) fn times_mut(&mut self) -> [&mut Timestamp; 3] {
         [&mut self.first, &mut self.due, &mut self.ends]
     }
-}
-
-fn after(time: Timestamp, wait: Duration) -> Timestamp {
-    Timestamp(time.0.saturating_add(i64::try_from(wait.as_millis()).unwrap_or(i64::MAX)))
 }

@@ -11,9 +11,12 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Holds, Reason, cluster_key, group_of, rule::Draft, status_kind};
+use super::{Group, Holds, Reason, attached::owners, cluster_key, group_of, rule::Draft, status_kind};
 use crate::{
-    model::{Fact, HostWord, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope, Timestamp},
+    model::{
+        Extension, Fact, HostWord, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope,
+        Timestamp,
+    },
     records::{Engine, Update},
 };
 
@@ -33,6 +36,9 @@ pub(super) struct SharedHold {
     objects: Vec<Observation>,
     /// What only the held objects lead to: the objects in a KubeFedCluster's member, or the status of a record.
     carried: Vec<Observation>,
+    /// The policies and drains that are attached to the held objects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    attached: Vec<Observation>,
 }
 
 impl SharedHolds {
@@ -97,8 +103,10 @@ impl Engine {
                     carried.extend(in_member(&Scope::Member(key.name.clone())).cloned());
                 }
             }
+            let attached = self.attached_to(&hold.keys);
             let (group, checksum) = (group.clone(), hold.checksum.clone());
-            let shared = SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried };
+            let shared =
+                SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried, attached };
             (!shared.objects.is_empty()).then_some(shared)
         });
         SharedHolds { holds: holds.collect(), released: self.holds.released.clone() }
@@ -116,6 +124,20 @@ impl Engine {
         self.holds.local.incoming = shared.holds;
     }
 
+    /// The deleted extensions that these objects keep in effect, and the `status.pools` of the records among them.
+    fn attached_to(&self, keys: &BTreeSet<ObjectKey>) -> Vec<Observation> {
+        let is_attached = |key: &&ObjectKey| {
+            owners(key, &self.model, &self.options.system_namespace).iter().any(|owner| keys.contains(owner))
+        };
+        let deferred = self.holds.local.deferred.keys().filter(is_attached);
+        let deferred = deferred.filter_map(|key| Some((key.clone(), self.model.extension_at(key)?.0.clone())));
+        let pools = keys.iter().filter_map(RecordKey::of).filter_map(|record| {
+            Some((record.pools_key(), Arc::new(Object::new(Extension::Pools(self.record_pools(&record)?).to_fact()))))
+        });
+        let attached: BTreeMap<_, _> = pools.chain(deferred).filter(|(_, object)| object.origin.is_none()).collect();
+        attached.into_iter().map(|(key, object)| Observation { key, object: Some(object) }).collect()
+    }
+
     /// The load balancers that a record's status would list.
     fn status_of(&self, record: &ObjectKey) -> Option<Observation> {
         let key = ObjectKey { kind: status_kind(record.kind)?, ..record.clone() };
@@ -131,7 +153,7 @@ impl Holds {
         if incoming.is_empty() {
             return;
         }
-        for SharedHold { group, checksum, reason, until, objects, carried } in incoming {
+        for SharedHold { group, checksum, reason, until, objects, carried, attached } in incoming {
             let is_over = self.released.contains(&checksum)
                 || self.local.ended.contains(&checksum)
                 || until.zip(now).is_some_and(|(until, now)| until <= now)
@@ -156,6 +178,7 @@ impl Holds {
             };
             let carried: Vec<_> = carried.into_iter().filter(is_carried).collect();
             self.restore(carried.into_iter(), Reason::Carried, draft);
+            self.restore_attached(attached, draft);
         }
         // An annotation may have been read before the hold that it releases.
         for observation in &draft.accepted {
