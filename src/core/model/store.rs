@@ -41,7 +41,7 @@ pub struct RecordKey {
 }
 
 /// All facts that a record depends on by its name; `S` is what one member holds for it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct RecordFacts<S> {
     /// The ServiceDNSRecord or IngressDNSRecord.
     pub record: Option<Arc<Object>>,
@@ -61,7 +61,7 @@ pub type ServiceFacts = RecordFacts<ServiceShard>;
 pub type IngressFacts = RecordFacts<Arc<Object>>;
 
 /// What one member holds of a service.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct ServiceShard {
     /// The Service.
     pub service: Option<Arc<Object>>,
@@ -72,7 +72,7 @@ pub struct ServiceShard {
 }
 
 /// What is observed of a member, apart from services and ingresses.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct MemberFacts {
     /// True while the member is observed, even if nothing is in it.
     pub observed: bool,
@@ -83,7 +83,7 @@ pub struct MemberFacts {
 }
 
 /// Everything known. Other modules of this crate only read the fields.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Model {
     pub(crate) domains: BTreeMap<NamespacedName, Arc<Object>>,
     pub(crate) clusters: BTreeMap<NamespacedName, Arc<Object>>,

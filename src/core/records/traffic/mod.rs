@@ -160,11 +160,7 @@ impl Engine {
                 Some(ExtensionKind::TrafficPolicy | ExtensionKind::PolicyStatus) => {
                     self.index_policy(&name, &mut records);
                 }
-                Some(ExtensionKind::Drain | ExtensionKind::DrainStatus) => {
-                    if name.namespace == self.options.system_namespace {
-                        self.traffic.drains.reload(name.name);
-                    }
-                }
+                Some(ExtensionKind::Drain | ExtensionKind::DrainStatus) => self.traffic.drains.reload(name.name),
                 Some(ExtensionKind::ServicePools) => {
                     records.insert(RecordKey { kind: RecordKind::Service, name });
                 }

@@ -19,5 +19,6 @@ mod next_steps;
 mod ownership;
 mod routing;
 mod status_table;
+mod traffic;
 mod wanted;
 mod zones_of_domains;
