@@ -5,7 +5,7 @@ use std::ops::Deref;
 use super::{Finding, FindingCode, Severity};
 use crate::{
     dns::OwnerName,
-    model::{Kind, NamespacedName, ObjectKey, ObjectRef, Origin, RecordKey, Scope},
+    model::{ExtensionKind, Kind, NamespacedName, ObjectKey, ObjectRef, Origin, RecordKey, Scope},
 };
 
 /// Maximum number of lines that [`hints`] returns.
@@ -56,6 +56,12 @@ impl Diagnostic {
     pub fn refused_domain(&self) -> Option<NamespacedName> {
         let key = self.key().filter(|key| key.kind == Kind::Domain && self.is_refusal())?;
         Some(NamespacedName::new(&key.namespace, &key.name))
+    }
+
+    /// Returns the policy or drain that this diagnostic rejects as a whole, if any.
+    pub fn refused_extension(&self) -> Option<(ExtensionKind, NamespacedName)> {
+        let key = self.key().filter(|_| self.is_refusal())?;
+        Some((key.extension_kind()?, NamespacedName::new(&key.namespace, key.plain_name().0)))
     }
 
     /// Whether a whole object was rejected. A warning with the same code concerns a single ignored field.

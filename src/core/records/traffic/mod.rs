@@ -45,7 +45,7 @@ use super::{
 };
 use crate::{
     dns::OwnerName,
-    model::{ExtensionKind, NamespacedName, ObjectKey, RecordKey, RecordKind, Timestamp, Touched},
+    model::{Extension, ExtensionKind, NamespacedName, ObjectKey, RecordKey, RecordKind, Scope, Timestamp, Touched},
     traffic::{HealthView, ProbeKey, ProbeLimits},
 };
 
@@ -131,6 +131,11 @@ impl Engine {
     /// The options of traffic management.
     pub fn traffic_options(&self) -> &TrafficOptions {
         &self.traffic.options
+    }
+
+    /// Returns an extension of the host as last observed.
+    pub fn extension(&self, kind: ExtensionKind, name: &NamespacedName) -> Option<&Extension> {
+        Some(self.model.extension(kind, &Scope::Host, name)?.1)
     }
 
     /// Takes what the updates since the last call have changed beside names and records.
