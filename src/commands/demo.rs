@@ -39,7 +39,7 @@ pub(super) fn run(flags: Flags, output: Output) -> Result<Outcome> {
     let directory = tempfile::Builder::new().prefix("mcdns-demo-").tempdir().context(help)?;
     write_files(directory.path()).context(help)?;
     let settings = Settings::resolve(None, [], &Flags { directory: Some(directory.path().to_owned()), ..flags })?;
-    super::run::run(&settings, output, |admin| next_steps(directory.path(), admin))
+    super::run::run(&settings, output, |_, admin| next_steps(directory.path(), admin))
 }
 
 fn write_files(directory: &Path) -> io::Result<()> {

@@ -142,7 +142,7 @@ fn with_settings(arguments: &Arguments, settings: &Settings, output: Output) -> 
     }
     match &arguments.command {
         Command::Demo(_) => demo::run(arguments.flags(), output),
-        Command::Run(_) => run::run(settings, output, |_| Vec::new()),
+        Command::Run(_) => run::run(settings, output, |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),
         Command::Records(records) => records::print(records, settings, output),
         Command::Check(check) => check::check(check, settings, output),

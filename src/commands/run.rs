@@ -24,11 +24,11 @@ use crate::{
     settings::Settings,
 };
 
-/// Runs until a signal ends it. `hints` gets the admin address and returns further lines for the start-up summary.
+/// Runs until a signal ends it. `hints` gets the DNS and admin addresses and returns further lines for the summary.
 pub(super) fn run(
     settings: &Settings,
     output: Output,
-    hints: impl FnOnce(Option<SocketAddr>) -> Vec<String>,
+    hints: impl FnOnce(Option<SocketAddr>, Option<SocketAddr>) -> Vec<String>,
 ) -> Result<Outcome> {
     tokio::runtime::Runtime::new()?.block_on(async {
         let mut builder = Builder::new(settings)?;
@@ -57,7 +57,8 @@ pub(super) fn run(
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
             facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
             facts.extend(admin.map(|admin| ("admin", format!("http://{admin}/readyz"))));
-            print_summary(&facts, state, server, hints(admin), output);
+            let hints = hints(server.server().addresses().first().copied(), admin);
+            print_summary(&facts, state, server, hints, output);
         };
         Box::pin(runtime.run(announce)).await;
         Ok(Outcome::Fine)
