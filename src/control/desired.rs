@@ -18,6 +18,11 @@ use mcdns_core::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::{
+    Urgency,
+    traffic::{self, TrafficObject, TrafficStatus},
+};
+
 /// Version of the API group that records and DNSEndpoints belong to.
 const API_VERSION: &str = mcdns_api::dns::API_VERSION;
 
@@ -45,6 +50,16 @@ pub trait Desired: Send + Sync {
     /// True once a record without objects is one that does not exist; until then it may only be unknown, and nothing
     /// of it may be deleted.
     fn is_complete(&self) -> bool;
+
+    /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
+    fn traffic_status(&self, _: &TrafficObject) -> Option<TrafficStatus> {
+        None
+    }
+
+    /// Every TrafficPolicy and Drain, with the urgency of its status.
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
+        Vec::new()
+    }
 }
 
 /// The objects to write for one record.
@@ -106,7 +121,11 @@ pub fn record_objects(
         }
         RecordKind::Ingress => serde_json::to_value(IngressDnsRecordStatus { conditions, dns }),
     };
-    let record = with_status(key, &status.ok()?);
+    let mut status = status.ok()?;
+    if let Some(pools) = engine.record_pools(key).filter(|pools| !pools.is_empty()) {
+        status["pools"] = traffic::wire::pools(&pools);
+    }
+    let record = with_status(key, &status);
     let endpoints = dns_endpoint(engine, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
     let unsettled = engine.is_unsettled(key);
     Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings })
@@ -292,7 +311,7 @@ fn metadata(key: &RecordKey, object: &Object) -> Metadata {
     }
 }
 
-fn condition(one: &RecordCondition, object: &Object) -> Condition {
+pub(crate) fn condition(one: &RecordCondition, object: &Object) -> Condition {
     Condition {
         last_transition_time: None,
         message: one.message.clone(),

@@ -10,6 +10,7 @@
 //!
 //! * [`controller`] connects all of this to the runtime.
 //! * [`desired`] renders the objects of the host from the engine.
+//! * [`traffic`] renders the statuses of TrafficPolicies and Drains; [`drain`] manages Drains for commands.
 //! * [`lease`] says which replica may write. All replicas observe and serve; losing the lease only stops writing.
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
 //! * [`events`] writes Kubernetes Events.
@@ -33,6 +34,7 @@
 pub mod controller;
 pub mod cordon;
 pub mod desired;
+pub mod drain;
 pub mod events;
 pub mod holds;
 mod host;
@@ -41,6 +43,7 @@ pub mod lease;
 mod notice;
 mod time;
 pub mod tokens;
+pub mod traffic;
 pub mod unjoin;
 pub mod writer;
 

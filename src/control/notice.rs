@@ -2,7 +2,7 @@
 
 use mcdns_core::{
     check::{Diagnostic, FindingCode, Severity},
-    model::{Kind, ObjectKey, ObjectRef, Scope},
+    model::{ExtensionKind, Kind, ObjectKey, ObjectRef, Scope},
 };
 
 use crate::{Notice, Regarding, host};
@@ -30,7 +30,11 @@ impl Notice {
 fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
     let (name, group) = key.plain_name();
     let is_invalid = matches!(code, FindingCode::WrongObject | FindingCode::UnknownVersion);
+    let extension = key.extension_kind();
     let resource = match key.kind {
+        _ if extension == Some(ExtensionKind::TrafficPolicy) => host::POLICIES,
+        // A paused or blocked drain has the Event of its phase.
+        _ if extension == Some(ExtensionKind::Drain) && code != FindingCode::NoTargets => host::DRAINS,
         Kind::Domain => host::DOMAINS,
         // Conditions, which have their own Events, cover unready clusters and all other problems of records.
         Kind::Cluster if code != FindingCode::ClusterUnready => host::CLUSTERS,
@@ -45,7 +49,7 @@ fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
     };
     (key.scope == Scope::Host && !key.namespace.is_empty()).then(|| Regarding {
         api_version: format!("{}/{}", resource.group, resource.version),
-        kind: key.kind.as_str().to_owned(),
+        kind: key.kind_name().to_owned(),
         namespace: key.namespace.to_string(),
         name: name.to_owned(),
         uid: None,
@@ -76,7 +80,13 @@ mod tests {
         let cluster = ObjectKey::host(Kind::Cluster, "fed", "c1");
         let record = ObjectKey::host(Kind::ServiceRecord, "shop", "web");
         let endpoint = |group| ObjectKey::foreign("shop", "mx", group);
+        let policy = ExtensionKind::TrafficPolicy.host_key("shop", "web");
+        let drain = ExtensionKind::Drain.host_key("fed", "c1");
         for (key, code, expected) in [
+            (&policy, FindingCode::UnknownCluster, Some("TrafficPolicy web UnknownCluster")),
+            (&drain, FindingCode::WrongObject, Some("Drain c1 WrongObject")),
+            (&drain, FindingCode::NoTargets, None),
+            (&record, FindingCode::TargetLeftOut, None),
             (&cluster, FindingCode::Held, Some("KubeFedCluster c1 Held")),
             (&cluster, FindingCode::ClusterUnready, None),
             (&record, FindingCode::WrongObject, Some("ServiceDNSRecord web WrongObject")),

@@ -29,6 +29,7 @@ use tokio::{
 use crate::{
     Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, holds, lease, member_conditions,
     tokens,
+    traffic::{self, TrafficObject},
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
 };
 use gate::Gate;
@@ -89,6 +90,8 @@ struct Writing {
     domains: BTreeMap<NamespacedName, Vec<Condition>>,
     members: BTreeMap<ClusterName, Vec<Condition>>,
     held: BTreeSet<RecordKey>,
+    /// The TrafficPolicies and Drains whose spec is refused.
+    refused: BTreeSet<TrafficObject>,
 }
 
 impl Controller {
@@ -160,6 +163,7 @@ impl Controller {
             domains: BTreeMap::new(),
             members: BTreeMap::new(),
             held: BTreeSet::new(),
+            refused: BTreeSet::new(),
         });
         self.leadership = leadership.clone();
         (reports, KeptEndpoints::new(client, leadership, namespace))
@@ -250,6 +254,7 @@ impl Subscriber for Controller {
             if !commit.statuses.is_empty() {
                 writing.writer.touch(commit.statuses.iter().cloned(), Urgency::Status);
             }
+            writing.update_traffic(commit, state, opened, role.leads && self.gate.is_open());
             writing.send_events(commit, state, leadership.epoch().filter(|_| role.leads));
             if commit.review && self.gate.has_listed() {
                 writing.update_conditions(state);
@@ -303,6 +308,33 @@ impl Writing {
         findings
             .filter_map(|finding| Notice::of(finding, &self.lease_object))
             .for_each(|notice| self.writer.tell(notice));
+    }
+
+    /// Queues the statuses of TrafficPolicies and Drains, and reports failovers, if this replica `writes` them.
+    fn update_traffic(&mut self, commit: &Commit, state: &State, opened: bool, writes: bool) {
+        let (engine, findings) = (state.engine(), state.findings_of(self.desired.source));
+        let new = commit.new_findings.iter().filter_map(|(_, finding)| TrafficObject::refused_by(finding));
+        let mut touched: BTreeSet<_> = new.collect();
+        if !touched.is_empty() || !self.refused.is_empty() {
+            let refused = findings.iter().filter_map(TrafficObject::refused_by).collect();
+            touched.extend(std::mem::replace(&mut self.refused, refused).symmetric_difference(&self.refused).cloned());
+        }
+        // The writer checks all of them at the start of a term, if the gate is open by then.
+        if opened {
+            self.writer.touch_traffic(traffic::all(engine, findings));
+        }
+        if !writes {
+            return;
+        }
+        let policies = commit.statuses.iter().filter_map(|record| engine.policy_of(record));
+        touched.extend(policies.chain(&commit.traffic.policies).cloned().map(TrafficObject::Policy));
+        touched.extend(commit.traffic.drains.iter().map(|name| TrafficObject::drain(engine, name)));
+        if !touched.is_empty() {
+            let touched: Vec<_> = touched.into_iter().map(|object| object.with_urgency(engine)).collect();
+            self.writer.touch_traffic(touched);
+        }
+        let notices = commit.traffic.events.iter().filter_map(|(record, event)| traffic::notice(engine, record, event));
+        notices.for_each(|notice| self.writer.tell(notice));
     }
 
     /// Queues the changed conditions of Domains and members.

@@ -14,7 +14,10 @@ use mcdns_publish::PublishedCondition;
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use tokio::sync::watch;
 
-use crate::{Desired, RecordObjects, Stage, domain_conditions, record_objects, refuse_domain, refused_record};
+use crate::{
+    Desired, RecordObjects, Stage, Urgency, domain_conditions, record_objects, refuse_domain, refused_record,
+    traffic::{self, TrafficObject, TrafficStatus},
+};
 
 #[derive(Clone)]
 pub(super) struct DesiredRecords {
@@ -92,6 +95,18 @@ impl Desired for DesiredRecords {
 
     fn is_complete(&self) -> bool {
         *self.stage.borrow() == Stage::Open && self.runtime.is_running()
+    }
+
+    fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
+        let object = object.clone();
+        self.view(move |this, state| {
+            let limitations = |_: &NamespacedName| Vec::new();
+            object.status(state.engine(), state.findings_of(this.source), limitations, mcdns_runtime::now())
+        })?
+    }
+
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
+        self.view(|this, state| traffic::all(state.engine(), state.findings_of(this.source))).unwrap_or_default()
     }
 }
 

@@ -27,8 +27,9 @@ use self::correlator::{EventCorrelator, Order};
 use crate::{
     Leadership,
     host::{
-        ApiError, CLUSTERS, DOMAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES,
-        FEDERATED_SERVICES, FEDERATED_STATUSES, Host, INGRESS_RECORDS, LEASES, Place, Resource, SERVICE_RECORDS,
+        ApiError, CLUSTERS, DOMAINS, DRAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES,
+        FEDERATED_SERVICES, FEDERATED_STATUSES, Host, INGRESS_RECORDS, LEASES, POLICIES, Place, Resource,
+        SERVICE_RECORDS,
     },
     time::precisely_now,
 };
@@ -89,6 +90,8 @@ impl Regarding {
             "FederatedService" => FEDERATED_SERVICES,
             "FederatedIngress" => FEDERATED_INGRESSES,
             "FederatedServiceStatus" => FEDERATED_STATUSES,
+            "TrafficPolicy" => POLICIES,
+            "Drain" => DRAINS,
             "Lease" => LEASES,
             _ => return None,
         })

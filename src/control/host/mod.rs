@@ -60,6 +60,10 @@ pub(crate) const EXTERNAL_DNS_ENDPOINTS: Resource =
 /// `kubefedclusters`.
 pub(crate) const CLUSTERS: Resource =
     Resource { group: "core.kubefed.io", version: "v1beta1", plural: "kubefedclusters" };
+/// `trafficpolicies`.
+pub(crate) const POLICIES: Resource = Resource { group: "mcdns.io", version: "v1alpha1", plural: "trafficpolicies" };
+/// `drains`.
+pub(crate) const DRAINS: Resource = Resource { plural: "drains", ..POLICIES };
 
 /// `federatedservices` of KubeFed.
 pub(crate) const FEDERATED_SERVICES: Resource = federated("federatedservices");

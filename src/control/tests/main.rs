@@ -7,3 +7,4 @@ mod lease;
 mod records;
 mod refusals;
 mod support;
+mod traffic;

@@ -28,6 +28,7 @@ use crate::{
         ApiError, CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Host, INGRESS_RECORDS, Place, Resource,
         SERVICE_RECORDS,
     },
+    traffic::TrafficObject,
 };
 
 /// Shortest time between two writes of an object: ten writes per second.
@@ -67,8 +68,11 @@ pub(super) struct State {
     pub(super) domains: HashMap<NamespacedName, Vec<Condition>>,
     /// Domains have no status in this host; when to try again.
     pub(super) no_domain_status: Option<Instant>,
-    /// Kinds that cannot be written in a namespace, or in any if that is empty, with the time of the next attempt.
-    closed: HashMap<(StandingKind, String), Instant>,
+    /// Digests of the statuses of TrafficPolicies and Drains, as last read or written in this term.
+    pub(super) traffic: HashMap<TrafficObject, u64>,
+    /// Kinds (by label) that cannot be written in a namespace, or in any if that is empty, with the time of the next
+    /// attempt.
+    closed: HashMap<(&'static str, String), Instant>,
     pub(super) writes: BTreeMap<(&'static str, &'static str), u64>,
     /// How long the written objects took.
     pub(super) times: Times,
@@ -152,19 +156,25 @@ impl Shared {
     /// Waits for the rate limiter and checks the lease. Returns the time limit of the request.
     pub(super) async fn permit(&self) -> Result<Duration, ApiError> {
         self.rate_limiter.turn().await;
+        self.limit()
+    }
+
+    /// Checks the lease. Returns the time limit of a request.
+    pub(super) fn limit(&self) -> Result<Duration, ApiError> {
         let left = self.leadership.borrow().may_write().ok_or(ApiError::NotHolder)?;
         Ok(left.min(self.options.request_limit))
     }
 
     /// Makes the existing object match the wanted one.
     pub(super) async fn reconcile(&self, subject: &Subject<'_>) -> Applied {
-        if let Some(left) = self.state().closed_for(&subject.key, Instant::now()) {
+        let key = &subject.key;
+        if let Some(left) = self.state().closed_for(label(key.kind), &key.namespace, Instant::now()) {
             return Applied::without(End::Later(left));
         }
         match self.try_reconcile(subject).await {
             Ok(applied) => applied,
             Err(error) => {
-                let closed = self.failed(&subject.key, &error);
+                let closed = self.failed(key, &error);
                 Applied::without(closed.map_or(End::Failed(error), End::Later))
             }
         }
@@ -259,7 +269,7 @@ impl Shared {
         }
         let mut state = self.state();
         let effect = state.ledger.wrote(key, wanted, before, result, Instant::now());
-        state.open(key);
+        state.open(label(key.kind), &key.namespace);
         drop(state);
         self.count(
             key.kind,
@@ -310,42 +320,45 @@ impl Shared {
     }
 
     pub(super) fn count(&self, kind: StandingKind, outcome: &'static str) {
-        *self.state().writes.entry((label(kind), outcome)).or_default() += 1;
+        self.state().count(label(kind), outcome);
     }
 
     /// Reports a failed write, and pauses the kind if all of it is concerned. Returns how long it is paused.
     pub(super) fn failed(&self, key: &StandingKey, error: &ApiError) -> Option<Duration> {
-        self.report(key, error);
+        self.failed_on(label(key.kind), self.regarding(key), error)
+    }
+
+    /// The same for any object, given the label of its kind.
+    pub(super) fn failed_on(&self, kind: &'static str, object: Regarding, error: &ApiError) -> Option<Duration> {
+        self.report_on(kind, object, error);
         let namespace = error.is_of_the_kind()?;
         let mut state = self.state();
-        state.problems.insert(label(key.kind), causes(error));
-        Some(state.close(key.kind, namespace, Instant::now()))
+        state.problems.insert(kind, causes(error));
+        Some(state.close(kind, namespace, Instant::now()))
     }
 
     /// Counts and logs a failure, and writes an Event with the remedy if a person has to act.
     pub(super) fn report(&self, key: &StandingKey, error: &ApiError) {
+        self.report_on(label(key.kind), self.regarding(key), error);
+    }
+
+    fn report_on(&self, kind: &'static str, object: Regarding, error: &ApiError) {
         if matches!(error, ApiError::NotHolder) {
             return;
         }
-        self.count(key.kind, error.label());
+        self.state().count(kind, error.label());
         let message = causes(error);
-        tracing::warn!(
-            kind = label(key.kind),
-            namespace = key.namespace,
-            name = key.name,
-            error = message,
-            "not written"
-        );
+        tracing::warn!(kind, namespace = object.namespace, name = object.name, error = message, "not written");
         let regarding = match error {
             error if error.is_of_the_kind().is_some() => self.lease(),
-            ApiError::Invalid { .. } => self.regarding(key),
+            ApiError::Invalid { .. } => object,
             _ => return,
         };
         self.recorder.tell(Notice {
             regarding,
             reason: error.reason().to_owned(),
-            about: label(key.kind).into(),
-            note: format!("{} cannot be written: {message}", label(key.kind)),
+            about: kind.into(),
+            note: format!("{kind} cannot be written: {message}"),
             is_warning: true,
         });
     }
@@ -417,15 +430,19 @@ impl Shared {
 }
 
 impl State {
-    fn closed_for(&self, key: &StandingKey, now: Instant) -> Option<Duration> {
-        let until = |namespace: &str| self.closed.get(&(key.kind, namespace.to_owned())).copied();
-        let left = until("").max(until(&key.namespace))?.checked_duration_since(now)?;
+    pub(super) fn count(&mut self, kind: &'static str, outcome: &'static str) {
+        *self.writes.entry((kind, outcome)).or_default() += 1;
+    }
+
+    pub(super) fn closed_for(&self, kind: &'static str, namespace: &str, now: Instant) -> Option<Duration> {
+        let until = |namespace: &str| self.closed.get(&(kind, namespace.to_owned())).copied();
+        let left = until("").max(until(namespace))?.checked_duration_since(now)?;
         // The first attempt after the pause goes through, and pauses the kind again if it still fails.
         Some(left).filter(|left| !left.is_zero())
     }
 
     /// Pauses a kind, in one namespace or in all. Returns for how long.
-    fn close(&mut self, kind: StandingKind, namespace: &str, now: Instant) -> Duration {
+    fn close(&mut self, kind: &'static str, namespace: &str, now: Instant) -> Duration {
         self.forget_pauses(now);
         let others = self.closed.keys().filter(|(one, other)| *one == kind && other != namespace).count();
         let pause = KIND_PAUSE.max(NAMESPACE_SHARE * u32::try_from(others).unwrap_or(u32::MAX));
@@ -439,12 +456,11 @@ impl State {
     }
 
     /// Ends the pause of a kind after an object could be written.
-    fn open(&mut self, key: &StandingKey) {
+    pub(super) fn open(&mut self, kind: &'static str, namespace: &str) {
         self.forget_pauses(Instant::now());
-        self.closed
-            .retain(|(kind, namespace), _| *kind != key.kind || (!namespace.is_empty() && *namespace != key.namespace));
-        if self.closed.keys().all(|(kind, _)| *kind != key.kind) {
-            self.problems.remove(label(key.kind));
+        self.closed.retain(|(one, place), _| *one != kind || (!place.is_empty() && place != namespace));
+        if self.closed.keys().all(|(one, _)| *one != kind) {
+            self.problems.remove(kind);
         }
     }
 }

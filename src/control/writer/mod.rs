@@ -30,7 +30,7 @@
 //! Endpoints received by webhook are written separately, at once (`kept.rs`), because external-dns waits for it.
 //!
 //! A DNSEndpoint is written before the status of its record, and records whose answers changed before those of which
-//! only the status did.
+//! only the status did. Drains and changed verdicts of TrafficPolicies take turns with all records, however many wait.
 
 mod cluster;
 mod domain;
@@ -43,6 +43,7 @@ mod rate_limiter;
 mod record;
 mod report;
 mod run;
+mod traffic;
 mod undeclared;
 
 use std::{
@@ -70,6 +71,7 @@ pub use self::{
 use crate::{
     Desired, Leadership, Notice, Recorder,
     host::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
+    traffic::TrafficObject,
 };
 
 /// Options of the writer.
@@ -153,6 +155,7 @@ struct Inbox {
 #[derive(Default)]
 struct Mail {
     touched: HashMap<RecordKey, Class>,
+    traffic: HashMap<TrafficObject, Urgency>,
     standings: HashMap<StandingKey, Option<Standing>>,
     complete: Vec<StandingKind>,
     verdicts: HashMap<ClusterName, Option<Verdict>>,
@@ -189,6 +192,16 @@ impl WriterHandle {
             for key in keys {
                 let wanted = mail.touched.entry(key).or_insert(class);
                 *wanted = class.min(*wanted);
+            }
+        });
+    }
+
+    /// Asks for a check of the statuses of these TrafficPolicies and Drains.
+    pub fn touch_traffic(&self, objects: impl IntoIterator<Item = (TrafficObject, Urgency)>) {
+        self.inbox.put(|mail| {
+            for (object, urgency) in objects {
+                let wanted = mail.traffic.entry(object).or_insert(urgency);
+                *wanted = urgency.min(*wanted);
             }
         });
     }
@@ -254,8 +267,8 @@ impl WriterHandle {
 
 impl Mail {
     fn is_empty(&self) -> bool {
-        let Self { touched, standings, complete, verdicts, members, published, domains, held, stop } = self;
-        let nothing = touched.is_empty() && standings.is_empty() && complete.is_empty();
+        let Self { touched, traffic, standings, complete, verdicts, members, published, domains, held, stop } = self;
+        let nothing = touched.is_empty() && traffic.is_empty() && standings.is_empty() && complete.is_empty();
         let no_status = verdicts.is_empty() && members.is_empty() && domains.is_empty();
         nothing && no_status && published.is_empty() && held.is_empty() && !stop
     }

@@ -38,6 +38,8 @@ pub(super) enum Class {
     Shared,
     /// Probe times, which other replicas use.
     Refresh,
+    /// The verdicts of a TrafficPolicy changed. Other replicas act on them, but there may be thousands.
+    Verdicts,
     /// Answers changed, or another client edited an object of ours.
     Answers,
     /// The rest: statuses.
@@ -45,12 +47,13 @@ pub(super) enum Class {
 }
 
 impl Class {
+    /// One class for each label.
     pub(super) const ALL: [Self; 4] = [Self::Shared, Self::Refresh, Self::Answers, Self::Status];
 
     /// For metrics.
     pub(super) fn label(self) -> &'static str {
         match self {
-            Self::Shared => "shared",
+            Self::Shared | Self::Verdicts => "shared",
             Self::Refresh => "refresh",
             Self::Answers => "answers",
             Self::Status => "status",
@@ -261,9 +264,9 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         self.later.first().map(|(at, _, _)| *at)
     }
 
-    /// The number of wanted keys of a class.
+    /// The number of wanted keys with the label of a class.
     pub(super) fn waiting(&self, class: Class) -> usize {
-        self.items.values().filter(|item| item.class == class && item.is_wanted()).count()
+        self.items.values().filter(|item| item.class.label() == class.label() && item.is_wanted()).count()
     }
 
     /// Since when the longest-waiting key has been wanted.

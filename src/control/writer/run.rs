@@ -21,11 +21,12 @@ use super::{
     left,
     queue::{Class, Queue},
     rate_limiter::RateLimiter,
-    record, undeclared,
+    record, traffic, undeclared,
 };
 use crate::{
     Desired, Leadership, Recorder,
     host::{ApiError, Host},
+    traffic::TrafficObject,
 };
 
 /// Shortest time between two reports.
@@ -48,6 +49,7 @@ enum Task {
     Cluster(ClusterName),
     Domain(NamespacedName),
     Record(RecordKey),
+    Traffic(TrafficObject),
     /// DNSEndpoints in a group that is not wanted.
     Left(StandingKind),
     /// Whether outdated CRDs have been replaced.
@@ -60,6 +62,7 @@ impl fmt::Display for Task {
             Self::Cluster(name) => write!(f, "KubeFedCluster {name}"),
             Self::Domain(name) => write!(f, "Domain {name}"),
             Self::Record(key) => key.fmt(f),
+            Self::Traffic(object) => object.fmt(f),
             Self::Left(_) => f.write_str("DNSEndpoints of a group that is not wanted"),
             Self::Crds => f.write_str("CRDs"),
         }
@@ -189,7 +192,12 @@ impl Run {
         let now = Instant::now();
         self.rechecks = now + self.shared.options.recheck;
         let records = self.shared.desired.record_keys();
-        let state = self.shared.state();
+        for (object, urgency) in self.shared.desired.traffic_objects() {
+            let class = traffic::class(&object, urgency);
+            self.queue.add(Task::Traffic(object), class, now);
+        }
+        let mut state = self.shared.state();
+        state.traffic.clear();
         let left_behind: BTreeSet<RecordKey> = state.ledger.keys().filter_map(record::record_of).collect();
         let records = records.into_iter().chain(left_behind).map(Task::Record);
         // After everything else, because their replacements must be written first.
@@ -213,7 +221,7 @@ impl Run {
         if mail.is_empty() {
             return false;
         }
-        let Mail { touched, standings, complete, verdicts, members, published, domains, held, stop } = mail;
+        let Mail { touched, traffic, standings, complete, verdicts, members, published, domains, held, stop } = mail;
         let now = Instant::now();
         self.stopping |= stop;
         let shared = self.shared.clone();
@@ -289,6 +297,10 @@ impl Run {
             return true;
         }
         wanted.extend(touched.into_iter().map(|(key, class)| (Task::Record(key), class)));
+        for (object, urgency) in traffic {
+            let class = traffic::class(&object, urgency);
+            wanted.push((Task::Traffic(object), class));
+        }
         for (task, class) in wanted {
             self.queue.add(task, class, now);
         }
@@ -331,6 +343,7 @@ impl Run {
                     let reconcile = async {
                         match &task {
                             Task::Record(key) => record::reconcile(&shared, key).await,
+                            Task::Traffic(object) => traffic::reconcile(&shared, object).await,
                             Task::Cluster(name) => cluster::reconcile(&shared, name).await,
                             Task::Domain(domain) => domain::reconcile(&shared, domain).await,
                             Task::Left(kind) => left::reconcile(&shared, *kind).await,

@@ -200,6 +200,10 @@ impl ApiServer {
         let manager = query.split('&').find_map(|part| part.strip_prefix("fieldManager=")).unwrap_or("unknown");
         match (method.as_str(), kind) {
             ("GET", _) if path.ends_with("/v1alpha1/dnsendpoints") => (200, store.page(path, query)),
+            ("GET", _) if path.ends_with("/drains") => {
+                let items = store.objects.iter().filter(|(one, _)| one.starts_with(path)).map(|(_, one)| &one.value);
+                (200, json!({"items": items.collect::<Vec<_>>()}))
+            }
             ("GET", _) => match store.objects.get(&object_path) {
                 Some(object) => (200, object.value.clone()),
                 None => not_found(&object_path),

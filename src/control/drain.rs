@@ -1,0 +1,171 @@
+//! Creates, reads and deletes Drains in the host, for commands. The leader does the rest.
+
+use std::time::Duration;
+
+use kube::Client;
+use mcdns_api::Condition;
+use mcdns_core::{
+    check::{OneLine, causes},
+    traffic::{Drain, DrainStatus},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    ApiError,
+    host::{DRAINS, Host, Place},
+    traffic::wire,
+};
+
+/// Time limit of one request.
+const LIMIT: Duration = Duration::from_secs(15);
+/// Attempts at a change that conflicts with the leader's writes of the status.
+const ATTEMPTS: u32 = 5;
+
+/// A Drain as the host has it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoredDrain {
+    /// The name of the object.
+    pub name: String,
+    /// Its spec, or why that is invalid.
+    pub spec: Result<Drain, String>,
+    /// Its schedule; `None` until the leader has started it.
+    pub status: Option<DrainStatus>,
+    /// Whether the schedule follows from the current spec.
+    pub is_current: bool,
+    /// Its conditions, which may be about an earlier spec.
+    pub conditions: Vec<Condition>,
+    generation: Option<i64>,
+}
+
+/// Why a request about Drains failed.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {action} in the host cluster: {}{}", causes(.error), self.help())]
+pub struct DrainError {
+    action: String,
+    error: ApiError,
+}
+
+/// Returns all Drains of a namespace.
+pub async fn list(host: &Client, namespace: &str) -> Result<Vec<StoredDrain>, DrainError> {
+    let list = Host::new(host.clone()).read(Place::object(DRAINS, namespace, ""), LIMIT).await;
+    let drains = list.and_then(|list| {
+        let items = list["items"].as_array().ok_or(ApiError::Garbage { message: "a list without items".to_owned() })?;
+        Ok(items.iter().map(StoredDrain::of).collect())
+    });
+    drains.map_err(|error| DrainError { action: format!("list the Drains of {}", OneLine(namespace)), error })
+}
+
+/// Returns a Drain; `None` if there is none of this name.
+pub async fn get(host: &Client, namespace: &str, name: &str) -> Result<Option<StoredDrain>, DrainError> {
+    let place = Place::object(DRAINS, namespace, name);
+    let object = find(&Host::new(host.clone()), place).await.map_err(|error| DrainError::new("read", place, error))?;
+    Ok(object.as_ref().map(StoredDrain::of))
+}
+
+/// Creates a Drain, or replaces its spec and keeps its schedule. Returns the result.
+pub async fn apply(host: &Client, namespace: &str, name: &str, drain: &Drain) -> Result<StoredDrain, DrainError> {
+    let (host, place) = (&Host::new(host.clone()), Place::object(DRAINS, namespace, name));
+    let spec = &wire::drain_spec(drain);
+    let attempt = || async move {
+        if let Some(mut object) = find(host, place).await? {
+            object["spec"] = spec.clone();
+            return host.replace(place, &object, LIMIT).await;
+        }
+        let api_version = format!("{}/{}", DRAINS.group, DRAINS.version);
+        let metadata = json!({"namespace": namespace, "name": name});
+        let object = json!({"apiVersion": api_version, "kind": "Drain", "metadata": metadata, "spec": spec});
+        host.create(place, &object, LIMIT).await
+    };
+    let object = retry_conflicts(attempt).await.map_err(|error| DrainError::new("write", place, error))?;
+    Ok(StoredDrain::of(&object))
+}
+
+/// Deletes a Drain, which gives the traffic back. Returns false if there was none.
+pub async fn delete(host: &Client, namespace: &str, name: &str) -> Result<bool, DrainError> {
+    let (host, place) = (&Host::new(host.clone()), Place::object(DRAINS, namespace, name));
+    let attempt = || async move {
+        let Some(object) = find(host, place).await? else { return Ok(false) };
+        let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
+        match host.delete(place, text("uid"), text("resourceVersion"), LIMIT).await {
+            Err(ApiError::NotFound) => Ok(false),
+            deleted => deleted.map(|_| true),
+        }
+    };
+    retry_conflicts(attempt).await.map_err(|error| DrainError::new("delete", place, error))
+}
+
+async fn find(host: &Host, place: Place<'_>) -> Result<Option<Value>, ApiError> {
+    match host.read(place, LIMIT).await {
+        Ok(object) if object["metadata"].is_object() => Ok(Some(object)),
+        Ok(_) => Err(ApiError::Garbage { message: "an object without metadata".to_owned() }),
+        Err(ApiError::NotFound) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+async fn retry_conflicts<T, F: Future<Output = Result<T, ApiError>>>(attempt: impl Fn() -> F) -> Result<T, ApiError> {
+    for _ in 1..ATTEMPTS {
+        match attempt().await {
+            Err(ApiError::Conflict { .. }) => {}
+            result => return result,
+        }
+    }
+    attempt().await
+}
+
+impl StoredDrain {
+    fn of(object: &Value) -> Self {
+        let generation = object["metadata"]["generation"].as_i64();
+        let status = wire::stored_schedule(&object["status"]);
+        Self {
+            name: object["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
+            spec: wire::stored_drain_spec(&object["spec"]),
+            is_current: status.as_ref().is_some_and(|status| Some(status.observed_generation) == generation),
+            status,
+            conditions: serde_json::from_value(object["status"]["conditions"].clone()).unwrap_or_default(),
+            generation,
+        }
+    }
+
+    /// Returns the condition of this type, unless it is about an earlier spec.
+    pub fn condition(&self, kind: &str) -> Option<&Condition> {
+        // The refusal of a spec has no generation; it is out of date once the spec is valid.
+        let is_current = |one: &&Condition| {
+            one.observed_generation.map_or(self.spec.is_err(), |generation| Some(generation) == self.generation)
+        };
+        self.conditions.iter().find(|one| one.kind == kind).filter(is_current)
+    }
+}
+
+impl DrainError {
+    fn new(verb: &str, place: Place<'_>, error: ApiError) -> Self {
+        Self { action: format!("{verb} Drain {}/{}", OneLine(place.namespace), OneLine(place.name)), error }
+    }
+
+    /// Whether the host lacks the CRD.
+    pub fn is_not_installed(&self) -> bool {
+        matches!(self.error, ApiError::KindMissing { .. })
+    }
+
+    /// Whether the same request may succeed later without anybody's action.
+    pub fn is_transient(&self) -> bool {
+        use ApiError::{Conflict, Server, Throttled, TimedOut, Unreachable};
+        matches!(self.error, Conflict { .. } | Server { .. } | Throttled { .. } | TimedOut { .. } | Unreachable(_))
+    }
+
+    fn help(&self) -> &'static str {
+        match self.error {
+            ApiError::KindMissing { .. } => {
+                "\n  help: kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename \
+                 deploy/crds"
+            }
+            ApiError::Forbidden { .. } => {
+                "\n  help: managing drains needs get, list, create, update and delete on drains.mcdns.io in the system \
+                 namespace"
+            }
+            ApiError::NotFound => "\n  help: name the namespace that mcdns is installed in with --kubefed-namespace",
+            _ => "",
+        }
+    }
+}

@@ -1,0 +1,407 @@
+//! The statuses of TrafficPolicies and Drains, written from a real engine. The tests play the watch, so it can lag.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use mcdns_control::{
+    Desired, Leadership, RecordObjects, Urgency, WriterHandle, WriterOptions, drain, record_objects, recorder,
+    traffic::{self, TrafficObject, TrafficStatus},
+    writer,
+};
+use mcdns_core::{
+    check::{Diagnostic, Finding, FindingCode},
+    model::{
+        ClusterFact, DomainFact, Extension, ExtensionKind, Fact, Kind, LoadBalancerItem, NamespacedName, Object,
+        ObjectKey, Observation, PlacementFact, RecordKey, RecordKind, ServiceRecordFact, Timestamp,
+    },
+    records::{Engine, Options},
+    traffic::{Drain, DrainPhase, TargetRef, TrafficPolicy},
+};
+use serde_json::{Value, json};
+use tokio::{sync::watch, time::sleep};
+
+use crate::support::{
+    ApiServer, Fault,
+    stage::{ALL, holder, holder_again, key, record_path},
+};
+
+const POLICY: &str = "/apis/mcdns.io/v1alpha1/namespaces/shop/trafficpolicies/web";
+const DRAIN: &str = "/apis/mcdns.io/v1alpha1/namespaces/fed/drains/c1";
+/// Simulated time in which everything that is going to be written is written.
+const QUIET: Duration = Duration::from_mins(2);
+
+struct Known {
+    engine: Engine,
+    findings: Vec<Diagnostic>,
+    limitations: Vec<String>,
+    now: Timestamp,
+}
+
+struct Leader(Mutex<Known>);
+
+impl Desired for Leader {
+    fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
+        record_objects(&self.0.lock().expect("no panic").engine, key, &[], Vec::new())
+    }
+
+    fn record_keys(&self) -> Vec<RecordKey> {
+        self.0.lock().expect("no panic").engine.record_keys().cloned().collect()
+    }
+
+    fn is_complete(&self) -> bool {
+        true
+    }
+
+    fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
+        let known = self.0.lock().expect("no panic");
+        object.status(&known.engine, &known.findings, |_| known.limitations.clone(), known.now)
+    }
+
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
+        let known = self.0.lock().expect("no panic");
+        traffic::all(&known.engine, &known.findings)
+    }
+}
+
+/// Record `shop/web` in clusters `c1` and `c2`, and a writer that leads.
+struct Host {
+    server: ApiServer,
+    leader: Arc<Leader>,
+    writer: WriterHandle,
+    leadership: watch::Sender<Leadership>,
+}
+
+impl Host {
+    fn new() -> Self {
+        let engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() });
+        let known = Known { engine, findings: Vec::new(), limitations: Vec::new(), now: Timestamp(1_800_000_000_123) };
+        let (server, leader) = (ApiServer::new(), Arc::new(Leader(Mutex::new(known))));
+        let (leadership, receiver) = watch::channel(holder());
+        let recorder = recorder(server.client(), "replica-1", receiver.clone());
+        let writer = writer::spawn(server.client(), WriterOptions::new("fed"), leader.clone(), receiver, recorder);
+        writer.stands_complete(&ALL);
+        let host = Self { server, leader, writer, leadership };
+        let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
+        host.observe(ObjectKey::host(Kind::Domain, "fed", "galactic"), Some(Object::new(Fact::Domain(domain))));
+        let ready = serde_json::from_value(json!({"status": "True"})).expect("a condition");
+        let cluster = Object::new(Fact::Cluster(ClusterFact { ready: Some(ready), ..ClusterFact::default() }));
+        for name in ["c1", "c2"] {
+            host.observe(ObjectKey::host(Kind::Cluster, "fed", name), Some(cluster.clone()));
+        }
+        host.add_record("web");
+        host
+    }
+
+    fn add_record(&self, name: &str) {
+        self.server.put(&record_path(name), json!({"metadata": {"namespace": "shop"}}));
+        let item = |ip: &str| vec![LoadBalancerItem { ip: Some(ip.into()), hostname: None }];
+        let record =
+            ServiceRecordFact { domain_ref: "galactic".into(), allow_without_endpoints: true, ..Default::default() };
+        let placement = PlacementFact { clusters: Some(vec!["c1".into(), "c2".into()]), selector: None };
+        let status = vec![("c1".into(), item("192.0.2.1")), ("c2".into(), item("192.0.2.2"))];
+        for (kind, fact) in [
+            (Kind::ServicePlacement, Fact::Placement(placement)),
+            (Kind::ServiceStatus, Fact::ServiceStatus(status)),
+            (Kind::ServiceRecord, Fact::ServiceRecord(record)),
+        ] {
+            self.observe(ObjectKey::host(kind, "shop", name), Some(Object::new(fact)));
+        }
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.leader.0.lock().expect("no panic")
+    }
+
+    /// Passes a change to the engine, and what the engine reports to the writer.
+    fn observe(&self, key: ObjectKey, object: Option<Object>) {
+        let mut known = self.known();
+        let now = Some(known.now);
+        let update = known.engine.observe(&[Observation { key, object: object.map(Arc::new) }], now);
+        drop(known);
+        self.writer.touch(update.records, Urgency::Answers);
+        self.touch();
+    }
+
+    fn touch(&self) {
+        self.writer.touch_traffic(self.leader.traffic_objects());
+    }
+
+    /// Reports the object at `path` with this spec, as the watch does.
+    fn watch(&self, path: &str, key: ObjectKey, spec: &Extension) {
+        let metadata = &self.server.get(path).expect("an object")["metadata"];
+        let (uid, object_generation) = (metadata["uid"].as_str().map(Arc::from), metadata["generation"].as_i64());
+        self.observe(key, Some(Object { uid, object_generation, ..Object::new(spec.to_fact()) }));
+    }
+
+    fn create(&self, path: &str) {
+        self.server.put(path, json!({"metadata": {"generation": 1}}));
+    }
+
+    fn watch_policy(&self) {
+        let target_refs = vec![TargetRef { kind: RecordKind::Service, name: "web".into() }];
+        let policy = Extension::TrafficPolicy(Arc::new(TrafficPolicy { target_refs, ..TrafficPolicy::default() }));
+        self.watch(POLICY, ExtensionKind::TrafficPolicy.host_key("shop", "web"), &policy);
+    }
+
+    fn watch_verdicts(&self) {
+        let report = self.known().engine.policy_report(&NamespacedName::new("shop", "web")).expect("a policy");
+        self.watch(
+            POLICY,
+            ExtensionKind::PolicyStatus.host_key("shop", "web"),
+            &Extension::PolicyStatus(report.status),
+        );
+    }
+
+    fn watch_drain(&self) {
+        let drain = Extension::Drain(Arc::new(Drain::new("c1".into())));
+        self.watch(DRAIN, ExtensionKind::Drain.host_key("fed", "c1"), &drain);
+    }
+
+    async fn watch_schedule(&self) -> DrainPhase {
+        let stored = drain::get(&self.server.client(), "fed", "c1").await.expect("an answer").expect("a Drain");
+        let (status, key) = (stored.status.expect("a schedule"), ExtensionKind::DrainStatus.host_key("fed", "c1"));
+        self.watch(DRAIN, key, &Extension::DrainStatus(status.clone()));
+        status.phase
+    }
+
+    fn refuse(&self, key: ObjectKey, field: &str) {
+        let finding = Finding { field: Some(field.to_owned()), ..Finding::new(FindingCode::WrongObject, "is invalid") };
+        self.known().findings.push(Diagnostic { subject: Some(key.into()), ..finding.into() });
+        self.touch();
+    }
+
+    /// The status once nothing is written any more.
+    async fn status(&self, path: &str) -> Value {
+        sleep(QUIET).await;
+        self.server.get(path).expect("an object")["status"].clone()
+    }
+
+    fn event_reasons(&self, kind: &str) -> Vec<Value> {
+        let events = self.server.writes("/events").into_iter().filter(|seen| seen.body["regarding"]["kind"] == kind);
+        events.map(|seen| seen.body["reason"].clone()).collect()
+    }
+}
+
+fn condition<'a>(status: &'a Value, kind: &str) -> &'a Value {
+    let conditions = status["conditions"].as_array().expect("conditions");
+    conditions.iter().find(|one| one["type"] == kind).expect("a condition of this type")
+}
+
+fn forbidden(verb: &str, resource: &str) -> Fault {
+    let message = format!("User \"x\" cannot {verb} resource \"{resource}\" in API group \"mcdns.io\"");
+    Fault::Status(403, json!({"kind": "Status", "code": 403, "message": message}), None)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_policy_status_is_written_once_and_keeps_its_transition_times() {
+    let host = Host::new();
+    host.create(POLICY);
+    host.watch_policy();
+    let status = host.status(POLICY).await;
+    assert_eq!(status["records"][0]["activePools"], json!(["c1", "c2"]), "{status}");
+    assert_eq!(
+        (&status["observedGeneration"], &condition(&status, "Expressed")["status"]),
+        (&json!(1), &json!("True"))
+    );
+
+    let requests = || host.server.requests().iter().filter(|seen| seen.path.starts_with(POLICY)).count();
+    let before = requests();
+    host.watch_verdicts();
+    assert_eq!((host.status(POLICY).await, requests()), (status, before), "its own write causes no request");
+    host.leadership.send_replace(holder_again(2));
+    sleep(QUIET).await;
+    assert_eq!((requests(), host.server.writes(POLICY).len()), (before + 1, 1), "a new term only reads it");
+
+    let old = "2020-01-01T00:00:00Z";
+    host.server.edit(POLICY, |policy| {
+        let conditions = policy["status"]["conditions"].as_array_mut().expect("conditions");
+        for one in conditions {
+            one["lastTransitionTime"] = json!(old);
+        }
+    });
+    host.known().limitations = vec!["DNSEndpoints cannot express weights".to_owned()];
+    host.touch();
+    let status = host.status(POLICY).await;
+    let expressed = condition(&status, "Expressed");
+    assert_eq!((&expressed["status"], &expressed["reason"]), (&json!("False"), &json!("StaticFallback")));
+    assert_ne!(expressed["lastTransitionTime"], old);
+    assert_eq!(condition(&status, "Accepted")["lastTransitionTime"], old);
+}
+
+#[tokio::test(start_paused = true)]
+async fn verdicts_and_drains_do_not_wait_for_records() {
+    let host = Host::new();
+    sleep(QUIET).await;
+    (0..300).for_each(|number| host.add_record(&format!("other{number}")));
+    host.create(POLICY);
+    host.create(DRAIN);
+    host.watch_policy();
+    host.watch_drain();
+    host.server.until("both are written", |server| server.writes("/apis/mcdns.io").len() == 2).await;
+    assert!(host.server.writes("/servicednsrecords/other").len() < 30);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_writes_nothing_until_it_leads() {
+    let host = Host::new();
+    host.leadership.send_replace(Leadership::Follower { holder: None });
+    host.create(POLICY);
+    host.watch_policy();
+    assert_eq!(host.status(POLICY).await, Value::Null);
+    host.leadership.send_replace(holder_again(2));
+    assert_eq!(condition(&host.status(POLICY).await, "Accepted")["status"], "True");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_status_is_not_written_to_a_recreated_or_edited_object() {
+    let host = Host::new();
+    host.create(POLICY);
+    host.watch_policy();
+    host.server.delete(POLICY);
+    host.create(POLICY);
+    assert_eq!(host.status(POLICY).await, Value::Null);
+    host.watch_policy();
+    host.server.edit(POLICY, |policy| policy["metadata"]["generation"] = json!(2));
+    assert_eq!(host.status(POLICY).await, Value::Null);
+    host.watch_policy();
+    assert_eq!(host.status(POLICY).await["observedGeneration"], 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_spec_names_its_field_and_keeps_the_verdicts_of_the_last_valid_one() {
+    let host = Host::new();
+    host.create(POLICY);
+    host.refuse(ExtensionKind::TrafficPolicy.host_key("shop", "web"), "spec.weights");
+    let status = host.status(POLICY).await;
+    assert_eq!(condition(&status, "Accepted")["message"], "spec.weights: is invalid");
+    assert_eq!(status["records"], Value::Null);
+
+    host.watch_policy();
+    host.server.edit(POLICY, |policy| policy["metadata"]["generation"] = json!(2));
+    let status = host.status(POLICY).await;
+    let accepted = condition(&status, "Accepted");
+    assert_eq!(accepted["status"], "False");
+    assert_eq!(accepted["message"], "spec.weights: is invalid; its last valid version stays in force");
+    assert_eq!((&status["observedGeneration"], &status["records"][0]["name"]), (&json!(1), &json!("web")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lagging_watch_never_restarts_a_drain() {
+    let host = Host::new();
+    host.create(DRAIN);
+    host.watch_drain();
+    let started = host.status(DRAIN).await;
+    assert_eq!((&started["phase"], &started["startTime"]), (&json!("LoweringTTL"), &json!("2027-01-15T08:00:00.123Z")));
+
+    host.known().now.0 += 200_000;
+    host.touch();
+    assert_eq!(host.status(DRAIN).await, started, "the engine has not seen the schedule");
+
+    let mut phases = Vec::new();
+    for _ in 0..12 {
+        phases.push(host.watch_schedule().await);
+        assert_eq!(host.status(DRAIN).await["startTime"], started["startTime"]);
+        host.known().now.0 += 100_000;
+    }
+    phases.dedup();
+    assert_eq!(phases, [DrainPhase::LoweringTtl, DrainPhase::Moving, DrainPhase::Waiting, DrainPhase::Drained]);
+    assert_eq!(host.event_reasons("Drain"), ["LoweringTTL", "Moving", "Waiting", "Drained"]);
+    assert_eq!(condition(&host.status(DRAIN).await, "Drained")["status"], "True");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_knows_no_valid_spec_keeps_the_schedule() {
+    let host = Host::new();
+    host.create(DRAIN);
+    host.watch_drain();
+    let started = host.status(DRAIN).await;
+    let key = ExtensionKind::Drain.host_key("fed", "c1");
+    host.observe(key.clone(), None);
+    host.refuse(key, "spec.over");
+    let status = host.status(DRAIN).await;
+    assert_eq!((&status["moveEndTime"], &status["phase"]), (&started["moveEndTime"], &started["phase"]));
+    assert_eq!(condition(&status, "Drained")["reason"], "NotAccepted");
+}
+
+#[tokio::test(start_paused = true)]
+async fn drains_from_the_admin_port_are_not_written() {
+    let host = Host::new();
+    host.create(DRAIN);
+    host.known().engine.request_drain(&"c1".into(), Some(Drain::new("c1".into())), None);
+    host.touch();
+    assert_eq!(host.status(DRAIN).await, Value::Null);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_permission_is_reported_and_stops_nothing_else() {
+    let host = Host::new();
+    host.server.fail("/trafficpolicies/", forbidden("get", "trafficpolicies/status"), usize::MAX);
+    host.server.fail("/drains/", Fault::Status(500, Value::Null, None), 4);
+    host.create(POLICY);
+    host.create(DRAIN);
+    host.watch_policy();
+    host.watch_drain();
+    assert_eq!(host.status(DRAIN).await["phase"], "LoweringTTL");
+    assert_eq!(host.status(&record_path("web")).await["domain"], "example.com");
+    let problems = || host.writer.report().borrow().problems.clone();
+    assert!(problems()["trafficpolicy_status"].contains("trafficpolicies/status"), "{:?}", problems());
+    assert_eq!(host.event_reasons("Lease"), ["PermissionMissing"]);
+
+    host.server.repair();
+    assert_eq!(condition(&host.status(POLICY).await, "Accepted")["status"], "True");
+    assert!(problems().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn pools_come_and_go_with_the_policy_and_wait_for_their_crd() {
+    let host = Host::new();
+    let record = record_path("web");
+    host.server.declare("pools", false);
+    host.create(POLICY);
+    host.watch_policy();
+    let status = host.status(&record).await;
+    assert_eq!((&status["pools"], &status["domain"]), (&Value::Null, &json!("example.com")));
+    let writes = host.server.writes(&record).len();
+    host.writer.touch([key("web")], Urgency::Answers);
+    sleep(QUIET).await;
+    assert_eq!(host.server.writes(&record).len(), writes);
+    assert!(host.writer.report().borrow().problems.is_empty());
+
+    host.server.declare("pools", true);
+    let pool = |cluster, ip| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}});
+    assert_eq!(host.status(&record).await["pools"], json!([pool("c1", "192.0.2.1"), pool("c2", "192.0.2.2")]));
+    host.observe(ExtensionKind::TrafficPolicy.host_key("shop", "web"), None);
+    assert_eq!(host.status(&record).await["pools"], Value::Null);
+}
+
+#[tokio::test]
+async fn drains_are_created_changed_listed_and_deleted() {
+    let server = ApiServer::new();
+    let client = server.client();
+    let first = Drain { to: Some("c2".into()), ..Drain::new("c1".into()) };
+    assert_eq!(drain::apply(&client, "fed", "c1", &first).await.expect("created").spec, Ok(first));
+    server.edit(DRAIN, |drain| drain["status"] = json!({"percent": 30}));
+    server.fail(DRAIN, Fault::Status(409, Value::Null, None), 2);
+    let second = Drain { over: Duration::from_secs(90), ..Drain::new("c1".into()) };
+    drain::apply(&client, "fed", "c1", &second).await.expect("changed");
+    let stored = server.get(DRAIN).expect("a Drain");
+    assert_eq!((&stored["spec"]["to"], &stored["status"]["percent"]), (&Value::Null, &json!(30)));
+    let listed = drain::list(&client, "fed").await.expect("a list");
+    assert_eq!(listed.into_iter().map(|one| (one.name, one.spec)).collect::<Vec<_>>(), [("c1".to_owned(), Ok(second))]);
+    assert!(drain::delete(&client, "fed", "c1").await.expect("deleted"));
+    assert!(!drain::delete(&client, "fed", "c1").await.expect("already gone"));
+    assert_eq!(drain::get(&client, "fed", "c1").await.expect("an answer"), None);
+}
+
+#[tokio::test]
+async fn a_missing_crd_or_permission_is_not_a_missing_drain() {
+    let server = ApiServer::new();
+    server.fail("/drains", Fault::Status(404, json!({"kind": "Status", "details": {}}), None), 1);
+    let error = drain::delete(&server.client(), "fed", "c1").await.expect_err("no CRD");
+    assert!(error.is_not_installed() && error.to_string().ends_with("--filename deploy/crds"), "{error}");
+    server.fail("/drains", forbidden("list", "drains"), 1);
+    let error = drain::list(&server.client(), "fed").await.expect_err("no permission");
+    assert!(!error.is_transient() && error.to_string().contains("verbs: [\"list\"]"), "{error}");
+}

@@ -1,0 +1,261 @@
+//! The statuses of TrafficPolicies and Drains, rendered from the engine, and the Events about failovers.
+//!
+//! These statuses carry the leader's verdicts and the schedule of a drain to every replica. The leader itself acts on
+//! them only once its watch has returned them.
+
+pub(crate) mod wire;
+
+use std::{collections::BTreeSet, fmt, sync::Arc};
+
+use mcdns_api::Condition;
+use mcdns_core::{
+    check::Diagnostic,
+    model::{Extension, ExtensionKind, NamespacedName, Object, RecordKey, Timestamp},
+    records::{Engine, RecordCondition, TrafficEvent, TrafficEventKind},
+    traffic::{DrainStatus, PolicyStatus},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    Notice, Regarding, Urgency,
+    desired::condition,
+    host::{DRAINS, POLICIES, Resource},
+};
+
+/// A TrafficPolicy or a Drain in the host.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum TrafficObject {
+    /// A TrafficPolicy.
+    Policy(NamespacedName),
+    /// A Drain.
+    Drain(NamespacedName),
+}
+
+/// The status to write for a [`TrafficObject`], with what it was computed from.
+#[derive(Debug, Clone)]
+pub struct TrafficStatus {
+    /// `None` if no valid version of the object is known.
+    report: Option<Report>,
+    /// The condition `Accepted` of a refused spec.
+    refusal: Option<Condition>,
+}
+
+/// The status of the last valid version.
+#[derive(Debug, Clone)]
+struct Report {
+    object: Arc<Object>,
+    /// The status without its conditions.
+    fields: Value,
+    conditions: Vec<Condition>,
+    /// Whether the watch has returned these fields.
+    is_published: bool,
+    /// For a Drain, the schedule that the fields continue.
+    schedule: Option<DrainStatus>,
+}
+
+impl TrafficObject {
+    /// The Drain of this name in the system namespace.
+    pub fn drain(engine: &Engine, name: &str) -> Self {
+        Self::Drain(NamespacedName::new(&engine.options().system_namespace, name))
+    }
+
+    /// Returns the object of the host whose spec a finding refuses.
+    pub(crate) fn refused_by(finding: &Diagnostic) -> Option<Self> {
+        // A finding with a position is about a file.
+        match finding.refused_extension().filter(|_| finding.place.is_none())? {
+            (ExtensionKind::TrafficPolicy, name) => Some(Self::Policy(name)),
+            (ExtensionKind::Drain, name) => Some(Self::Drain(name)),
+            _ => None,
+        }
+    }
+
+    /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings` are
+    /// those of the host's source. `limitations` says what outputs cannot express of a policy.
+    pub fn status(
+        &self,
+        engine: &Engine,
+        findings: &[Diagnostic],
+        limitations: impl FnOnce(&NamespacedName) -> Vec<String>,
+        now: Timestamp,
+    ) -> Option<TrafficStatus> {
+        let report = match self {
+            Self::Policy(name) => Report::of_policy(engine, name, limitations),
+            Self::Drain(name) if name.namespace == engine.options().system_namespace => {
+                Report::of_drain(engine, name, now)
+            }
+            Self::Drain(_) => return None,
+        };
+        let report = report.filter(|report| report.object.origin.is_none());
+        let refusals: Vec<_> = findings.iter().filter(|one| Self::refused_by(one).as_ref() == Some(self)).collect();
+        let refusal = refusals.first().map(|first| {
+            let messages: Vec<String> = refusals.iter().map(|finding| finding.summary()).collect();
+            unmet("Accepted", &first.reason(), &messages.join("; "))
+        });
+        (report.is_some() || refusal.is_some()).then_some(TrafficStatus { report, refusal })
+    }
+
+    /// Adds the urgency of its status: only conditions can wait.
+    pub(crate) fn with_urgency(self, engine: &Engine) -> (Self, Urgency) {
+        let is_urgent = match &self {
+            Self::Policy(name) => {
+                engine.policy_report(name).is_some_and(|one| !is_published(engine, name, &one.status))
+            }
+            Self::Drain(_) => true,
+        };
+        (self, if is_urgent { Urgency::Answers } else { Urgency::Status })
+    }
+
+    pub(crate) fn name(&self) -> &NamespacedName {
+        let (Self::Policy(name) | Self::Drain(name)) = self;
+        name
+    }
+
+    pub(crate) fn resource(&self) -> Resource {
+        if matches!(self, Self::Policy(_)) { POLICIES } else { DRAINS }
+    }
+
+    fn kind(&self) -> &'static str {
+        if matches!(self, Self::Policy(_)) { "TrafficPolicy" } else { "Drain" }
+    }
+
+    pub(crate) fn regarding(&self, uid: Option<&str>) -> Regarding {
+        let Resource { group, version, .. } = self.resource();
+        Regarding {
+            api_version: format!("{group}/{version}"),
+            kind: self.kind().to_owned(),
+            namespace: self.name().namespace.to_string(),
+            name: self.name().name.to_string(),
+            uid: uid.map(str::to_owned),
+        }
+    }
+}
+
+impl fmt::Display for TrafficObject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind(), self.name())
+    }
+}
+
+impl Report {
+    fn of_policy(
+        engine: &Engine,
+        name: &NamespacedName,
+        limitations: impl FnOnce(&NamespacedName) -> Vec<String>,
+    ) -> Option<Self> {
+        let mut report = engine.policy_report(name)?;
+        let limitations = limitations(name);
+        let (reason, message) = if limitations.is_empty() {
+            ("FullyExpressed", "every output expresses the whole policy".to_owned())
+        } else {
+            ("StaticFallback", limitations.join("; "))
+        };
+        let status = limitations.is_empty();
+        report.conditions.push(RecordCondition { condition_type: "Expressed", status, reason, message });
+        Some(Self {
+            fields: wire::policy_status(&report.status, report.object.object_generation),
+            conditions: report.conditions.iter().map(|one| condition(one, &report.object)).collect(),
+            is_published: is_published(engine, name, &report.status),
+            schedule: None,
+            object: report.object,
+        })
+    }
+
+    fn of_drain(engine: &Engine, name: &NamespacedName, now: Timestamp) -> Option<Self> {
+        let report = engine.drain_report(&name.name, Some(now))?;
+        let object = report.object?;
+        let schedule = match engine.extension(ExtensionKind::DrainStatus, name) {
+            Some(Extension::DrainStatus(status)) => Some(status.clone()),
+            _ => None,
+        };
+        Some(Self {
+            fields: report.status.as_ref().map_or_else(|| json!({}), wire::drain_status),
+            conditions: report.conditions.iter().map(|one| condition(one, &object)).collect(),
+            is_published: schedule == report.status,
+            schedule,
+            object,
+        })
+    }
+}
+
+impl TrafficStatus {
+    /// Returns the UID and the status, without times, if the watch has returned all of it but the conditions.
+    pub(crate) fn if_published(&self) -> Option<(&str, Value)> {
+        let report = self.report.as_ref().filter(|report| report.is_published)?;
+        Some((report.object.uid.as_deref()?, self.render(report)))
+    }
+
+    /// Returns the status for the object as the host has it now, without times. Returns `None` if the engine has not
+    /// seen that version yet: a status computed from an older one could belong to a deleted object, or restart a drain.
+    pub(crate) fn for_stored(&self, object: &TrafficObject, stored: &Value) -> Option<Value> {
+        let metadata = &stored["metadata"];
+        let is_drain = matches!(object, TrafficObject::Drain(_));
+        let Some(report) = self.report.as_ref().filter(|one| one.object.uid.as_deref() == metadata["uid"].as_str())
+        else {
+            let outcome = unmet(if is_drain { "Drained" } else { "Healthy" }, "NotAccepted", "see condition Accepted");
+            // Replicas that know a valid version still follow the schedule. Verdicts would only go stale.
+            let mut status =
+                stored.get("status").filter(|one| is_drain && one.is_object()).cloned().unwrap_or_default();
+            status["conditions"] = json!([self.refusal.as_ref()?, outcome]);
+            return Some(status);
+        };
+        let has_spec = self.refusal.is_some() || report.object.object_generation == metadata["generation"].as_i64();
+        // A schedule that cannot be read is replaced.
+        let schedule = wire::stored_schedule(&stored["status"]);
+        let has_schedule = schedule == report.schedule || schedule.is_none() && stored["status"]["phase"].is_string();
+        (has_spec && has_schedule).then(|| self.render(report))
+    }
+
+    fn render(&self, report: &Report) -> Value {
+        let mut conditions = report.conditions.clone();
+        if let Some(refusal) = &self.refusal {
+            let message = format!("{}; its last valid version stays in force", refusal.message);
+            conditions.retain(|one| one.kind != refusal.kind);
+            conditions.insert(0, Condition { message, ..refusal.clone() });
+        }
+        let mut status = report.fields.clone();
+        status["conditions"] = json!(conditions);
+        status
+    }
+}
+
+/// Returns every TrafficPolicy and Drain, refused ones included. `findings` are those of the host's source.
+pub fn all(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
+    let mut objects: BTreeSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
+    objects.extend(engine.policy_names().cloned().map(TrafficObject::Policy));
+    objects.extend(engine.drain_names().map(|name| TrafficObject::drain(engine, name)));
+    objects.into_iter().map(|object| object.with_urgency(engine)).collect()
+}
+
+/// Returns the Event for a change of a record's active tiers; `None` if its policy is not in the host.
+pub(crate) fn notice(engine: &Engine, record: &RecordKey, event: &TrafficEvent) -> Option<Notice> {
+    let object = Some(engine.policy_report(&event.policy)?.object).filter(|object| object.origin.is_none())?;
+    let (reason, is_warning, what) = match event.kind {
+        TrafficEventKind::Failover => ("FailedOver", true, "failed over to a less preferred tier"),
+        TrafficEventKind::Failback => ("FailedBack", false, "returned to a preferred tier"),
+        TrafficEventKind::FailOpen => ("FailedOpen", true, "has no passing address, so checks and tiers are ignored"),
+        TrafficEventKind::Recovered => ("Recovered", false, "has a passing address again"),
+    };
+    let pools = event.active_pools.iter().map(|pool| &**pool).collect::<Vec<_>>().join(", ");
+    Some(Notice {
+        regarding: TrafficObject::Policy(event.policy.clone()).regarding(object.uid.as_deref()),
+        reason: reason.to_owned(),
+        about: format!("{record} {pools}").into(),
+        note: format!("{record} {what}; traffic goes to {pools}"),
+        is_warning,
+    })
+}
+
+/// Whether the watch has returned these verdicts of a policy.
+fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -> bool {
+    match engine.extension(ExtensionKind::PolicyStatus, name) {
+        Some(Extension::PolicyStatus(published)) => published == status,
+        _ => status.records.is_empty(),
+    }
+}
+
+/// A false condition. It has no generation, because a finding does not say which one it is about.
+fn unmet(kind: &str, reason: &str, message: &str) -> Condition {
+    let (kind, reason, message) = (kind.to_owned(), reason.to_owned(), message.to_owned());
+    Condition { kind, status: "False".to_owned(), reason, message, ..Condition::default() }
+}
