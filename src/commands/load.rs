@@ -48,7 +48,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
         .map(|(directory, batch)| (directory.diagnostics(), batch))
         .context("the federation directory cannot be opened")?;
     let (options, mut findings) = core_options(settings);
-    let mut engine = Engine::new(options);
+    let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
     let mut observations = batch.observations;
     progress.set_message("computing names");
     if let Some(hosts) = hosts_file(settings, Some(path)) {

@@ -74,7 +74,7 @@ fn holds_objects(path: &Path, entries: &mut usize) -> bool {
     let is_supported = |after_key: &str| {
         let value = after_key.trim_start_matches(['"', '\'', ':', ' ']);
         let kind = value.split(|letter: char| !letter.is_ascii_alphanumeric()).next().unwrap_or_default();
-        RESOURCES.iter().any(|resource| resource.kind.as_str() == kind.trim_end_matches("List"))
+        RESOURCES.iter().any(|resource| resource.kind_name() == kind.trim_end_matches("List"))
     };
     text.contains("apiVersion") && text.split("kind").skip(1).any(is_supported)
 }

@@ -4,11 +4,22 @@
 //! cannot be read and was not known before: otherwise a new replica would drop the last known addresses, which the other
 //! replicas keep, and would also remove them from the host.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_api::ClusterDns;
-use mcdns_core::model::{ClusterName, Endpoint, EndpointsFact, Fact, Kind, LoadBalancerItem, Object, ObjectKey};
+use mcdns_core::{
+    model::{
+        ClusterName, Endpoint, EndpointsFact, Extension, ExtensionKind, Fact, Kind, LoadBalancerItem, Object,
+        ObjectKey, Observation, Scope,
+    },
+    traffic::ReportedPool,
+};
 use serde::Deserialize;
+
+use crate::objects::reported_pools;
+
+/// Most endpoints that stand in for one count in a status, which anyone with the right to write it may have set.
+const MAX_ENDPOINTS: u32 = 10_000;
 
 /// The location of a cluster according to a record's status: region, availability zones.
 pub(super) type Place = (Option<Arc<str>>, Vec<Arc<str>>);
@@ -29,23 +40,46 @@ pub(super) fn key_of(record: &ObjectKey) -> Option<ObjectKey> {
     Some(ObjectKey { kind, ..record.clone() })
 }
 
-/// The objects in clusters from which the status of a record follows: an Ingress, or a Service with a ready endpoint.
+/// Returns the objects in members that the status of a record follows from. `text` is the record as JSON.
+pub fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
+    held(text, record).into_iter().map(|(_, key, object)| Observation { key, object: Some(object) }).collect()
+}
+
+/// The objects in clusters from which the status of a record follows: an Ingress, or a Service with ready endpoints.
+/// `status.pools` adds the clusters that get no traffic at the moment, and the numbers of ready endpoints.
 pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<Held> {
     let Some((_, status, _)) = read(text, record) else { return Vec::new() };
     let Fact::ServiceStatus(entries) = &status.fact else { return Vec::new() };
+    let entries = entries.iter().cloned().map(|(cluster, items)| ReportedPool { cluster, items, ..Default::default() });
+    let pools = entries.chain(reported_pools(text)).filter(|pool| !pool.items.is_empty());
+    let pools: BTreeMap<ClusterName, ReportedPool> = pools.map(|pool| (pool.cluster.clone(), pool)).collect();
     let mut held = Vec::new();
-    for (cluster, items) in entries.iter().filter(|(_, items)| !items.is_empty()) {
-        let mut hold = |kind, fact| {
-            let key = ObjectKey::member(cluster, kind, &record.namespace, &record.name);
-            held.push((Arc::clone(cluster), key, Arc::new(Object::new(fact))));
+    for ReportedPool { cluster, items, ready_endpoints } in pools.into_values() {
+        let key = |kind, name: &str| ObjectKey::member(&cluster, kind, &record.namespace, name);
+        let endpoints = |service: Arc<str>, ready: u32| {
+            let endpoints = (0..ready.min(MAX_ENDPOINTS)).map(|_| Endpoint { address: None, ready: true }).collect();
+            (key(Kind::Endpoints, &service), Fact::Endpoints(EndpointsFact { service, endpoints }))
         };
+        let mut facts = Vec::new();
         if record.kind == Kind::IngressRecord {
-            hold(Kind::Ingress, Fact::LoadBalancer(items.clone()));
+            facts.push((key(Kind::Ingress, &record.name), Fact::LoadBalancer(items)));
+            let mut backends = BTreeMap::new();
+            for (host, ready) in ready_endpoints.by_host {
+                // No real Service has a slash in its name.
+                let service: Arc<str> = format!("{}/{host}", record.name).into();
+                facts.push(endpoints(service.clone(), ready));
+                backends.insert(host, vec![service]);
+            }
+            if !backends.is_empty() {
+                let scope = Scope::Member(cluster.clone());
+                let key = ExtensionKind::IngressBackends.key(scope, &record.namespace, &record.name);
+                facts.push((key, Extension::IngressBackends(backends).to_fact()));
+            }
         } else {
-            let endpoints = Box::new([Endpoint { address: None, ready: true }]);
-            hold(Kind::Service, Fact::LoadBalancer(items.clone()));
-            hold(Kind::Endpoints, Fact::Endpoints(EndpointsFact { service: Arc::clone(&record.name), endpoints }));
+            facts.push((key(Kind::Service, &record.name), Fact::LoadBalancer(items)));
+            facts.push(endpoints(record.name.clone(), ready_endpoints.total.unwrap_or(1).max(1)));
         }
+        held.extend(facts.into_iter().map(|(key, fact)| (cluster.clone(), key, Arc::new(Object::new(fact)))));
     }
     held
 }

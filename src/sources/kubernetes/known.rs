@@ -15,7 +15,7 @@ use std::{
 
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_core::{
-    check::{Diagnostic, Finding},
+    check::{Diagnostic, Finding, Severity},
     model::{Kind, Object, ObjectKey, Observation, Scope},
 };
 use tokio::sync::mpsc;
@@ -27,7 +27,7 @@ use super::{
     report::Meter,
     standing,
 };
-use crate::objects::{Namespaces, One, ResourceType, read_one};
+use crate::objects::{Namespaces, One, ResourceType, is_companion, read_one};
 
 /// Receives what a watch reads.
 pub(super) trait Sink: Send {
@@ -48,6 +48,8 @@ pub(super) trait Sink: Send {
 #[derive(Debug, Default)]
 pub(super) struct Known {
     slots: BTreeMap<ObjectKey, Slot>,
+    /// Kept apart, because they do not count as objects.
+    companions: BTreeMap<ObjectKey, Slot>,
     findings: BTreeMap<ObjectKey, Vec<Finding>>,
     round: u32,
     /// True once a list was complete.
@@ -78,27 +80,28 @@ impl Known {
     /// Objects that were known before a restart.
     pub(super) fn adopted(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedKnown {
         let slot = |object| Slot { object: Some(object), ..Slot::default() };
-        let slots = objects.into_iter().map(|(key, object)| (key, slot(object))).collect();
-        Arc::new(Mutex::new(Self { slots, ..Self::default() }))
+        let slots = objects.into_iter().map(|(key, object)| (key, slot(object)));
+        let (companions, slots) = slots.partition(|(key, _)| is_companion(key));
+        Arc::new(Mutex::new(Self { slots, companions, ..Self::default() }))
     }
 
     /// Adds an object that another replica knew last, unless more has been read here; true if it was added. It goes if
     /// the first complete list does not contain it.
     pub(super) fn recall(&mut self, key: &ObjectKey, object: &Arc<Object>) -> bool {
-        if self.listed || self.slots.contains_key(key) {
+        if self.listed || self.slots_for(key).contains_key(key) {
             return false;
         }
         // It does not belong to the list that may be in progress.
         let round = self.round.wrapping_sub(1);
         let slot = Slot { object: Some(Arc::clone(object)), told: true, round, ..Slot::default() };
-        self.slots.insert(key.clone(), slot);
+        self.slots_for(key).insert(key.clone(), slot);
         true
     }
 
     /// Removes and returns everything that is known.
     pub(super) fn drain(&mut self) -> Vec<(ObjectKey, Arc<Object>)> {
         self.findings.clear();
-        let slots = std::mem::take(&mut self.slots).into_iter();
+        let slots = std::mem::take(&mut self.slots).into_iter().chain(std::mem::take(&mut self.companions));
         slots.filter_map(|(key, slot)| Some((key, slot.object?))).collect()
     }
 
@@ -107,6 +110,10 @@ impl Known {
         self.findings.iter().flat_map(|(key, findings)| {
             findings.iter().map(move |finding| Diagnostic { finding: finding.clone(), subject: Some(key.into()) })
         })
+    }
+
+    fn slots_for(&mut self, key: &ObjectKey) -> &mut BTreeMap<ObjectKey, Slot> {
+        if is_companion(key) { &mut self.companions } else { &mut self.slots }
     }
 
     fn note(&mut self, key: &ObjectKey, findings: Vec<Finding>) {
@@ -144,19 +151,14 @@ impl ObjectSink {
     }
 
     fn read(&mut self, text: &str) -> Result<One, Fault> {
-        let mut one = read_one(text, self.resource, &self.scope, &mut self.namespaces).map_err(Fault::Garbage)?;
-        if let Some(family) = self.resource.family {
-            // The other group has objects with the same names.
-            one.key = ObjectKey::foreign(&one.key.namespace, &one.key.name, family);
-        }
-        Ok(one)
+        read_one(text, self.resource, &self.scope, self.host_only, &mut self.namespaces).map_err(Fault::Garbage)
     }
 
     /// Records the current state of an object.
     fn put(&mut self, key: ObjectKey, object: Option<Arc<Object>>) {
         let mut known = lock(&self.known);
         let round = known.round;
-        let slot = known.slots.entry(key.clone()).or_default();
+        let slot = known.slots_for(&key).entry(key.clone()).or_default();
         slot.round = round;
         if slot.object != object || (!slot.told && object.is_some()) {
             slot.object.clone_from(&object);
@@ -165,11 +167,27 @@ impl ObjectSink {
         }
     }
 
-    /// Keeps an object as it was last understood; false if it never was.
-    fn keep(&self, key: &ObjectKey) -> bool {
+    /// Records the current state of an object's companion. One without content takes no room.
+    fn put_companion(&mut self, one: &One) {
+        let Some(companion) = &self.resource.companion else { return };
+        if one.companion.is_some() {
+            self.put(companion.key(&one.key), one.companion.clone());
+        } else if !lock(&self.known).companions.is_empty() {
+            let key = companion.key(&one.key);
+            if !(one.has_wrong_companion && self.keep(&key, one.uid.as_ref())) {
+                self.remove(key);
+            }
+        }
+    }
+
+    /// Keeps an object as it was last understood; false if it never was. An extension is not kept for a successor of the
+    /// same name.
+    fn keep(&self, key: &ObjectKey, uid: Option<&Arc<str>>) -> bool {
         let mut known = lock(&self.known);
         let round = known.round;
-        let Some(slot) = known.slots.get_mut(key).filter(|slot| slot.object.is_some()) else { return false };
+        let stays = |object: &Arc<Object>| key.extension_kind().is_none() || object.uid.as_ref() == uid;
+        let slot = known.slots_for(key).get_mut(key).filter(|slot| slot.object.as_ref().is_some_and(stays));
+        let Some(slot) = slot else { return false };
         slot.round = round;
         true
     }
@@ -177,7 +195,7 @@ impl ObjectSink {
     fn remove(&mut self, key: ObjectKey) {
         let mut known = lock(&self.known);
         known.findings.remove(&key);
-        let Some(slot) = known.slots.remove(&key) else { return };
+        let Some(slot) = known.slots_for(&key).remove(&key) else { return };
         self.news.gone(key, &slot, self.resource.written);
     }
 
@@ -216,13 +234,21 @@ impl Sink for ObjectSink {
     }
 
     fn apply(&mut self, text: &str) -> Result<String, Fault> {
-        let One { key, mut object, resource_version, wrong, findings } = self.read(text)?;
+        let one = self.read(text)?;
+        self.put_companion(&one);
+        let One { key, mut object, uid, resource_version, wrong, mut findings, .. } = one;
         if self.stand(&key, &resource_version, text) && matches!(self.resource.kind, Kind::ForeignRrsets) {
             object = None;
         }
-        lock(&self.known).note(&key, findings);
         // Names must not disappear because an object cannot be understood.
-        if wrong && self.keep(&key) {
+        let is_kept = wrong && self.keep(&key, uid.as_ref());
+        if is_kept && self.resource.is_traffic() {
+            for refusal in findings.iter_mut().filter(|finding| finding.severity == Severity::Error) {
+                refusal.message.push_str("; the last valid version stays in force");
+            }
+        }
+        lock(&self.known).note(&key, findings);
+        if is_kept {
             return Ok(resource_version);
         }
         if self.resource.kind == Kind::Cluster {
@@ -246,6 +272,9 @@ impl Sink for ObjectSink {
         if let Some(status_key) = self.host_only.then(|| host_status::key_of(&key)).flatten() {
             self.remove(status_key);
         }
+        if let Some(companion) = &self.resource.companion {
+            self.remove(companion.key(&key));
+        }
         self.remove(key);
         Ok(resource_version)
     }
@@ -266,6 +295,9 @@ impl Sink for ObjectSink {
             if let Some(slot) = known.slots.remove(&key) {
                 self.news.gone(key, &slot, standing);
             }
+        }
+        for (key, slot) in known.companions.extract_if(.., |_, slot| slot.round != round) {
+            self.news.gone(key, &slot, None);
         }
     }
 

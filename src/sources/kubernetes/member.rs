@@ -29,7 +29,7 @@ use super::{
     resource::Subscription,
     watch::{Link, Streaming, Watch, jittered},
 };
-use crate::objects::Role;
+use crate::objects::{ResourceType, Role};
 
 /// The watches of one cluster.
 #[derive(Default)]
@@ -41,7 +41,7 @@ pub(super) struct Cluster {
 /// A watch and its state.
 pub(super) struct Watched {
     pub(super) kind: Kind,
-    role: Role,
+    pub(super) row: &'static ResourceType,
     /// The part of its objects that mcdns writes.
     pub(super) standing: Option<StandingKind>,
     /// What to do if the server does not have this kind.
@@ -63,6 +63,8 @@ enum Missing {
     No,
     /// It has said so, as one that is starting, or a proxy in its place, does too.
     Said,
+    /// It has said so, or has forbidden the kind, and was not starting. Only for policies and drains.
+    Credibly,
     /// It has said so while it served the kinds that are required.
     Certainly,
 }
@@ -81,7 +83,7 @@ impl Watched {
 
     /// True once all objects of the kind are known. A server that does not have the kind has none.
     pub(super) fn is_known(&self) -> bool {
-        self.read || self.missing == Missing::Certainly || (self.missing == Missing::Said && !self.is_required())
+        self.read || self.missing >= Missing::Credibly || (self.missing == Missing::Said && !self.is_awaited())
     }
 
     /// True if nobody need wait for it: it is settled, or waits for a watch that is asked in its place.
@@ -92,17 +94,22 @@ impl Watched {
     /// True for a kind without which there are no names or no targets. A server that seems to lack it is not ready yet, or
     /// is not the right one.
     fn is_required(&self) -> bool {
-        matches!(self.role, Role::RequiredNames | Role::RequiredTargets)
+        matches!(self.row.role, Role::RequiredNames | Role::RequiredTargets)
+    }
+
+    /// True if a replica without earlier state must not answer before the kind is known.
+    fn is_awaited(&self) -> bool {
+        self.is_required() || self.row.is_traffic()
     }
 
     /// True if its objects have names, or decide about the levels of names.
     pub(super) fn gives_names(&self) -> bool {
-        matches!(self.role, Role::RequiredNames | Role::OptionalNames)
+        matches!(self.row.role, Role::RequiredNames | Role::OptionalNames | Role::Traffic)
     }
 
     /// True if all records depend on it.
     pub(super) fn is_behind_records(&self) -> bool {
-        self.role != Role::OptionalNames
+        self.row.role != Role::OptionalNames
     }
 }
 
@@ -133,6 +140,9 @@ impl Cluster {
         for (index, (row, resource)) in resources.into_iter().enumerate() {
             let kind = row.kind;
             let covers = |key: &ObjectKey| {
+                if key.extension_kind().is_some() || row.extension.is_some() {
+                    return key.extension_kind().is_some_and(|kind| row.gives(kind));
+                }
                 // DNSEndpoints of several groups have one kind, and no list of one group answers for another.
                 let family = key.plain_name().1;
                 let of_another = family != row.family && families.contains(&(key.kind, family));
@@ -148,7 +158,7 @@ impl Cluster {
             let (turn, has_slices) = oneshot::channel();
             self.watches.push(Watched {
                 kind,
-                role: row.role,
+                row,
                 standing: row.written,
                 wanted: row.install_help,
                 known: Arc::clone(&known),
@@ -192,18 +202,42 @@ impl Cluster {
     /// Takes the server's word that it lacks a kind which it need not have and was never seen to have, if it is well
     /// otherwise. Returns the watch the one time that it does so.
     pub(super) fn confirm_missing(&mut self, index: usize) -> Option<&Watched> {
-        let is_served = |watched: &Watched| {
-            let report = watched.meter.report();
-            watched.read && report.error.is_none() && !report.missing
-        };
-        let mut required = self.watches.iter().filter(|one| one.is_required() && one.kind != Kind::EndpointSlice);
-        let is_well = required.all(is_served);
+        let is_well = self.is_well();
         let watched = self.watches.get_mut(index)?;
-        if !is_well || watched.read || watched.wanted.is_some() || watched.missing == Missing::Certainly {
+        let is_forbidden = watched.meter.refusal().is_some();
+        if !is_well || is_forbidden || watched.read || watched.wanted.is_some() || watched.missing == Missing::Certainly
+        {
             return None;
         }
         watched.missing = Missing::Certainly;
         Some(watched)
+    }
+
+    /// Stops waiting for policies and drains that are missing or forbidden; true if that changes anything. `just_said` is
+    /// the watch that has heard so a moment ago.
+    ///
+    /// A server that is starting says the same of kinds that it has. So an earlier answer counts only if no required kind
+    /// has ever failed.
+    pub(super) fn accept_absences(&mut self, just_said: Option<usize>) -> bool {
+        let mut required = self.watches.iter().filter(|watched| watched.is_required());
+        let never_failed = required.all(|watched| watched.missing == Missing::No && watched.meter.report().errors == 0);
+        let (is_well, mut changed) = (self.is_well(), false);
+        for (index, watched) in self.watches.iter_mut().enumerate() {
+            let is_absent = just_said == Some(index) || (never_failed && watched.missing == Missing::Said);
+            if is_well && is_absent && watched.row.is_traffic() && !watched.is_known() {
+                (watched.missing, changed) = (Missing::Credibly, true);
+            }
+        }
+        changed
+    }
+
+    /// True while the server serves the kinds that every version of it has.
+    fn is_well(&self) -> bool {
+        let is_served = |watched: &Watched| {
+            let report = watched.meter.report();
+            watched.read && report.error.is_none() && !report.missing
+        };
+        self.watches.iter().filter(|one| one.is_required() && one.kind != Kind::EndpointSlice).all(is_served)
     }
 
     /// True once everything was listed, or will not be soon.
@@ -216,12 +250,13 @@ impl Cluster {
         self.watches.iter().all(|watched| watched.is_settled() || watched.meter.report().error.is_some())
     }
 
-    /// True once enough is known of the host to answer: every required kind, or that it has no Domains at all.
+    /// True once enough is known of the host to answer: every required kind, policies and drains, or that it has no
+    /// Domains at all.
     pub(super) fn can_answer(&self) -> bool {
         let is_without_zones =
             |watched: &Watched| watched.kind == Kind::Domain && watched.missing != Missing::No && !watched.read;
         self.watches.iter().any(is_without_zones)
-            || self.watches.iter().all(|watched| watched.is_known() || !watched.is_required())
+            || self.watches.iter().all(|watched| watched.is_known() || !watched.is_awaited())
     }
 
     /// True if the kind was listed completely.

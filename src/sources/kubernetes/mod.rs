@@ -58,6 +58,7 @@ use tokio::{
 };
 
 pub use client::{ClientError, client_of, host_client};
+pub use host_status::member_objects;
 pub use report::{ClusterReport, HealthReport, KindReport, Report, WatchError};
 
 /// Which clusters and objects are observed, and how.
@@ -221,7 +222,7 @@ impl Kubernetes {
 
     /// Observes on tasks of the current runtime until the [`Handle`] or the receiver is dropped. The first batch is
     /// sent once the host and all members have answered, or after 5 s with what was read by then; if nothing was
-    /// adopted, not before Domains, KubeFedClusters and ServiceDNSRecords were read.
+    /// adopted, not before Domains, KubeFedClusters, ServiceDNSRecords, TrafficPolicies and Drains were read.
     pub fn spawn(self, batches: mpsc::Sender<Batch>) -> Handle {
         let Self { client, options, adopted, connect } = self;
         let (report, reports) = channel::channel(Arc::new(Report::default()));

@@ -46,7 +46,7 @@ pub struct KindReport {
     pub path: String,
     /// True once everything was listed.
     pub synced: bool,
-    /// True while the server does not have the kind in any version.
+    /// True while the server does not have the kind in any version, or forbids reading policies or drains.
     pub missing: bool,
     /// True if mcdns cannot do without it.
     pub needed: bool,
@@ -130,6 +130,8 @@ impl ClusterReport {
 #[derive(Debug, Default)]
 pub(super) struct Meter {
     report: Mutex<KindReport>,
+    /// The server's message, if the kind counts as missing because reading it is forbidden.
+    refusal: Mutex<Option<String>>,
 }
 
 impl Meter {
@@ -183,8 +185,20 @@ impl Meter {
         report.error = Some(WatchError { reason: fault.reason(), message: fault.message(), at, since });
     }
 
-    /// Records that the server does not have the kind; what was listed before stays. True if that is new.
-    pub(super) fn missing(&self) -> bool {
-        !std::mem::replace(&mut self.lock().missing, true)
+    /// Records that the server does not have the kind, or refuses it with this message; what was listed before stays.
+    /// True if that is new.
+    pub(super) fn missing(&self, refusal: Option<String>) -> bool {
+        let mut report = self.lock();
+        if refusal.is_some() {
+            report.error = None;
+        }
+        *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = refusal;
+        !std::mem::replace(&mut report.missing, true)
+    }
+
+    /// Returns the server's message while the kind counts as missing because reading it is forbidden.
+    pub(super) fn refusal(&self) -> Option<String> {
+        let report = self.lock();
+        self.refusal.lock().unwrap_or_else(PoisonError::into_inner).clone().filter(|_| report.missing)
     }
 }

@@ -20,6 +20,8 @@ pub(super) struct Resource {
     pub(super) fields: String,
     /// If true, only names and versions are requested, not the objects.
     pub(super) metadata_only: bool,
+    /// If true, a server that forbids reading it is treated like one that does not have it.
+    pub(super) may_be_forbidden: bool,
 }
 
 /// A row of the resource table and the request that watches it.
@@ -47,7 +49,8 @@ pub(super) fn of_host(system_namespace: &str, endpoint_groups: &[String], host_o
 pub(super) fn secrets(system_namespace: &str) -> Resource {
     let path = format!("/api/v1/namespaces/{system_namespace}/secrets");
     let fields = "type!=helm.sh/release.v1".to_owned();
-    Resource { name: "Secret".to_owned(), choices: vec![path], labels: String::new(), fields, metadata_only: true }
+    let (name, labels) = ("Secret".to_owned(), String::new());
+    Resource { name, choices: vec![path], labels, fields, metadata_only: true, may_be_forbidden: false }
 }
 
 /// The resources of a member.
@@ -60,13 +63,14 @@ pub(super) fn of_member(selector: &LabelSelector) -> Vec<Subscription> {
 }
 
 fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {
-    let kind = row.kind.as_str();
+    let kind = row.kind_name();
     Resource {
         name: row.family.map_or_else(|| kind.to_owned(), |family| format!("{kind}.{family}")),
         choices: row.paths(namespace).collect(),
         labels: String::new(),
         fields: String::new(),
         metadata_only: false,
+        may_be_forbidden: row.is_traffic(),
     }
 }
 

@@ -179,8 +179,15 @@ impl<S: Sink> Watch<S> {
                     if after < SHORT { BACKOFF.first } else { Duration::ZERO }
                 }
                 Err(fault) => {
-                    // Having to try an older version is not a failure.
-                    if fault != Fault::NotFound || place.proven {
+                    let is_forbidden = resource.may_be_forbidden && matches!(fault, Fault::Forbidden(_));
+                    let refusal = is_forbidden.then(|| fault.message());
+                    if is_forbidden {
+                        if meter.refusal().is_none() {
+                            tracing::info!(kind = resource.name, error = refusal, "an optional kind is not watched");
+                        }
+                        (place.version, place.proven) = (None, false);
+                    } else if fault != Fault::NotFound || place.proven {
+                        // Having to try an older version is not a failure.
                         meter.failed(&fault, now());
                         place.log(&fault, whose, &resource.name);
                     }
@@ -188,10 +195,11 @@ impl<S: Sink> Watch<S> {
                     if fault.is_definite() && fault != Fault::NotFound && !cluster.is_empty() {
                         place.settle();
                     }
-                    match place.after(&fault, resource.choices.len()) {
+                    let next = if is_forbidden { Next::Missing } else { place.after(&fault, resource.choices.len()) };
+                    match next {
                         Next::Retry(pause) => pause,
                         Next::Missing => {
-                            place.tell_settled |= meter.missing();
+                            place.tell_settled |= meter.missing(refusal);
                             place.settle();
                             sender.message(Message::Missing(sender.from())).await;
                             MISSING_PAUSE

@@ -1,12 +1,12 @@
 //! Errors about fields, worded for the person who wrote them.
 
-use mcdns_core::check::shorten;
+use mcdns_core::check::{Finding, FindingCode, shorten};
 use serde::Deserialize;
 use serde_path_to_error::{Path, Segment};
 
 /// A field that has the wrong type, is missing, or has an invalid value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct FieldError {
+pub(crate) struct FieldError {
     /// Path from the object (`spec.recordTTL`); empty for the object itself.
     pub(super) field: String,
     /// One sentence without a full stop.
@@ -75,6 +75,13 @@ impl FieldError {
             }
         }
         Self::about(field, shorten(text))
+    }
+}
+
+impl From<FieldError> for Finding {
+    fn from(FieldError { field, message, help }: FieldError) -> Self {
+        let field = Some(field).filter(|field| !field.is_empty());
+        Self { field, help, ..Self::new(FindingCode::WrongObject, message) }
     }
 }
 

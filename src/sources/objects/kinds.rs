@@ -2,21 +2,30 @@
 //!
 //! To read another kind, write a parser in an adapter module such as `kubefed.rs` and add a row to [`RESOURCES`].
 
+use std::sync::Arc;
+
 use mcdns_api::StandingKind;
-use mcdns_core::{check::suggestion, model::Kind};
+use mcdns_core::{
+    check::suggestion,
+    model::{ExtensionKind, Kind, ObjectKey, Scope},
+};
 
 use super::{
     builtin,
+    companion::{self, Companion},
     facts::{Input, Parsed},
     field::{FieldError, Node},
     kubefed,
     shapes::{self, Shape},
+    traffic,
     unknown::is_typo,
     wire,
 };
 
 const DNS: &str = "multiclusterdns.kubefed.io";
 const DNS_VERSIONS: &[&str] = &["multiclusterdns.kubefed.io/v1alpha1"];
+const TRAFFIC: &str = "mcdns.io";
+const TRAFFIC_VERSIONS: &[&str] = &[mcdns_api::traffic::API_VERSION];
 const CORE_VERSIONS: &[&str] = &["core.kubefed.io/v1beta1", "core.kubefed.io/v1alpha1"];
 const TYPES_VERSIONS: &[&str] = &["types.kubefed.io/v1beta1", "types.kubefed.io/v1alpha1"];
 const SLICE_VERSIONS: &[&str] = &["discovery.k8s.io/v1", "discovery.k8s.io/v1beta1"];
@@ -44,12 +53,14 @@ pub static RESOURCES: &[ResourceType] = &[
         role: Role::RequiredNames,
         written: Some(StandingKind::ServiceRecordStatus),
         install_help: INSTALL,
+        companion: Some(companion::SERVICE_POOLS),
         ..row(Kind::ServiceRecord, "servicednsrecords", DNS_VERSIONS, kubefed::service_record, shapes::SERVICE_RECORD)
     },
     ResourceType {
         role: Role::OptionalNames,
         written: Some(StandingKind::IngressRecordStatus),
         install_help: INSTALL,
+        companion: Some(companion::INGRESS_POOLS),
         ..row(Kind::IngressRecord, "ingressdnsrecords", DNS_VERSIONS, kubefed::ingress_record, shapes::INGRESS_RECORD)
     },
     ResourceType {
@@ -96,6 +107,15 @@ pub static RESOURCES: &[ResourceType] = &[
         )
     },
     ResourceType {
+        companion: Some(companion::POLICY_STATUS),
+        ..traffic_row(ExtensionKind::TrafficPolicy, "trafficpolicies", traffic::policy, shapes::TRAFFIC_POLICY)
+    },
+    ResourceType {
+        listing: Listing::SystemNamespace,
+        companion: Some(companion::DRAIN_STATUS),
+        ..traffic_row(ExtensionKind::Drain, "drains", traffic::drain, shapes::DRAIN)
+    },
+    ResourceType {
         location: Location::Member,
         role: Role::RequiredTargets,
         ..row(Kind::Service, "services", &["v1"], builtin::load_balanced, shapes::BALANCED)
@@ -111,10 +131,12 @@ pub static RESOURCES: &[ResourceType] = &[
     },
     ResourceType {
         location: Location::Member,
+        companion: Some(companion::INGRESS_BACKENDS),
         ..row(Kind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced, shapes::BALANCED)
     },
     ResourceType {
         location: Location::MemberClusterScoped,
+        companion: Some(companion::NODE_NETWORKS),
         ..row(Kind::Node, "nodes", &["v1"], builtin::node, shapes::NODE)
     },
 ];
@@ -122,7 +144,7 @@ pub static RESOURCES: &[ResourceType] = &[
 /// A row of [`RESOURCES`]: how to find and read the objects of one Kubernetes kind.
 #[derive(Debug)]
 pub struct ResourceType {
-    /// The kind in the model; [`Kind::as_str`] is its Kubernetes name.
+    /// The kind in the model; see [`ResourceType::kind_name`] for its Kubernetes name.
     pub kind: Kind,
     /// Supported values of `apiVersion`, preferred one first. Never empty.
     pub api_versions: &'static [&'static str],
@@ -130,6 +152,10 @@ pub struct ResourceType {
     parser: fn(&mut Input<'_>) -> Parsed,
     /// Keeps its keys apart from those of another row with the same kind.
     pub(crate) family: Option<&'static str>,
+    /// Set if its facts are envelopes.
+    pub(crate) extension: Option<ExtensionKind>,
+    /// A second fact that its objects give.
+    pub(crate) companion: Option<Companion>,
     pub(crate) location: Location,
     pub(crate) role: Role,
     watch: Watch,
@@ -164,6 +190,9 @@ pub(crate) enum Role {
     OptionalNames,
     RequiredTargets,
     OptionalTargets,
+    /// Keeps traffic away from targets, so no name is served before it is listed. An installation may lack the resource
+    /// or the right to read it.
+    Traffic,
 }
 
 /// When a host resource is watched.
@@ -196,6 +225,8 @@ const fn row(
         plural,
         parser,
         family: None,
+        extension: None,
+        companion: None,
         location: Location::Host,
         role: Role::OptionalTargets,
         watch: Watch::Always,
@@ -207,7 +238,45 @@ const fn row(
     }
 }
 
+/// Returns the row of a kind of the group `mcdns.io`.
+const fn traffic_row(
+    kind: ExtensionKind,
+    plural: &'static str,
+    parser: fn(&mut Input<'_>) -> Parsed,
+    shape: Shape,
+) -> ResourceType {
+    ResourceType {
+        extension: Some(kind),
+        role: Role::Traffic,
+        ..row(Kind::ForeignRrsets, plural, TRAFFIC_VERSIONS, parser, shape)
+    }
+}
+
 impl ResourceType {
+    /// The Kubernetes kind.
+    pub fn kind_name(&self) -> &'static str {
+        self.extension.map_or(self.kind.as_str(), ExtensionKind::as_str)
+    }
+
+    /// Whether it is a TrafficPolicy or a Drain, which an installation need not have the CRD or the rights for.
+    pub fn is_traffic(&self) -> bool {
+        self.role == Role::Traffic
+    }
+
+    /// Returns the key of one of its objects.
+    pub(crate) fn key(&self, scope: &Scope, namespace: Arc<str>, name: &str) -> ObjectKey {
+        let key = ObjectKey { scope: scope.clone(), kind: self.kind, namespace, name: name.into() };
+        match self.extension.map(ExtensionKind::family).or(self.family).filter(|_| !name.is_empty()) {
+            Some(family) => ObjectKey { name: ObjectKey::foreign("", name, family).name, ..key },
+            None => key,
+        }
+    }
+
+    /// Whether its objects give extensions of this kind.
+    pub(crate) fn gives(&self, kind: ExtensionKind) -> bool {
+        self.extension == Some(kind) || self.companion.as_ref().is_some_and(|companion| companion.kind == kind)
+    }
+
     /// Returns the path at which one-off commands list the preferred version in the host; `None` if they do not.
     pub fn listing_path(&self, system_namespace: &str) -> Option<String> {
         let namespace = match self.listing {
@@ -285,7 +354,7 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     // Kubernetes accepts `/v1` for the core group.
     let api_version = if api_version == "/v1" { "v1" } else { api_version };
     let group = group_of(api_version);
-    let rows = || RESOURCES.iter().filter(|row| row.kind.as_str() == kind);
+    let rows = || RESOURCES.iter().filter(|row| row.kind_name() == kind);
     if let Some(row) = rows().find(|row| row.api_versions.contains(&api_version)) {
         return Recognised::Known(row);
     }
@@ -299,13 +368,13 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
         let supported: Vec<&str> = rows().flat_map(|row| row.api_versions).copied().collect();
         return Recognised::OtherVersion(row, supported.join(", "));
     }
-    if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind.as_str()) && is_near(row)) {
-        return Recognised::Misspelt(format!("did you mean `{}`?", row.kind.as_str()));
+    if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind_name()) && is_near(row)) {
+        return Recognised::Misspelt(format!("did you mean `{}`?", row.kind_name()));
     }
-    if group != DNS {
+    if ![DNS, TRAFFIC].contains(&group) {
         return Recognised::Unknown;
     }
-    let kinds = RESOURCES.iter().filter(|row| row.is_in_group(DNS)).map(|row| row.kind.as_str());
+    let kinds = RESOURCES.iter().filter(|row| row.is_in_group(group)).map(ResourceType::kind_name);
     Recognised::Misspelt(suggestion(kind, kinds, "kinds"))
 }
 
@@ -318,7 +387,7 @@ mod tests {
         for row in RESOURCES {
             assert!(!row.api_versions.is_empty());
             for version in row.api_versions {
-                let found = recognise(version, row.kind.as_str());
+                let found = recognise(version, row.kind_name());
                 assert!(matches!(found, Recognised::Known(found) if std::ptr::eq(found, row)), "{row:?}");
             }
         }
@@ -335,6 +404,8 @@ mod tests {
             "/apis/multiclusterdns.kubefed.io/v1alpha1/dnsendpoints",
             "/apis/types.kubefed.io/v1beta1/federatedservices",
             "/apis/types.kubefed.io/v1beta1/federatedingresses",
+            "/apis/mcdns.io/v1alpha1/trafficpolicies",
+            "/apis/mcdns.io/v1alpha1/namespaces/fed/drains",
         ];
         assert_eq!(paths, expected);
     }
@@ -356,6 +427,9 @@ mod tests {
         for (api_version, kind, meant) in [
             ("externaldns.k8s.io/v1alpha1", "DnsEndpoints", "did you mean `DNSEndpoint`?"),
             ("core.kubefed.io/v1beta1", "KubefedCluster", "did you mean `KubeFedCluster`?"),
+            ("mcdns.io/v1alpha1", "TraficPolicy", "did you mean `TrafficPolicy`?"),
+            ("mcdns.io/v1alpha1", "HealthCheck", "known kinds: TrafficPolicy, Drain"),
+            (ours, "TrafficPolicy", "write mcdns.io/v1alpha1"),
             ("v1", "service", "did you mean `Service`?"),
             ("core/v1", "Service", "write v1"),
             ("core.kubefed.io/v1beta1", "Domain", &format!("write {ours}")),
@@ -365,6 +439,7 @@ mod tests {
         }
         for (group, kind) in [
             ("example.com/v1", "Domain"),
+            ("gateway.kgateway.dev/v1alpha1", "TrafficPolicy"),
             ("serving.knative.dev/v1", "Service"),
             ("externaldns.nginx.org/v1", "DNSEndpoint"),
             ("types.kubefed.io/v1beta1", "FederatedSecret"),

@@ -130,7 +130,7 @@ pub(super) fn placement(input: &mut Input<'_>) -> Parsed {
     let named = |names: Vec<wire::ClusterReference<'_>>| names.iter().map(|item| item.name.as_str().into()).collect();
     let listed = |names: Vec<wire::Text<'_>>| names.iter().map(|name| name.as_str().into()).collect();
     let clusters: Option<Vec<Arc<str>>> = placement.clusters.map(named).or_else(|| placement.cluster_names.map(listed));
-    let selector = placement.cluster_selector.map(selector).transpose()?;
+    let selector = placement.cluster_selector.map(|one| selector("spec.placement.clusterSelector", one)).transpose()?;
     Ok(Some(Fact::Placement(PlacementFact { clusters, selector })))
 }
 
@@ -172,13 +172,14 @@ pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
     Ok(Some(Fact::ForeignRrsets(pack_endpoints(entries))))
 }
 
-fn selector(selector: wire::Selector<'_>) -> Result<LabelSelector, FieldError> {
+/// Converts the label selector at `path`.
+pub(super) fn selector(path: &str, selector: wire::Selector<'_>) -> Result<LabelSelector, FieldError> {
     let mut requirements: Vec<LabelRequirement> = to_map(&selector.match_labels.unwrap_or_default())
         .into_iter()
         .map(|(key, value)| LabelRequirement { key, operator: LabelOperator::In, values: vec![value] })
         .collect();
     for (index, requirement) in selector.match_expressions.unwrap_or_default().into_iter().enumerate() {
-        let field = |name: &str| format!("spec.placement.clusterSelector.matchExpressions[{index}].{name}");
+        let field = |name: &str| format!("{path}.matchExpressions[{index}].{name}");
         let operator = match requirement.operator.as_str() {
             "In" => LabelOperator::In,
             "NotIn" => LabelOperator::NotIn,

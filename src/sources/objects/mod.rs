@@ -9,10 +9,11 @@
 //! A text that is not valid YAML or JSON is refused as a whole ([`SyntaxError`]): nobody knows what its objects would
 //! have been. Every other error concerns a single object, which is left out with a [`Finding`] that names file, line,
 //! object, field and what would be right; its key is reported, so that a caller can keep the last good state. Unknown
-//! fields are reported as warnings.
+//! fields are reported as warnings, except in a TrafficPolicy or a Drain, which they make invalid.
 
 mod advice;
 mod builtin;
+mod companion;
 mod facts;
 mod field;
 mod json;
@@ -22,6 +23,7 @@ mod names;
 mod one;
 mod reader;
 mod shapes;
+mod traffic;
 mod unknown;
 mod wire;
 mod yaml;
@@ -29,9 +31,12 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use companion::is_companion;
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
-pub(crate) use one::{Namespaces, One, read_one};
+pub use one::read_listed;
+pub(crate) use one::{Namespaces, One, read_one, reported_pools};
+pub use traffic::{drain_status, validate_drain};
 pub(crate) use unknown::is_typo;
 
 use std::{
@@ -213,6 +218,9 @@ fn newlines(text: &[u8]) -> usize {
 
 /// The finding about `loser`, which has the same key as `winner` but comes after it.
 pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Diagnostic> {
+    if is_companion(key) {
+        return None;
+    }
     let (loser, winner) = (loser.origin.as_ref()?, winner.origin.as_ref()?);
     let message = format!("is also in {}:{}, which takes precedence", winner.file, winner.line);
     let finding = Finding::new(FindingCode::DuplicateObject, message);

@@ -15,8 +15,13 @@ pub(super) fn check_key(key: &ObjectKey, name: &str) -> Result<(), FieldError> {
     if key.kind == Kind::Service {
         check("metadata.name", name, "the name of a Service", false)
     } else {
-        check("metadata.name", name, "the name of an object", true)
+        check_name("metadata.name", name, "the name of an object")
     }
+}
+
+/// Checks the name of an object. `what` says whose name it is.
+pub(super) fn check_name(field: &str, name: &str, what: &str) -> Result<(), FieldError> {
+    check(field, name, what, true)
 }
 
 pub(super) fn check_namespace(field: &str, namespace: &str) -> Result<(), FieldError> {

@@ -5,16 +5,21 @@
 use std::{collections::HashSet, sync::Arc};
 
 use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
-    model::{Object, ObjectKey, Scope},
+    check::{Diagnostic, Finding, Severity},
+    model::{Extension, Object, ObjectKey, Observation, Scope},
+    traffic::ReportedPool,
 };
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{
-    ResourceType, facts,
+    ResourceType,
+    companion::Reading,
+    facts,
     field::{FieldError, Node},
-    is_leaving, part, wire,
+    is_leaving, part,
+    traffic::status,
+    wire,
 };
 
 /// Namespaces are few and repeated in every object, so they are shared.
@@ -28,6 +33,12 @@ pub(crate) struct One {
     /// The trimmed object; `None` if it does not take effect because it is being deleted, has no useful content, or is
     /// invalid.
     pub(crate) object: Option<Arc<Object>>,
+    /// Its companion, whether or not the object is valid.
+    pub(crate) companion: Option<Arc<Object>>,
+    /// True if the content of its companion is unknown, because that part is invalid.
+    pub(crate) has_wrong_companion: bool,
+    /// `metadata.uid`.
+    pub(crate) uid: Option<Arc<str>>,
     /// `metadata.resourceVersion`; empty if there is none.
     pub(crate) resource_version: String,
     /// True if its shape is invalid, so that its content is unknown.
@@ -48,6 +59,7 @@ pub(crate) fn read_one(
     text: &str,
     resource: &ResourceType,
     scope: &Scope,
+    host_only: bool,
     namespaces: &mut Namespaces,
 ) -> Result<One, String> {
     let parts: Parts<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
@@ -62,32 +74,46 @@ pub(crate) fn read_one(
         namespaces.insert(Arc::clone(&shared));
         shared
     });
-    let key = ObjectKey { scope: scope.clone(), kind: resource.kind, namespace, name: name.into() };
-    let (mut findings, mut minor, mut wrong) = (Vec::new(), Vec::new(), false);
-    let object = if is_leaving(resource, &meta) {
-        None
-    } else {
+    let key = resource.key(scope, namespace, name);
+    let uid: Option<Arc<str>> = meta.uid.as_ref().map(|uid| uid.as_str().into());
+    let (mut findings, mut minor, mut wrong, mut has_wrong_companion) = (Vec::new(), Vec::new(), false, false);
+    let (mut object, mut companion) = (None, None);
+    if !is_leaving(resource, &meta) {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-        let fact = resource.parse(&key.name, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
-            findings.push(finding(&key, error));
+        let fact = resource.parse(name, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
+            findings.push(Finding::from(error).about(&key));
             wrong = true;
             None
         });
-        fact.map(|fact| {
-            let uid = meta.uid.as_ref().map(|uid| uid.as_str().into());
-            Arc::new(Object { fact, created, object_generation: meta.generation, uid, origin: None })
-        })
-    };
-    findings.extend(minor.into_iter().map(|error| Finding { severity: Severity::Warning, ..finding(&key, error) }));
+        let object_generation = meta.generation;
+        object = fact.map(|fact| Arc::new(Object { fact, created, object_generation, uid: uid.clone(), origin: None }));
+        let wanted = resource.companion.as_ref().filter(|one| host_only || one.reading != Reading::IfHostOnly);
+        let extension = wanted.map_or(Ok(None), |wanted| (wanted.parser)(Node(text))).unwrap_or_else(|error| {
+            minor.push(error);
+            has_wrong_companion = true;
+            None
+        });
+        companion = extension.map(|one| Arc::new(Object { uid: uid.clone(), ..Object::new(one.to_fact()) }));
+    }
+    let warning = |error: FieldError| Finding { severity: Severity::Warning, ..Finding::from(error).about(&key) };
+    findings.extend(minor.into_iter().map(warning));
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
-    Ok(One { key, object, resource_version, wrong, findings })
+    Ok(One { key, object, companion, has_wrong_companion, uid, resource_version, wrong, findings })
 }
 
-fn finding(key: &ObjectKey, error: FieldError) -> Finding {
-    let mut finding = Finding::new(FindingCode::WrongObject, error.message).about(key);
-    finding.field = Some(error.field).filter(|field| !field.is_empty());
-    finding.help = error.help;
-    finding
+/// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.
+pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
+    let One { key, object, companion, findings, .. } =
+        read_one(text, resource, &Scope::Host, false, &mut Namespaces::new())?;
+    let diagnostics = findings.into_iter().map(|finding| finding.with_subject(&key)).collect();
+    let companion = resource.companion.as_ref().map(|one| Observation { key: one.key(&key), object: companion });
+    let observations = std::iter::once(Observation { key, object }).chain(companion);
+    Ok((observations.filter(|one| one.object.is_some()).collect(), diagnostics))
+}
+
+/// Returns `status.pools` of a record; nothing if it is invalid.
+pub(crate) fn reported_pools(text: &str) -> Vec<ReportedPool> {
+    if let Ok(Some(Extension::Pools(pools))) = status::pools(Node(text)) { pools } else { Vec::new() }
 }
 
 #[cfg(test)]
@@ -97,7 +123,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str, kind: Kind) -> Result<One, String> {
-        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), &mut Namespaces::new())
+        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, &mut Namespaces::new())
     }
 
     #[test]
@@ -125,7 +151,9 @@ mod tests {
     fn a_placement_counts_until_it_is_really_gone() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"},"spec":{"placement":{}}}"#;
         let read = |kind| {
-            read_one(text, ResourceType::of(kind), &Scope::Host, &mut Namespaces::new()).expect("an object").object
+            read_one(text, ResourceType::of(kind), &Scope::Host, false, &mut Namespaces::new())
+                .expect("an object")
+                .object
         };
         assert!(read(Kind::ServicePlacement).is_some() && read(Kind::IngressPlacement).is_some());
         assert!(read(Kind::ServiceRecord).is_none());

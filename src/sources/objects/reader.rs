@@ -9,7 +9,9 @@ use mcdns_core::{
 use serde_json::value::RawValue;
 
 use super::{
-    Content, Context, FileContent, Location, ResourceType, duplicate, facts,
+    Content, Context, FileContent, Location, ResourceType,
+    companion::Reading,
+    duplicate, facts,
     field::{FieldError, Node},
     is_leaving, json,
     kinds::{Recognised, recognise},
@@ -178,7 +180,7 @@ impl Reader<'_> {
     }
 
     fn supported(&mut self, known: &ResourceType, metadata: Option<Node<'_>>, body: Node<'_>, line: u32) {
-        let kind = known.kind.as_str();
+        let kind = known.kind_name();
         let meta: wire::Meta<'_> = match metadata.map(|node| node.read("metadata")).transpose() {
             Ok(meta) => meta.unwrap_or_default(),
             Err(error) => return self.wrong(kind, line, error),
@@ -196,9 +198,13 @@ impl Reader<'_> {
         if !self.belongs(known) {
             return self.misplaced(known, key, line);
         }
-        let unknown = unknown_fields(known.shape, body, "");
-        let has_unknown = !unknown.is_empty();
+        let mut unknown = unknown_fields(known.shape, body, "").into_iter();
+        let has_unknown = unknown.len() > 0;
+        // Without its misspelt field, a policy could send traffic to a standby, and a Drain could move every record.
+        let misspelt = known.is_traffic().then(|| unknown.next()).flatten();
+        let misspelt = misspelt.map(|error| FieldError { message: "is not a known field".to_owned(), ..error });
         minor.extend(unknown);
+        let companion = known.companion.as_ref().filter(|companion| companion.reading == Reading::Everywhere);
         let name = meta.name.as_ref().map_or("", wire::Text::as_str);
         if name.is_empty() {
             self.wrong(kind, line, FieldError::missing("metadata.name"));
@@ -208,10 +214,11 @@ impl Reader<'_> {
             self.content.has_nameless = true;
         } else {
             let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-            match known.parse(&key.name, &meta, body, &mut minor) {
+            match misspelt.map_or_else(|| known.parse(&key.name, &meta, body, &mut minor), Err) {
                 Err(error) => {
                     self.diagnostics.push(self.finding(line, error).with_subject(&key));
                     self.content.wrong.insert(key.clone());
+                    self.content.wrong.extend(companion.map(|companion| companion.key(&key)));
                 }
                 Ok(None) => {}
                 Ok(Some(fact)) => {
@@ -225,6 +232,13 @@ impl Reader<'_> {
                         uid: meta.uid.as_ref().map(|uid| uid.as_str().into()),
                         origin: Some(Origin { file: self.context.file.clone(), line }),
                     };
+                    // Files need not have a valid spec for an Ingress or a Node.
+                    if let Some(companion) = companion
+                        && let Ok(Some(extension)) = (companion.parser)(body)
+                    {
+                        let second = Object { origin: object.origin.clone(), ..Object::new(extension.to_fact()) };
+                        self.content.objects.push((companion.key(&key), Arc::new(second)));
+                    }
                     self.content.objects.push((key.clone(), Arc::new(object)));
                 }
             }
@@ -297,7 +311,6 @@ impl Reader<'_> {
     }
 
     fn key(&mut self, known: &ResourceType, meta: &wire::Meta<'_>) -> ObjectKey {
-        let kind = known.kind;
         let name = meta.name.as_ref().map_or("", wire::Text::as_str);
         let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);
         let namespace = match (known.location, namespace) {
@@ -307,11 +320,7 @@ impl Reader<'_> {
         };
         let shared = self.namespaces.get(namespace).cloned().unwrap_or_else(|| Arc::from(namespace));
         self.namespaces.insert(shared.clone());
-        let namespace = shared;
-        if let Some(family) = known.family.filter(|_| !name.is_empty()) {
-            return ObjectKey { scope: self.context.scope.clone(), ..ObjectKey::foreign(&namespace, name, family) };
-        }
-        ObjectKey { scope: self.context.scope.clone(), kind, namespace, name: name.into() }
+        known.key(self.context.scope, shared, name)
     }
 
     /// Notes what is so wrong that it has no key.
@@ -322,10 +331,7 @@ impl Reader<'_> {
     }
 
     fn finding(&self, line: u32, error: FieldError) -> Finding {
-        let mut finding = Finding::new(FindingCode::WrongObject, error.message).at(self.context.file, line, 0);
-        finding.field = Some(error.field).filter(|field| !field.is_empty());
-        finding.help = error.help;
-        finding
+        Finding::from(error).at(self.context.file, line, 0)
     }
 }
 

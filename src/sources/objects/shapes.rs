@@ -114,6 +114,41 @@ const SELECTOR: Shape =
 pub(super) const SERVICE_STATUS: Shape =
     object![("clusterStatus", Only(&[("clusterName", Any), ("status", BALANCED_STATUS)]))];
 
+pub(super) const TRAFFIC_POLICY: Shape = object![("spec", TRAFFIC_POLICY_SPEC), ("status", Any)];
+const TRAFFIC_POLICY_SPEC: Shape = Only(&[
+    ("targetRefs", Only(&[("kind", Any), ("name", Any)])),
+    ("healthCheck", HEALTH_CHECK),
+    ("failover", Only(&[("tiers", TIER), ("minHealthyPercent", Any), ("failbackDelay", Any)])),
+    ("proximity", Only(&[])),
+    ("weights", Only(&[("from", Any), ("clusters", Any)])),
+    ("affinity", Any),
+    ("maxAddresses", Any),
+    ("externalTargets", EXTERNAL_TARGET),
+]);
+const HEALTH_CHECK: Shape = Only(&[
+    ("protocol", Any),
+    ("port", Any),
+    ("path", Any),
+    ("host", Any),
+    ("expectedStatuses", Any),
+    ("service", Any),
+    ("tls", Any),
+    ("ca", Any),
+    ("insecureSkipVerify", Any),
+    ("interval", Any),
+    ("timeout", Any),
+    ("failureThreshold", Any),
+    ("successThreshold", Any),
+    ("maxStale", Any),
+]);
+const TIER: Shape = Only(&[("clusters", Any), ("regions", Any), ("clusterSelector", SELECTOR)]);
+const EXTERNAL_TARGET: Shape =
+    Only(&[("name", Any), ("addresses", Any), ("region", Any), ("availabilityZone", Any), ("weight", Any)]);
+
+pub(super) const DRAIN: Shape = object![("spec", DRAIN_SPEC), ("status", Any)];
+const DRAIN_SPEC: Shape =
+    Only(&[("cluster", Any), ("to", Any), ("namespaces", Any), ("records", Any), ("over", Any), ("ttl", Any)]);
+
 /// A Service or an Ingress.
 pub(super) const BALANCED: Shape = object![("spec", Any), ("status", BALANCED_STATUS)];
 const BALANCED_STATUS: Shape =
@@ -141,7 +176,7 @@ mod tests {
     fn assert_covers(shape: Shape, schema: &Value, path: &str) {
         let schema = schema.get("items").unwrap_or(schema);
         let Only(_) = shape else { return };
-        for (name, inner) in schema["properties"].as_object().expect("fields") {
+        for (name, inner) in schema["properties"].as_object().into_iter().flatten() {
             let path = format!("{path}.{name}");
             assert_covers(shape.field(name).unwrap_or_else(|| panic!("{path} is not listed")), inner, &path);
         }
@@ -151,7 +186,7 @@ mod tests {
     fn every_field_of_the_crds_is_known() {
         for definition in mcdns_api::crd::crds() {
             let kind = definition["spec"]["names"]["kind"].as_str().expect("a kind");
-            let resource = RESOURCES.iter().find(|resource| resource.kind.as_str() == kind).expect("a resource");
+            let resource = RESOURCES.iter().find(|resource| resource.kind_name() == kind).expect("a resource");
             assert_covers(resource.shape, &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"], kind);
         }
     }

@@ -14,7 +14,7 @@ pub(super) fn host(text: &str) -> Content {
     context_read(text, Format::Yaml, &Scope::Host).expect("good syntax")
 }
 
-fn member(text: &str) -> Content {
+pub(super) fn member(text: &str) -> Content {
     context_read(text, Format::Yaml, &member_scope("c1")).expect("good syntax")
 }
 

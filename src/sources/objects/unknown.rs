@@ -58,6 +58,8 @@ impl Walk<'_> {
             Some(format!("did you mean `{name}`?"))
         } else if is_closed && self.parent.field(key).is_some() {
             Some("move it up one level".to_owned())
+        } else if is_closed && self.shape.fields().is_empty() {
+            Some("remove it".to_owned())
         } else {
             is_closed.then(|| suggestion(&shorten(key), names().filter(|name| !Shape::is_common(name)), "fields"))
         }

@@ -81,7 +81,10 @@ impl Desk {
         let mut recalled = BTreeSet::new();
         for (name, key, object) in std::mem::take(&mut self.held) {
             let Some(member) = self.members.get(&name).filter(|member| !member.known_before) else { continue };
-            let watched = member.cluster.watches.iter().find(|watched| watched.kind == key.kind);
+            let watched = member.cluster.watches.iter().find(|watched| match key.extension_kind() {
+                Some(kind) => watched.row.gives(kind),
+                None => watched.kind == key.kind,
+            });
             if watched.is_some_and(|watched| lock(&watched.known).recall(&key, &object)) {
                 self.pending.observations.insert(key, Some(object));
                 recalled.insert(name);
@@ -105,9 +108,7 @@ impl Desk {
                 // Members whose KubeFedCluster disappeared while mcdns was not running, and those that left before.
                 self.pending.word.left.extend(self.left.keys().cloned());
             }
-            if self.answerable.is_none() && self.host.can_answer() {
-                self.answerable = Some(Instant::now());
-            }
+            self.review_host(None);
             return;
         }
         let Some((name, member)) = self.member(from) else { return };
@@ -123,10 +124,19 @@ impl Desk {
         }
     }
 
+    /// Notes when enough is known of the host. `missing` is a watch that has just found its kind missing.
+    fn review_host(&mut self, missing: Option<usize>) {
+        self.has_progress |= self.host.accept_absences(missing);
+        if self.answerable.is_none() && self.host.can_answer() {
+            self.answerable = Some(Instant::now());
+        }
+    }
+
     /// A kind is missing. Where that is certain, a member does without slices, and what a state directory has of KubeFed's
     /// kinds is gone: KubeFed was uninstalled meanwhile.
     pub(super) fn missing(&mut self, from: &From) {
         if from.member.is_none() {
+            self.review_host(Some(from.index));
             let gone = self.host.confirm_missing(from.index).map(|watched| lock(&watched.known).drain());
             self.pending.observations.extend(gone.into_iter().flatten().map(|(key, _)| (key, None)));
         } else if let Some((_, member)) = self.member(from)

@@ -131,6 +131,12 @@ fn of_cluster(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterRepor
 /// The finding about a watch of the host that needs human attention.
 fn about_host(watched: &Watched, report: &KindReport) -> Option<Diagnostic> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
+    if let Some(refusal) = watched.meter.refusal() {
+        // An installation that never had the right has nothing to be told.
+        let finding = Finding::new(FindingCode::Unreadable, format!("{refusal}; the last known state stays"));
+        let was_readable = report.synced || report.objects > 0;
+        return was_readable.then(|| Finding { severity: Severity::Warning, ..finding }.with_subject(object));
+    }
     if report.missing {
         let help = watched.wanted?;
         let message = "the API server does not have this kind, so none of its objects are known";

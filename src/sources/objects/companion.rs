@@ -1,0 +1,152 @@
+//! Companions: second facts that are read from the same Kubernetes object as the first.
+//!
+//! A companion has a key of its own, so it changes without its object's fact and the other way round. It exists only
+//! while it has content, and it goes with its object.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use ipnet::IpNet;
+use mcdns_core::model::{Extension, ExtensionKind, ObjectKey};
+use serde::Deserialize;
+
+use super::{
+    field::{FieldError, Node},
+    traffic::status,
+};
+
+/// A companion parser's result; `None` if there is nothing to report.
+pub(crate) type ParsedCompanion = Result<Option<Extension>, FieldError>;
+
+/// How to read the companion of one kind of object.
+#[derive(Debug)]
+pub(crate) struct Companion {
+    pub(crate) kind: ExtensionKind,
+    pub(super) reading: Reading,
+    pub(super) parser: fn(Node<'_>) -> ParsedCompanion,
+}
+
+/// Where a companion is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reading {
+    /// From files and API servers.
+    Everywhere,
+    /// It is a status that the leader writes; a copy in a file is out of date.
+    FromApiServer,
+    /// From the API server, by a server that reads no member.
+    IfHostOnly,
+}
+
+pub(super) const POLICY_STATUS: Companion =
+    Companion { kind: ExtensionKind::PolicyStatus, reading: Reading::FromApiServer, parser: status::policy };
+pub(super) const DRAIN_STATUS: Companion =
+    Companion { kind: ExtensionKind::DrainStatus, reading: Reading::FromApiServer, parser: status::drain };
+pub(super) const SERVICE_POOLS: Companion =
+    Companion { kind: ExtensionKind::ServicePools, reading: Reading::IfHostOnly, parser: status::pools };
+pub(super) const INGRESS_POOLS: Companion = Companion { kind: ExtensionKind::IngressPools, ..SERVICE_POOLS };
+pub(super) const INGRESS_BACKENDS: Companion =
+    Companion { kind: ExtensionKind::IngressBackends, reading: Reading::Everywhere, parser: ingress_backends };
+pub(super) const NODE_NETWORKS: Companion =
+    Companion { kind: ExtensionKind::NodeNetworks, reading: Reading::Everywhere, parser: node_networks };
+
+impl Companion {
+    /// Returns the key of the companion of an object.
+    pub(crate) fn key(&self, object: &ObjectKey) -> ObjectKey {
+        self.kind.key(object.scope.clone(), &object.namespace, object.plain_name().0)
+    }
+}
+
+/// Whether a key is that of a companion, and not of an object that a person has written.
+pub(crate) fn is_companion(key: &ObjectKey) -> bool {
+    key.extension_kind().is_some_and(|kind| !matches!(kind, ExtensionKind::TrafficPolicy | ExtensionKind::Drain))
+}
+
+/// Parses the Services behind each host of an Ingress, in any API version.
+fn ingress_backends(body: Node<'_>) -> ParsedCompanion {
+    #[derive(Deserialize)]
+    struct Ingress {
+        spec: Option<Spec>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        #[serde(alias = "backend")]
+        default_backend: Option<Backend>,
+        rules: Option<Vec<Rule>>,
+    }
+    #[derive(Deserialize)]
+    struct Rule {
+        host: Option<String>,
+        http: Option<Http>,
+    }
+    #[derive(Deserialize)]
+    struct Http {
+        paths: Option<Vec<Path>>,
+    }
+    #[derive(Deserialize)]
+    struct Path {
+        backend: Option<Backend>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Backend {
+        service: Option<Service>,
+        service_name: Option<Arc<str>>,
+    }
+    #[derive(Deserialize)]
+    struct Service {
+        name: Option<Arc<str>>,
+    }
+    let Some(spec) = body.read::<Ingress>("")?.spec else { return Ok(None) };
+    let mut hosts: BTreeMap<String, Vec<Arc<str>>> = BTreeMap::new();
+    let mut add = |host: &str, backend: Option<Backend>| {
+        if let Some(name) = backend.and_then(|one| one.service.and_then(|service| service.name).or(one.service_name)) {
+            let services = hosts.entry(host.trim_end_matches('.').to_ascii_lowercase()).or_default();
+            if let Err(position) = services.binary_search(&name) {
+                services.insert(position, name);
+            }
+        }
+    };
+    add("", spec.default_backend);
+    for rule in spec.rules.unwrap_or_default() {
+        for path in rule.http.and_then(|http| http.paths).unwrap_or_default() {
+            add(rule.host.as_deref().unwrap_or_default(), path.backend);
+        }
+    }
+    Ok((!hosts.is_empty()).then_some(Extension::IngressBackends(hosts)))
+}
+
+/// Parses the addresses and pod networks of a Node.
+fn node_networks(body: Node<'_>) -> ParsedCompanion {
+    #[derive(Deserialize)]
+    struct Object {
+        spec: Option<Spec>,
+        status: Option<Status>,
+    }
+    #[derive(Default, Deserialize)]
+    struct Spec {
+        #[serde(rename = "podCIDR")]
+        pod_cidr: Option<String>,
+        #[serde(rename = "podCIDRs")]
+        pod_cidrs: Option<Vec<String>>,
+    }
+    #[derive(Deserialize)]
+    struct Status {
+        addresses: Option<Vec<Address>>,
+    }
+    #[derive(Deserialize)]
+    struct Address {
+        #[serde(rename = "type")]
+        kind: String,
+        address: String,
+    }
+    let Object { spec, status } = body.read("")?;
+    let Spec { pod_cidr, pod_cidrs } = spec.unwrap_or_default();
+    let pods = pod_cidr.iter().chain(pod_cidrs.iter().flatten()).filter_map(|cidr| cidr.parse::<IpNet>().ok());
+    let addresses = status.and_then(|status| status.addresses).unwrap_or_default();
+    let addresses = addresses.iter().filter(|one| matches!(&*one.kind, "InternalIP" | "ExternalIP"));
+    let addresses = addresses.filter_map(|one| one.address.parse::<IpAddr>().ok()).map(|one| one.to_canonical().into());
+    let mut networks: Vec<IpNet> = pods.map(|network| network.trunc()).chain(addresses).collect();
+    networks.sort_unstable();
+    networks.dedup();
+    Ok((!networks.is_empty()).then_some(Extension::NodeNetworks(networks)))
+}

@@ -1,0 +1,48 @@
+//! Validates the spec of a Drain.
+
+use std::{sync::Arc, time::Duration};
+
+use mcdns_api::traffic::DrainSpec;
+use mcdns_core::{check::Finding, dns::Ttl, model::Extension, traffic::Drain};
+
+use super::{duration, each, number, policy::pool_name, read_spec};
+use crate::objects::{
+    facts::{Input, Parsed},
+    field::FieldError,
+    names::{check_name, check_namespace},
+};
+
+const MAX_OVER: Duration = Duration::from_hours(30 * 24);
+const MAX_TTL: Ttl = 86_400;
+
+/// Parses a Drain.
+pub(in crate::objects) fn drain(input: &mut Input<'_>) -> Parsed {
+    Ok(Some(Extension::Drain(Arc::new(convert(&read_spec(input)?)?)).to_fact()))
+}
+
+/// Validates the spec of a Drain and fills in its defaults, as for an object that is read.
+pub fn validate_drain(spec: &DrainSpec) -> Result<Drain, Box<Finding>> {
+    convert(spec).map_err(|error| Box::new(error.into()))
+}
+
+fn convert(spec: &DrainSpec) -> Result<Drain, FieldError> {
+    let cluster = pool_name("spec.cluster", &spec.cluster)?;
+    let to = spec.to.as_deref().filter(|to| !to.is_empty()).map(|to| pool_name("spec.to", to)).transpose()?;
+    if to.as_ref() == Some(&cluster) {
+        let error = FieldError::about("spec.to", format!("{cluster} is the cluster that is drained"));
+        return Err(error.help("name another cluster, or remove it"));
+    }
+    let namespaces = each("spec.namespaces", &spec.namespaces, |field, namespace| {
+        check_namespace(field, namespace).map(|()| namespace.as_str().into())
+    })?;
+    let records = each("spec.records", &spec.records, |field, record| {
+        let name = match record.split_once('/') {
+            Some((namespace, name)) => check_namespace(field, namespace).map(|()| name)?,
+            None => record,
+        };
+        check_name(field, name, "the name of a record").map(|()| record.as_str().into())
+    })?;
+    let over = duration("spec.over", spec.over.as_deref(), Duration::ZERO..=MAX_OVER)?.unwrap_or(Drain::DEFAULT_OVER);
+    let ttl = spec.ttl.map_or(Ok(Drain::DEFAULT_TTL), |ttl| number("spec.ttl", ttl, 1..=MAX_TTL))?;
+    Ok(Drain { cluster, to, namespaces, records, over, ttl })
+}

@@ -1,0 +1,111 @@
+//! Parsers for TrafficPolicy and Drain. They validate everything that does not depend on other objects.
+
+mod check;
+mod drain;
+mod policy;
+pub(super) mod status;
+
+use std::{fmt::Display, ops::RangeInclusive, time::Duration};
+
+use mcdns_config::parse;
+use mcdns_core::check::{shorten, suggestion};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+pub(super) use self::{drain::drain, policy::policy};
+pub use self::{drain::validate_drain, status::drain_status};
+use super::{
+    facts::Input,
+    field::{FieldError, Node},
+    wire,
+};
+
+/// Most entries in a list of a spec.
+const MAX_ENTRIES: usize = 1_000;
+
+/// Reads `spec` as an API server would have stored it.
+fn read_spec<Spec: DeserializeOwned>(input: &Input<'_>) -> Result<Spec, FieldError> {
+    let object: wire::WithSpec<Value> = input.body.read("")?;
+    let mut spec = object.spec.ok_or_else(|| FieldError::missing("spec"))?;
+    if !spec.is_object() {
+        return Err(FieldError::about("spec", "must be a map of fields"));
+    }
+    normalize(&mut spec);
+    Node(&spec.to_string()).read("spec")
+}
+
+/// Removes fields that are `null`, and turns `60.0` into `60`.
+fn normalize(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, value| !value.is_null());
+            fields.values_mut().for_each(normalize);
+        }
+        Value::Array(items) => items.iter_mut().for_each(normalize),
+        Value::Number(number) if number.is_f64() => {
+            if let Some(whole) = number.as_f64().and_then(|number| number.to_string().parse::<i64>().ok()) {
+                *value = whole.into();
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Returns the meaning of one of a fixed set of words.
+fn one_of<T: Copy>(field: &str, text: &str, known: &[(&str, T)]) -> Result<T, FieldError> {
+    known.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning).ok_or_else(|| {
+        let help = suggestion(&shorten(text), known.iter().map(|(word, _)| *word), "values");
+        FieldError::about(field, format!("`{}` is not a known value", shorten(text))).help(help)
+    })
+}
+
+fn number<T>(field: &str, value: i64, range: RangeInclusive<T>) -> Result<T, FieldError>
+where
+    T: TryFrom<i64> + PartialOrd + Display,
+{
+    T::try_from(value).ok().filter(|value| range.contains(value)).ok_or_else(|| {
+        let help = format!("write a number from {} to {}", range.start(), range.end());
+        FieldError::about(field, format!("{value} is out of range")).help(help)
+    })
+}
+
+fn duration(field: &str, text: Option<&str>, range: RangeInclusive<Duration>) -> Result<Option<Duration>, FieldError> {
+    let Some(text) = text else { return Ok(None) };
+    let time =
+        parse::duration(&shorten(text)).map_err(|error| FieldError::about(field, error.message).help(error.help))?;
+    if range.contains(&time) {
+        return Ok(Some(time));
+    }
+    let [shortest, longest] = [range.start(), range.end()].map(|limit| parse::show_duration(*limit));
+    let help = format!("write a duration from {shortest} to {longest}");
+    Err(FieldError::about(field, format!("`{text}` is out of range")).help(help))
+}
+
+fn check_length(field: &str, length: usize) -> Result<(), FieldError> {
+    if length <= MAX_ENTRIES {
+        return Ok(());
+    }
+    Err(FieldError::about(field, format!("has {length} entries")).help(format!("write at most {MAX_ENTRIES}")))
+}
+
+/// Converts each entry of a list. `convert` also gets the path of the entry.
+fn each<Entry, T>(
+    field: &str,
+    entries: &[Entry],
+    mut convert: impl FnMut(&str, &Entry) -> Result<T, FieldError>,
+) -> Result<Vec<T>, FieldError> {
+    check_length(field, entries.len())?;
+    entries.iter().enumerate().map(|(index, entry)| convert(&format!("{field}[{index}]"), entry)).collect()
+}
+
+/// Refuses a list in which a value appears twice.
+fn check_unique<T: Ord>(field: &str, values: impl IntoIterator<Item = T>) -> Result<(), FieldError> {
+    let mut seen = std::collections::BTreeMap::new();
+    for (index, value) in values.into_iter().enumerate() {
+        if let Some(first) = seen.insert(value, index) {
+            let error = FieldError::about(format!("{field}[{index}]"), format!("repeats {field}[{first}]"));
+            return Err(error.help("keep one of them"));
+        }
+    }
+    Ok(())
+}

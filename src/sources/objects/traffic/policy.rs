@@ -1,0 +1,181 @@
+//! Validates the spec of a TrafficPolicy.
+
+use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
+
+use mcdns_api::traffic as api;
+use mcdns_config::parse;
+use mcdns_core::{
+    check::shorten,
+    model::{ClusterName, Extension, RecordKind, level_label},
+    traffic::{Affinity, ExternalTarget, Failover, TargetRef, Tier, TrafficPolicy, Weights},
+};
+
+use super::{check::health_check, check_length, check_unique, duration, each, number, one_of, read_spec};
+use crate::objects::{
+    facts::{Input, Parsed},
+    field::{FieldError, Node, push_segment},
+    kubefed,
+    names::check_name,
+};
+
+pub(super) const RECORD_KINDS: [(&str, RecordKind); 2] =
+    [("ServiceDNSRecord", RecordKind::Service), ("IngressDNSRecord", RecordKind::Ingress)];
+const AFFINITIES: [(&str, Affinity); 2] = [("None", Affinity::None), ("ClientSubnet", Affinity::ClientSubnet)];
+const MAX_WEIGHT: u32 = 1_000_000;
+/// The limit of `maxStale` and `failbackDelay`.
+const MAX_DELAY: Duration = Duration::from_hours(365 * 24);
+
+/// Parses a TrafficPolicy.
+pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
+    let spec: api::TrafficPolicySpec = read_spec(input)?;
+    let target_refs = target_refs(&spec.target_refs)?;
+    let check = spec.health_check.as_ref();
+    let max_stale = check.and_then(|check| check.max_stale.as_deref());
+    let external_targets = each("spec.externalTargets", &spec.external_targets, external_target)?;
+    check_unique("spec.externalTargets", external_targets.iter().map(|target| &target.name))?;
+    let max_addresses = spec.max_addresses.map(|most| number("spec.maxAddresses", most, 1..=u16::MAX)).transpose()?;
+    let affinity = spec.affinity.map(|text| one_of("spec.affinity", &text, &AFFINITIES)).transpose()?;
+    let policy = TrafficPolicy {
+        target_refs,
+        health_check: check.map(|check| health_check(check, input.warnings)).transpose()?.map(Arc::new),
+        max_stale: duration("spec.healthCheck.maxStale", max_stale, Duration::ZERO..=MAX_DELAY)?,
+        failover: failover(&spec.failover.unwrap_or_default())?,
+        proximity: spec.proximity.is_some(),
+        weights: spec.weights.map(|spec| weights(&spec, &external_targets)).transpose()?,
+        affinity: affinity.unwrap_or_default(),
+        max_addresses: max_addresses.and_then(NonZeroU16::new),
+        external_targets,
+    };
+    input.warnings.extend(without_effect(&policy));
+    Ok(Some(Extension::TrafficPolicy(Arc::new(policy)).to_fact()))
+}
+
+fn target_refs(spec: &[api::TargetRef]) -> Result<Vec<TargetRef>, FieldError> {
+    let field = "spec.targetRefs";
+    if spec.is_empty() {
+        let help = "name a record, for example `targetRefs: [{kind: ServiceDNSRecord, name: web}]`";
+        return Err(FieldError::about(field, "is missing or empty").help(help));
+    }
+    let targets = each(field, spec, |field, target| {
+        let kind = one_of(&format!("{field}.kind"), &target.kind, &RECORD_KINDS)?;
+        check_name(&format!("{field}.name"), &target.name, "the name of a record")?;
+        Ok(TargetRef { kind, name: target.name.as_str().into() })
+    })?;
+    check_unique(field, &targets)?;
+    Ok(targets)
+}
+
+fn failover(spec: &api::Failover) -> Result<Failover, FieldError> {
+    let percent = spec.min_healthy_percent.unwrap_or(0);
+    let delay = duration("spec.failover.failbackDelay", spec.failback_delay.as_deref(), Duration::ZERO..=MAX_DELAY)?;
+    Ok(Failover {
+        tiers: each("spec.failover.tiers", &spec.tiers, tier)?,
+        min_healthy_percent: number("spec.failover.minHealthyPercent", percent, 0..=100)?,
+        failback_delay: delay.unwrap_or_default(),
+    })
+}
+
+fn tier(field: &str, spec: &api::Tier) -> Result<Tier, FieldError> {
+    if *spec == api::Tier::default() {
+        return Err(FieldError::about(field, "selects no pool").help("add clusters, regions or a clusterSelector"));
+    }
+    let selector = spec.cluster_selector.as_ref().map(|selector| {
+        let (field, text) = (format!("{field}.clusterSelector"), serde_json::json!(selector).to_string());
+        kubefed::selector(&field, Node(&text).read(&field)?)
+    });
+    Ok(Tier {
+        clusters: each(&format!("{field}.clusters"), &spec.clusters, |field, name| pool_name(field, name))?,
+        regions: each(&format!("{field}.regions"), &spec.regions, |field, region| label(field, region))?,
+        cluster_selector: selector.transpose()?,
+    })
+}
+
+fn weights(spec: &api::Weights, external: &[ExternalTarget]) -> Result<Weights, FieldError> {
+    let field = "spec.weights.clusters";
+    let from = spec.from.as_deref().unwrap_or("Static");
+    if one_of("spec.weights.from", from, &[("Static", false), ("ReadyEndpoints", true)])? {
+        if spec.clusters.is_empty() {
+            return Ok(Weights::ReadyEndpoints);
+        }
+        let error = FieldError::about(field, "cannot be combined with `from: ReadyEndpoints`");
+        return Err(error.help("remove it, or write `from: Static`"));
+    }
+    check_length(field, spec.clusters.len())?;
+    let mut weights = BTreeMap::new();
+    for (name, weight) in &spec.clusters {
+        let mut field = field.to_owned();
+        push_segment(&mut field, &shorten(name));
+        let name = if name == Weights::OTHERS { name.as_str().into() } else { pool_name(&field, name)? };
+        weights.insert(name, number(&field, *weight, 0..=MAX_WEIGHT)?);
+    }
+    let unlisted = external.iter().filter(|target| !weights.contains_key(&target.name));
+    if weights.values().copied().chain(unlisted.filter_map(|target| target.weight)).all(|weight| weight == 0) {
+        let help = "give at least one pool a weight above 0, or remove spec.weights";
+        return Err(FieldError::about(field, "all weights are 0").help(help));
+    }
+    Ok(Weights::Static(weights))
+}
+
+fn external_target(field: &str, spec: &api::ExternalTarget) -> Result<ExternalTarget, FieldError> {
+    let field = |name: &str| format!("{field}.{name}");
+    let name = pool_name(&field("name"), &spec.name)?;
+    if spec.addresses.is_empty() {
+        return Err(FieldError::about(field("addresses"), "is missing or empty").help("add an IPv4 or IPv6 address"));
+    }
+    let addresses = each(&field("addresses"), &spec.addresses, |field, text| {
+        let address = parse::address(&shorten(text));
+        Ok(address.map_err(|error| FieldError::about(field, error.message).help(error.help))?.to_canonical())
+    })?;
+    check_unique(&field("addresses"), &addresses)?;
+    if spec.availability_zone.is_some() && spec.region.is_none() {
+        return Err(FieldError::missing(field("region")).help("add the region of the availability zone"));
+    }
+    let label = |name: &str, text: Option<&str>| text.map(|text| label(&field(name), text)).transpose();
+    Ok(ExternalTarget {
+        name,
+        addresses,
+        region: label("region", spec.region.as_deref())?,
+        availability_zone: label("availabilityZone", spec.availability_zone.as_deref())?,
+        weight: spec.weight.map(|weight| number(&field("weight"), weight, 0..=MAX_WEIGHT)).transpose()?,
+    })
+}
+
+/// Validates the name of a cluster or an external target.
+pub(super) fn pool_name(field: &str, name: &str) -> Result<ClusterName, FieldError> {
+    if name.is_empty() {
+        return Err(
+            FieldError::about(field, "is missing or empty").help("add the name of a cluster or external target")
+        );
+    }
+    check_name(field, name, "the name of a cluster or external target").map(|()| name.into())
+}
+
+/// Validates a region or an availability zone.
+fn label(field: &str, text: &str) -> Result<Arc<str>, FieldError> {
+    level_label(text).map(|_| text.into()).ok_or_else(|| {
+        FieldError::about(field, format!("`{}` is not a DNS label", shorten(text)))
+            .help("write at most 63 letters, digits and inner hyphens, such as us-east-2")
+    })
+}
+
+/// Returns warnings about valid fields that change nothing.
+fn without_effect(policy: &TrafficPolicy) -> Vec<FieldError> {
+    let mut warnings = Vec::new();
+    let mut first_tiers = BTreeMap::new();
+    for (index, tier) in policy.failover.tiers.iter().enumerate() {
+        for cluster in &tier.clusters {
+            let first = *first_tiers.entry(cluster).or_insert(index);
+            if first != index {
+                let message = format!("{cluster} is already in spec.failover.tiers[{first}], which takes precedence");
+                let warning = FieldError::about(format!("spec.failover.tiers[{index}].clusters"), message);
+                warnings.push(warning.help("keep it in one tier"));
+            }
+        }
+    }
+    let weighted = policy.external_targets.iter().position(|target| target.weight.is_some());
+    if let Some(index) = weighted.filter(|_| policy.weights.is_none()) {
+        let warning = FieldError::about(format!("spec.externalTargets[{index}].weight"), "has no effect");
+        warnings.push(warning.help("add spec.weights, or remove it"));
+    }
+    warnings
+}

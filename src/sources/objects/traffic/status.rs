@@ -1,0 +1,123 @@
+//! Parsers for the statuses that the leader writes and every replica acts on.
+
+use mcdns_api::traffic as api;
+use mcdns_core::{
+    check::shorten,
+    model::{Extension, LoadBalancerItem, Timestamp},
+    traffic::{
+        AddressVerdict, DrainPhase, DrainStatus, HealthView, PolicyStatus, ReadyEndpoints, RecordHealth, ReportedPool,
+        TargetRef,
+    },
+};
+use serde::{Deserialize, de::DeserializeOwned};
+
+use super::{number, one_of, policy::RECORD_KINDS};
+use crate::objects::{
+    companion::ParsedCompanion,
+    field::{FieldError, Node},
+};
+
+const PHASES: [DrainPhase; 6] = [
+    DrainPhase::LoweringTtl,
+    DrainPhase::Moving,
+    DrainPhase::Paused,
+    DrainPhase::Blocked,
+    DrainPhase::Waiting,
+    DrainPhase::Drained,
+];
+
+/// Parses the status of a TrafficPolicy.
+pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
+    let status: api::TrafficPolicyStatus = read_status(body)?;
+    let records = status.records.iter().map(record_health).collect::<Result<Vec<_>, _>>()?;
+    Ok((!records.is_empty()).then_some(Extension::PolicyStatus(PolicyStatus { records })))
+}
+
+/// Parses the status of a Drain.
+pub(in crate::objects) fn drain(body: Node<'_>) -> ParsedCompanion {
+    Ok(schedule(&read_status(body)?)?.map(Extension::DrainStatus))
+}
+
+/// Parses `status.pools` of a record.
+pub(in crate::objects) fn pools(body: Node<'_>) -> ParsedCompanion {
+    let status: api::PoolsStatus = read_status(body)?;
+    let pools: Vec<_> = status.pools.into_iter().map(reported_pool).collect();
+    Ok((!pools.is_empty()).then_some(Extension::Pools(pools)))
+}
+
+/// Returns the schedule in the status of a Drain; `None` before the drain has started, or if the status is invalid.
+pub fn drain_status(status: &api::DrainStatus) -> Option<DrainStatus> {
+    schedule(status).ok().flatten()
+}
+
+fn read_status<Status: DeserializeOwned + Default>(body: Node<'_>) -> Result<Status, FieldError> {
+    #[derive(Deserialize)]
+    struct WithStatus<Status> {
+        status: Option<Status>,
+    }
+    Ok(body.read::<WithStatus<Status>>("")?.status.unwrap_or_default())
+}
+
+fn record_health(record: &api::RecordHealth) -> Result<RecordHealth, FieldError> {
+    let field = "status.records";
+    let tier = |index: i64| number(field, index, 0..=usize::from(u16::MAX));
+    let mut view = HealthView::default();
+    for api::AddressHealth { address, verdict } in &record.addresses {
+        let invalid = |_| FieldError::about(field, format!("`{}` is not an IP address", shorten(address)));
+        let verdict = match verdict.as_str() {
+            "Passing" => AddressVerdict::Passing,
+            "Failing" => AddressVerdict::Failing,
+            "Pending" => AddressVerdict::Pending,
+            // A verdict of a newer release removes nothing.
+            _ => AddressVerdict::Unknown,
+        };
+        view.addresses.insert(address.parse().map_err(invalid)?, verdict);
+    }
+    view.failed_tiers = record.failed_tiers.iter().copied().map(tier).collect::<Result<_, _>>()?;
+    for recovering in &record.recovering_tiers {
+        view.recovering_tiers.insert(tier(recovering.tier)?, time(field, &recovering.until)?);
+    }
+    if let Some(api::TierRange { first, last }) = record.active_tiers {
+        view.active_tiers = Some((tier(first)?, tier(last)?));
+    }
+    view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect();
+    let target = TargetRef { kind: one_of(field, &record.kind, &RECORD_KINDS)?, name: record.name.as_str().into() };
+    Ok(RecordHealth { target, view })
+}
+
+fn schedule(status: &api::DrainStatus) -> Result<Option<DrainStatus>, FieldError> {
+    let Some(phase) = &status.phase else { return Ok(None) };
+    let optional = |field: &str, text: Option<&str>| text.map(|text| time(field, text)).transpose();
+    let required = |field: &str, text: Option<&str>| optional(field, text)?.ok_or_else(|| FieldError::missing(field));
+    Ok(Some(DrainStatus {
+        observed_generation: status.observed_generation.unwrap_or_default(),
+        cluster: status.cluster.as_deref().ok_or_else(|| FieldError::missing("status.cluster"))?.into(),
+        phase: one_of("status.phase", phase, &PHASES.map(|phase| (phase.as_str(), phase)))?,
+        percent: number("status.percent", status.percent.unwrap_or_default(), 0..=100)?,
+        start: required("status.startTime", status.start_time.as_deref())?,
+        move_start: required("status.moveStartTime", status.move_start_time.as_deref())?,
+        move_end: required("status.moveEndTime", status.move_end_time.as_deref())?,
+        ttl_expiry: optional("status.ttlExpiryTime", status.ttl_expiry_time.as_deref())?,
+        answer_expiry: optional("status.answerExpiryTime", status.answer_expiry_time.as_deref())?,
+        blocked: status.blocked_names.clone(),
+    }))
+}
+
+fn reported_pool(pool: api::RecordPool) -> ReportedPool {
+    let some = |text: String| (!text.is_empty()).then(|| text.into());
+    let count = |count: i64| u32::try_from(count.max(0)).unwrap_or(u32::MAX);
+    let items = pool.load_balancer.ingress.into_iter();
+    ReportedPool {
+        cluster: pool.cluster.into(),
+        items: items.map(|item| LoadBalancerItem { ip: some(item.ip), hostname: some(item.hostname) }).collect(),
+        ready_endpoints: ReadyEndpoints {
+            total: pool.ready_endpoints.map(count),
+            by_host: pool.ready_endpoints_by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect(),
+        },
+    }
+}
+
+fn time(field: &str, text: &str) -> Result<Timestamp, FieldError> {
+    let invalid = || FieldError::about(field, format!("`{}` is not an RFC 3339 time", shorten(text)));
+    api::parse_time(text).map(Timestamp).ok_or_else(invalid)
+}
