@@ -62,6 +62,8 @@ ports:
   https: 8443
   # -- Health, readiness and metrics.
   admin: 8080
+  # -- Probe results for peers. Opened only with probes.tlsSecret.
+  peers: 8444
 
 # -- Listen addresses of the pods. Add "::" for dual-stack pods; use ["::"] for IPv6-only pods.
 listenAddresses: ["0.0.0.0"]
@@ -79,6 +81,48 @@ encrypted:
   doq: true
   # -- DNS over HTTPS (RFC 8484) on 443/tcp.
   doh: true
+
+# Where clients are, for TrafficPolicies with `proximity`. See docs/settings.md.
+clients:
+  # -- Client networks, each `{cidr, cluster}` or `{cidr, region}`.
+  networks: []
+  # -- Coordinates of regions outside AWS, such as `berlin: {latitude: 52.5, longitude: 13.4}`.
+  regions: {}
+  geoip:
+    # -- Source of a volume with a MaxMind database, such as `persistentVolumeClaim: {claimName: geoip}`. The volume
+    # is named `geoip`, so that one of the extraContainers can update it.
+    volume: {}
+    # -- Path of the database within that volume.
+    file: GeoLite2-City.mmdb
+
+# Health checks of TrafficPolicies, and the exchange of their results with servers elsewhere. See docs/health-checks.md
+# and examples/traffic.yaml. All Secrets are in the release namespace.
+probes:
+  # -- The only networks that are probed. Empty allows all.
+  allowedNetworks: []
+  # -- The only ports or ranges that are probed, such as [80, 8000-8999]. Empty allows all.
+  allowedPorts: []
+  # -- Name under which the replicas of this release vote. Required with peers or tlsSecret.
+  vantagePoint: ""
+  # -- Servers whose results are read, as https://HOST:PORT.
+  peers: []
+  # -- Secret whose `token` key has the token that all peers share. Required with peers or tlsSecret.
+  tokenSecret: ""
+  # -- Secret of type kubernetes.io/tls. Opens the port and creates the Service at which peers read this release.
+  tlsSecret: ""
+  # -- Secret whose `ca.crt` key verifies the peers. Empty uses the system's roots.
+  caSecret: ""
+  service:
+    # -- Type of the Service for peers: LoadBalancer, NodePort or ClusterIP.
+    type: LoadBalancer
+    # -- Its port.
+    port: 8443
+    # -- Its annotations.
+    annotations: {}
+    # -- Its load balancer implementation. Immutable.
+    loadBalancerClass: ""
+    # -- The networks of the peers, if the load balancer supports filtering.
+    loadBalancerSourceRanges: []
 
 # -- Additional mcdns settings (see docs/settings.md). They override the settings that the chart generates.
 settings: {}
@@ -137,13 +181,14 @@ podDisruptionBudget:
   maxUnavailable: 1
 
 networkPolicy:
-  # -- Create a NetworkPolicy that allows DNS from anywhere and the admin port from `adminFrom`.
+  # -- Create a NetworkPolicy that allows DNS and the peer port from anywhere, and the admin port from `adminFrom`.
   enabled: true
   # -- Peers (NetworkPolicyPeer) that may reach the admin port. An empty list allows only kubelet probes. Access is
   # read-only: changes are accepted only from loopback (`kubectl exec`, `kubectl port-forward`).
   adminFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   # -- Egress rules (NetworkPolicyEgressRule). Empty allows all egress, because member API servers can be anywhere.
+  # Rules must also allow the targets of health checks and `probes.peers`; a blocked probe counts as a failure.
   egress: []
 
 serviceMonitor:

@@ -181,3 +181,81 @@ groups:
     for: 5m
     labels:
       severity: warning
+  - alert: McdnsFailedOpen
+    annotations:
+      description: "`kubectl get trafficpolicies --all-namespaces --output wide` names the record. Check its backends, then the port and path of the check and the egress of the pods."
+      summary: No address of a record passes its health check, so all of them are served
+    expr: max by (job) (mcdns_traffic_records{state="failed_open"}) > 0
+    for: 1m
+    labels:
+      severity: critical
+  - alert: McdnsFailedOver
+    annotations:
+      description: >-
+        The Events of the TrafficPolicy name the record; `mcdns explain NAME` says why
+        each pool was removed.
+      summary: A record is served from a less preferred tier
+    expr: max by (job) (mcdns_traffic_records{state="failed_over"}) > 0
+    for: 2m
+    labels:
+      severity: warning
+  - alert: McdnsFailoverFlapping
+    annotations:
+      description: >-
+        Find the unstable backend in the Events of the TrafficPolicies, and raise
+        `successThreshold` or `failbackDelay`.
+      summary: Traffic keeps moving between tiers
+    expr: >-
+      max by (job) (increase(mcdns_traffic_transitions_total{kind="failback"}[30m]))
+      > 3 * max by (job) (mcdns_traffic_policies)
+    for: 0m
+    labels:
+      severity: warning
+  - alert: McdnsTargetsFailing
+    annotations:
+      description: /findings of the admin port lists each address with the reason.
+      summary: Addresses fail their health check and receive no traffic
+    expr: max by (job) (mcdns_probe_targets{verdict="failing"}) > 0
+    for: 15m
+    labels:
+      severity: warning
+  - alert: McdnsProbesImpossible
+    annotations:
+      description: >-
+        /findings of the pod gives the reason, such as a missing IPv6 route or too few
+        file descriptors.
+      summary: >-
+        A replica cannot send some probes, so their targets stay in its answers
+        unchecked
+    expr: sum by (job, pod) (rate(mcdns_probes_total{result="local_error"}[5m])) > 0
+    for: 15m
+    labels:
+      severity: warning
+  - alert: McdnsPeerUnreachable
+    annotations:
+      description: The log gives the reason. Check the peer, its certificate and the shared token.
+      summary: The probe results of a peer cannot be read, so it has no vote
+    expr: min by (job, peer) (mcdns_probe_peer_up) == 0
+    for: 5m
+    labels:
+      severity: warning
+  - alert: McdnsDrainStuck
+    annotations:
+      description: >-
+        The conditions of the Drain name the invalid field, or the names that have no
+        healthy pool elsewhere.
+      summary: A drain cannot finish; do not stop its cluster
+    expr: max by (job, phase) (mcdns_drains{phase=~"NotStarted|Paused|Blocked"}) > 0
+    for: 10m
+    labels:
+      severity: warning
+  - alert: McdnsDrainWaiting
+    annotations:
+      description: >-
+        The condition `Drained` says whether it waits for a publisher or for a long TTL
+        to expire.
+      summary: A drain has moved its traffic but is not complete
+    expr: max by (job) (mcdns_drains{phase="Waiting"}) > 0
+    for: 30m
+    labels:
+      severity: warning

@@ -82,12 +82,21 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 {{- end }}
 
+{{- /* The values of traffic management, with the defaults that `helm upgrade --reuse-values` leaves out. */ -}}
+{{- define "mcdns.traffic" -}}
+{{- $values := dict "clients" .Values.clients "probes" .Values.probes "port" .Values.ports.peers | deepCopy }}
+{{- include "mcdns.withoutEmpty" $values }}
+{{- $clients := dict "geoip" (dict "file" "GeoLite2-City.mmdb") }}
+{{- $probes := dict "service" (dict "type" "LoadBalancer" "port" 8443) }}
+{{- toYaml (mergeOverwrite (dict "clients" $clients "probes" $probes "port" 8444) $values) }}
+{{- end }}
+
 {{- /* The settings file: values derived by the chart, overridden by `settings`. */ -}}
 {{- define "mcdns.settings" -}}
 {{- $values := .Values }}
 {{- $own := $values.settings | default dict | deepCopy }}
 {{- include "mcdns.withoutEmpty" $own }}
-{{- range $part, $why := dict "serve" "listenAddresses and ports" "admin" "ports.admin" }}
+{{- range $part, $why := dict "serve" "listenAddresses and ports" "admin" "ports.admin" "probes" "probes.tlsSecret and ports.peers" }}
 {{- if dig $part "listen" "" $own }}
 {{- fail (printf "settings.%s.listen would not match the Service and probes; set %s" $part $why) }}
 {{- end }}
@@ -116,5 +125,27 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- $admin := include "mcdns.listener" (dict "address" $address "port" .Values.ports.admin) }}
 {{- $settings := dict "version" 1 "stateDir" "/var/lib/mcdns" "sources" (dict "kubernetes" $kubernetes) "serve" $serve "admin" (dict "listen" $admin) "log" .Values.log }}
 {{- if not .Values.hostOnly.enabled }}{{ $_ := set $settings "dnsEndpoints" (dict "groups" .Values.dnsEndpoints.groups) }}{{ end }}
-{{- toYaml (mergeOverwrite $settings $own) }}
+{{- $traffic := include "mcdns.traffic" . | fromYaml }}
+{{- $clients := dict }}
+{{- range $key, $value := pick $traffic.clients "networks" "regions" }}{{ if $value }}{{ $_ := set $clients $key $value }}{{ end }}{{ end }}
+{{- with $traffic.clients.geoip }}{{ if .volume }}{{ $_ := set $clients "geoipDatabase" (printf "/etc/mcdns/geoip/%s" .file) }}{{ end }}{{ end }}
+{{- with $clients }}{{ $_ := set $settings "clients" . }}{{ end }}
+{{- $probes := dict }}
+{{- with $traffic.probes }}
+{{- range $key, $value := pick . "allowedNetworks" "allowedPorts" "vantagePoint" "peers" }}{{ if $value }}{{ $_ := set $probes $key $value }}{{ end }}{{ end }}
+{{- if .tokenSecret }}{{ $_ := set $probes "tokenFile" "/etc/mcdns/peer-token/token" }}{{ end }}
+{{- if .caSecret }}{{ $_ := set $probes "ca" "/etc/mcdns/peer-ca/ca.crt" }}{{ end }}
+{{- if .tlsSecret }}
+{{- $_ := set $probes "listen" (include "mcdns.listener" (dict "address" $address "port" $traffic.port)) }}
+{{- $_ := merge $probes (dict "certificate" "/etc/mcdns/peer-tls/tls.crt" "key" "/etc/mcdns/peer-tls/tls.key") }}
+{{- end }}
+{{- end }}
+{{- with $probes }}{{ $_ := set $settings "probes" . }}{{ end }}
+{{- $settings = mergeOverwrite $settings $own }}
+{{- with $settings.probes }}
+{{- if and (or .peers .listen) (not (and .vantagePoint .tokenFile)) }}
+{{- fail "peers need a name for this release and a shared token; set probes.vantagePoint and probes.tokenSecret" }}
+{{- end }}
+{{- end }}
+{{- toYaml $settings }}
 {{- end }}

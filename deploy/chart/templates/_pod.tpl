@@ -1,4 +1,10 @@
 {{- define "mcdns.pod" -}}
+{{- $traffic := include "mcdns.traffic" . | fromYaml }}
+{{- /* By volume: the Secret for the exchange with peers, and the keys that are mounted. */ -}}
+{{- $peerSecrets := dict }}
+{{- with $traffic.probes.tokenSecret }}{{ $_ := set $peerSecrets "peer-token" (list . "token") }}{{ end }}
+{{- with $traffic.probes.tlsSecret }}{{ $_ := set $peerSecrets "peer-tls" (list . "tls.crt" "tls.key") }}{{ end }}
+{{- with $traffic.probes.caSecret }}{{ $_ := set $peerSecrets "peer-ca" (list . "ca.crt") }}{{ end -}}
 metadata:
   annotations:
     checksum/settings: {{ include "mcdns.settings" . | sha256sum }}
@@ -61,6 +67,9 @@ spec:
         {{- end }}
         {{- end }}
         - {name: admin, containerPort: {{ .Values.ports.admin }}, protocol: TCP}
+        {{- if $traffic.probes.tlsSecret }}
+        - {name: peers, containerPort: {{ $traffic.port }}, protocol: TCP}
+        {{- end }}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
@@ -90,6 +99,12 @@ spec:
         {{- if not (include "mcdns.inHost" .) }}
         - {name: host, mountPath: /etc/mcdns/host, readOnly: true}
         {{- end }}
+        {{- range $name, $_ := $peerSecrets }}
+        - {name: {{ $name }}, mountPath: /etc/mcdns/{{ $name }}, readOnly: true}
+        {{- end }}
+        {{- if $traffic.clients.geoip.volume }}
+        - {name: geoip, mountPath: /etc/mcdns/geoip, readOnly: true}
+        {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
     {{- with .Values.extraContainers }}{{ toYaml . | nindent 4 }}{{ end }}
   volumes:
@@ -106,6 +121,19 @@ spec:
     {{- if not (include "mcdns.inHost" .) }}
     - name: host
       secret: {secretName: {{ .Values.hostOnly.kubeconfigSecret }}}
+    {{- end }}
+    {{- range $name, $secret := $peerSecrets }}
+    - name: {{ $name }}
+      secret:
+        secretName: {{ first $secret | quote }}
+        items:
+          {{- range rest $secret }}
+          - {key: {{ . }}, path: {{ . }}}
+          {{- end }}
+    {{- end }}
+    {{- with $traffic.clients.geoip.volume }}
+    - name: geoip
+      {{- toYaml . | nindent 6 }}
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
   {{- with .Values.nodeSelector }}

@@ -28,6 +28,9 @@ spec:
         - {port: doh, protocol: TCP}
         {{- end }}
         {{- end }}
+        {{- if (include "mcdns.traffic" . | fromYaml).probes.tlsSecret }}
+        - {port: peers, protocol: TCP}
+        {{- end }}
     {{- with .Values.networkPolicy.adminFrom }}
     - ports:
         - {port: admin, protocol: TCP}

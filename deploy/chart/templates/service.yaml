@@ -67,3 +67,35 @@ spec:
   selector: {{- include "mcdns.selector" . | nindent 4 }}
   ports:
     - {name: admin, port: {{ .Values.ports.admin }}, protocol: TCP, targetPort: admin}
+{{- $probes := (include "mcdns.traffic" . | fromYaml).probes }}
+{{- if $probes.tlsSecret }}
+{{- with $probes.service }}
+---
+# Probe results for servers elsewhere. It is separate from the DNS Service so that it can be internal or filtered.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "mcdns.fullname" $ | trunc 57 }}-peers
+  namespace: {{ $.Release.Namespace }}
+  labels: {{- include "mcdns.labelsWith" (list $ (dict "app.kubernetes.io/component" "peers")) | nindent 4 }}
+  {{- with .annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .type }}
+  {{- with $.Values.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
+  {{- if eq .type "LoadBalancer" }}
+  {{- with .loadBalancerClass }}
+  loadBalancerClass: {{ . }}
+  {{- end }}
+  {{- with .loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  selector: {{- include "mcdns.selector" $ | nindent 4 }}
+  ports:
+    - {name: peers, port: {{ .port }}, protocol: TCP, targetPort: peers}
+{{- end }}
+{{- end }}

@@ -67,6 +67,22 @@ rules:
   - list
   - watch
 - apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies
+  - drains
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies/status
+  verbs:
+  - get
+  - update
+- apiGroups:
   - events.k8s.io
   resources:
   - events

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "2"
+    mcdns.io/crd-version: "3"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -161,6 +161,47 @@ spec:
                       items:
                         type: string
                       type: array
+                  type: object
+                type: array
+              pools:
+                description: >-
+                  With a TrafficPolicy, every cluster that is a candidate for traffic, including
+                  unreachable ones.
+                items:
+                  description: One cluster in `status.pools`.
+                  properties:
+                    cluster:
+                      description: Name of the KubeFedCluster.
+                      type: string
+                    loadBalancer:
+                      description: Its load balancer as last read.
+                      properties:
+                        ingress:
+                          description: Addresses and host names at which it receives traffic.
+                          items:
+                            description: One item of `status.loadBalancer.ingress`.
+                            properties:
+                              hostname:
+                                description: Host name, as on AWS.
+                                type: string
+                              ip:
+                                description: IP address.
+                                type: string
+                            type: object
+                          type: array
+                      type: object
+                    readyEndpoints:
+                      description: Ready endpoints of the Service. Set only if weights follow ready endpoints.
+                      format: int64
+                      type: integer
+                    readyEndpointsByHost:
+                      additionalProperties:
+                        format: int64
+                        type: integer
+                      description: >-
+                        Ready endpoints behind each host of the Ingress. Set only if weights follow
+                        ready endpoints.
+                      type: object
                   type: object
                 type: array
             type: object

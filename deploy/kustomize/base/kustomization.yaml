@@ -3,6 +3,8 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
 - kubefedclusters.core.kubefed.io.yaml
+- drains.mcdns.io.yaml
+- trafficpolicies.mcdns.io.yaml
 - dnsendpoints.multiclusterdns.kubefed.io.yaml
 - domains.multiclusterdns.kubefed.io.yaml
 - ingressdnsrecords.multiclusterdns.kubefed.io.yaml

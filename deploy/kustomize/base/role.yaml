@@ -33,6 +33,13 @@ rules:
   - get
   - patch
 - apiGroups:
+  - mcdns.io
+  resources:
+  - drains/status
+  verbs:
+  - get
+  - update
+- apiGroups:
   - ""
   resources:
   - secrets

@@ -27,6 +27,8 @@ const REFUSED: &[(&str, &str)] = &[
     ("ports.dns=70000", "dns"),
     ("serviceAccount.name=Not_A_Name", "serviceAccount"),
     ("commonLabels.team=7", "commonLabels"),
+    ("probes.peers[0]=http://tokyo.example", "peers"),
+    ("clients.networks[0].cluster=ohio", "cidr"),
     ("image=null", "missing property 'image'"),
 ];
 
@@ -34,6 +36,8 @@ const REFUSED: &[(&str, &str)] = &[
 const EMPTY: &[&str] = &[
     "commonLabels=null",
     "serviceAccount.name=null",
+    // What `helm upgrade --reuse-values` makes of a release that predates them.
+    "clients=null,probes=null,ports.peers=null",
     "settings=null",
     "settings.sources=null",
     "settings.sources.kubernetes=null",
@@ -44,6 +48,8 @@ const NOT_FOLLOWED: &[&str] = &[
     "settings.admin.listen=0.0.0.0:9090",
     "settings.serve.listen[0]=0.0.0.0:53",
     "hostReader.create=true,serviceAccount.name=mcdns-reader",
+    "settings.probes.listen=0.0.0.0:8443",
+    "probes.tlsSecret=tls,probes.vantagePoint=ohio",
 ];
 
 /// Values, with what the objects must say then, and how often.
@@ -57,6 +63,12 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     // The account, the pod and every binding: two bindings normally, one for a host-only server.
     (&["serviceAccount.name=custom"], "\"custom\"", 4),
     (&["serviceAccount.name=custom", "hostOnly.enabled=true"], "\"custom\"", 3),
+    // The container's port and the listener.
+    (
+        &["ports.peers=null,probes.service=null,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c"],
+        "8444",
+        2,
+    ),
     // The lowest port that a pod opens, whichever that is.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
@@ -106,7 +118,8 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
 /// Checks that `commonLabels` reach every object and pod as strings and change nothing else, such as a selector.
 fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     const ALL_OBJECTS: &str = "hostReader.create=true,serviceMonitor.enabled=true,prometheusRule.enabled=true,\
-        dashboard.enabled=true,podLabels.team=pods,serviceMonitor.labels.team=metrics";
+        dashboard.enabled=true,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c,\
+        podLabels.team=pods,serviceMonitor.labels.team=metrics";
     // One value that looks like a number, and three keys that collide with more specific labels.
     const LABELS: [(&str, &str); 4] = [
         ("revision", "1.10"),

@@ -225,6 +225,22 @@ rules:
   - list
   - watch
 - apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies
+  - drains
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies/status
+  verbs:
+  - get
+  - update
+- apiGroups:
   - events.k8s.io
   resources:
   - events
@@ -287,6 +303,13 @@ rules:
   verbs:
   - get
   - patch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - drains/status
+  verbs:
+  - get
+  - update
 - apiGroups:
   - ""
   resources:

@@ -163,6 +163,22 @@ rules:
   - list
   - watch
 - apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies
+  - drains
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies/status
+  verbs:
+  - get
+  - update
+- apiGroups:
   - events.k8s.io
   resources:
   - events
@@ -225,6 +241,13 @@ rules:
   verbs:
   - get
   - patch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - drains/status
+  verbs:
+  - get
+  - update
 - apiGroups:
   - ""
   resources:

@@ -170,6 +170,22 @@ rules:
   - list
   - watch
 - apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies
+  - drains
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies/status
+  verbs:
+  - get
+  - update
+- apiGroups:
   - events.k8s.io
   resources:
   - events
@@ -232,6 +248,13 @@ rules:
   verbs:
   - get
   - patch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - drains/status
+  verbs:
+  - get
+  - update
 - apiGroups:
   - ""
   resources:

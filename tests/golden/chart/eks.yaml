@@ -175,6 +175,22 @@ rules:
   - list
   - watch
 - apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies
+  - drains
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - trafficpolicies/status
+  verbs:
+  - get
+  - update
+- apiGroups:
   - events.k8s.io
   resources:
   - events
@@ -237,6 +253,13 @@ rules:
   verbs:
   - get
   - patch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - drains/status
+  verbs:
+  - get
+  - update
 - apiGroups:
   - ""
   resources:

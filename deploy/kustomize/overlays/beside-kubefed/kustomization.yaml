@@ -96,6 +96,32 @@ patches:
           },
           {
             "apiGroups": [
+              "mcdns.io"
+            ],
+            "resources": [
+              "trafficpolicies",
+              "drains"
+            ],
+            "verbs": [
+              "get",
+              "list",
+              "watch"
+            ]
+          },
+          {
+            "apiGroups": [
+              "mcdns.io"
+            ],
+            "resources": [
+              "trafficpolicies/status"
+            ],
+            "verbs": [
+              "get",
+              "update"
+            ]
+          },
+          {
+            "apiGroups": [
               "events.k8s.io"
             ],
             "resources": [
@@ -152,6 +178,24 @@ patches:
       "kind": "CustomResourceDefinition",
       "metadata": {
         "name": "kubefedclusters.core.kubefed.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "drains.mcdns.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
+        "name": "trafficpolicies.mcdns.io"
       }
     }
 - patch: |-
