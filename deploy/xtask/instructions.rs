@@ -21,10 +21,22 @@ const SERVICES: u64 = 1_000;
 const QUERIES: [u64; 2] = [10_000, 250_000];
 /// A rise above this share fails (and a fall below it asks for a new number on file).
 const TOLERANCE: f64 = 0.03;
+/// The other cases of the example, each with the most instructions that it may take.
+const CEILINGS: [(&str, f64); 5] =
+    [("beside", 1_051.0), ("weighted", 1_400.0), ("affinity", 1_400.0), ("proximity", 1_400.0), ("geoip", 1_400.0)];
 
 /// Counts, and fails if there are clearly more than on file; `update` writes the new number instead.
 pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
     let counted = counted(top)?;
+    let mut exceeded = Vec::new();
+    for (case, ceiling) in CEILINGS {
+        let counted = counted_for(top, case)?;
+        say(format_args!("{counted:.0} instructions per query in the case `{case}`, at most {ceiling:.0}"));
+        exceeded.extend((counted > ceiling).then_some(case));
+    }
+    if !exceeded.is_empty() {
+        bail!("too many instructions in these cases: {}; a plain query takes {counted:.0}", exceeded.join(", "));
+    }
     let file = top.join(ON_FILE);
     if update {
         fs::write(&file, format!("{counted:.0}\n"))?;
@@ -46,20 +58,25 @@ pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Instructions per query.
+/// Instructions per plain query.
 pub(crate) fn counted(top: &Path) -> anyhow::Result<f64> {
     run(&mut cargo(top, &["build", "--release", "--package", "mcdns-serve", "--example", "hot_path"]))?;
+    counted_for(top, "plain")
+}
+
+/// Instructions per query in one case of the example, which must have been built.
+fn counted_for(top: &Path, case: &str) -> anyhow::Result<f64> {
     let program = Path::new(&target(top)?).join("release/examples/hot_path");
-    let [short, long] = QUERIES.map(|queries| count(top, &program, queries));
+    let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
     Ok(per_query(short?, long?))
 }
 
 /// Instructions of one whole run.
-fn count(top: &Path, program: &Path, queries: u64) -> anyhow::Result<u64> {
+fn count(top: &Path, program: &Path, queries: u64, case: &str) -> anyhow::Result<u64> {
     let program = program.to_string_lossy();
     let (services, queries) = (SERVICES.to_string(), queries.to_string());
     let script = "valgrind --tool=callgrind --callgrind-out-file=/dev/null \"$@\" 2>&1";
-    let text = output(&mut command(top, "sh", &["-c", script, "sh", &program, &services, &queries]))?;
+    let text = output(&mut command(top, "sh", &["-c", script, "sh", &program, &services, &queries, case]))?;
     collected(&text).with_context(|| format!("callgrind says nothing of instructions: {text}"))
 }
 

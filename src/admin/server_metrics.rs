@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use mcdns_core::answer::Snapshot;
 use mcdns_serve::{
-    Counters, LATENCY_BOUNDS, RCODES, SIZE_BOUNDS, TapTotals, Totals, Transport, TransportTotals, ZoneOutcome,
-    ZoneTotals, rcode_name,
+    Counters, LATENCY_BOUNDS, PoolTotals, RCODES, SIZE_BOUNDS, TapTotals, Totals, Transport, TransportTotals,
+    ZoneOutcome, ZoneTotals, rcode_name,
 };
 
 use super::families::{Buckets, Families};
 
-/// Label for zones without counters of their own; no zone can have such a name.
-const OTHER_ZONES: &str = "(other)";
+/// Label for zones and pools without counters of their own; no zone or cluster can have such a name.
+const OTHERS: &str = "(other)";
 
 /// Appends the families of the server.
 pub(super) fn collect(counters: &Counters, snapshot: &Snapshot, families: &mut Families) {
@@ -24,6 +24,7 @@ pub(super) fn collect(counters: &Counters, snapshot: &Snapshot, families: &mut F
         }
     }
     collect_zones(&totals, snapshot, families);
+    collect_pools(counters.pools(), families);
     collect_taps(counters.taps().totals(), families);
 }
 
@@ -84,7 +85,20 @@ fn collect_zones(totals: &Totals, snapshot: &Snapshot, families: &mut Families) 
             put(apex, of_zone, false);
         }
     }
-    put(OTHER_ZONES, &totals.other_zones, true);
+    put(OTHERS, &totals.other_zones, true);
+}
+
+fn collect_pools(mut totals: PoolTotals, families: &mut Families) {
+    if totals.by_pool.is_empty() {
+        return;
+    }
+    let help = "Steered answers by the cluster, external target or set identifier that they were chosen from";
+    let mut family = families.counter("mcdns_dns_steered_answers_total", help);
+    // A set identifier can be any text, including this label.
+    *totals.by_pool.entry(OTHERS.into()).or_default() += totals.others;
+    for (pool, total) in &totals.by_pool {
+        family.value(&[("pool", pool)], *total);
+    }
 }
 
 fn collect_taps(totals: TapTotals, families: &mut Families) {
@@ -107,9 +121,10 @@ fn collect_taps(totals: TapTotals, families: &mut Families) {
 mod tests {
     use mcdns_core::{
         answer::{Patch, Soa, ZonePatch},
-        dns::{OwnerName, RecordType, Serial},
+        dns::{OwnerName, RecordType, Rrset, Serial},
+        traffic::{AnswerPool, Selection, Stage, SteeredName},
     };
-    use mcdns_serve::{Answer, Client, Reply};
+    use mcdns_serve::{Answer, Client, Policy, Reply, Responder};
     use prometheus::TextEncoder;
 
     use super::*;
@@ -128,6 +143,32 @@ mod tests {
         let zone = ZonePatch { soa: Some(soa), ..ZonePatch::default() };
         let patch = Patch { zones: [(apex.clone(), zone)].into(), ..Patch::default() };
         Snapshot::default().apply(&patch).expect("a good patch")
+    }
+
+    #[test]
+    fn steered_answers_are_counted_for_a_bounded_number_of_pools() {
+        let apex = OwnerName::parse("example.com").expect("a name");
+        let (mut snapshot, counters) = (snapshot(&apex), Counters::default());
+        let pool = |number| {
+            let rrsets = vec![Rrset::new(RecordType::A, 60, vec![[192, 0, 2, 1].into()])];
+            AnswerPool { name: format!("c{number}").into(), locations: Vec::new(), weight: 1, rrsets }
+        };
+        let stages = vec![Stage { percent: 100, pools: (0..1_000).map(pool).collect() }];
+        let steered = SteeredName { selection: Selection::default(), stages };
+        snapshot.steering_mut().set(apex.clone(), Some(steered.into()));
+        let query = [&[0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], apex.as_wire(), &[0, 1, 0, 1]].concat();
+        let client = Client { address: ([192, 0, 2, 1], 5353).into(), transport: Transport::Udp };
+        for _ in 0..2 {
+            Responder::default().with_counters(&counters).respond(&snapshot, &Policy::default(), &query, &client);
+        }
+        let mut families = Families::default();
+        collect(&counters, &snapshot, &mut families);
+        let text =
+            TextEncoder::new().encode_to_string(&families.gathered().collect::<Vec<_>>()).expect("an exposition");
+        let series: Vec<_> =
+            text.lines().filter_map(|line| line.strip_prefix("mcdns_dns_steered_answers_total")).collect();
+        assert_eq!(series.len(), 257);
+        assert!(series.contains(&"{pool=\"c0\"} 2") && series.contains(&"{pool=\"(other)\"} 1488"), "{series:?}");
     }
 
     #[test]

@@ -20,6 +20,7 @@ use std::{
 
 use mcdns_core::{
     answer::{OtherZone, PatchError, Snapshot, Zone, ZoneDifference},
+    clients::ClientMap,
     dns::OwnerName,
     model::Timestamp,
     records::{Engine, Update, ZoneDigests},
@@ -58,6 +59,8 @@ pub struct Catalog {
     recovered: BTreeMap<OwnerName, Chain>,
     replication: replicated::Replication,
     is_incomplete: bool,
+    clients: Arc<ClientMap>,
+    rotates_addresses: bool,
 }
 
 impl Catalog {
@@ -76,6 +79,8 @@ impl Catalog {
             recovered: BTreeMap::new(),
             replication: replicated::Replication::new(replicated),
             is_incomplete: replicated,
+            clients: Arc::default(),
+            rotates_addresses: true,
         }
     }
 
@@ -147,6 +152,20 @@ impl Catalog {
         self.serve(engine);
     }
 
+    /// Where clients are.
+    pub fn clients(&self) -> &Arc<ClientMap> {
+        &self.clients
+    }
+
+    /// Answers with this client map from now on, and with rotation on or off.
+    pub fn set_clients(&mut self, clients: ClientMap, rotates_addresses: bool) {
+        if *self.clients != clients || self.rotates_addresses != rotates_addresses {
+            (self.clients, self.rotates_addresses) = (Arc::new(clients), rotates_addresses);
+            let served = Snapshot::clone(&self.store.load());
+            self.publish(served);
+        }
+    }
+
     /// True if zones that compute their own answers are served.
     pub fn has_external_zones(&self) -> bool {
         !self.external.is_empty()
@@ -175,7 +194,11 @@ impl Catalog {
     pub fn serve(&mut self, engine: &mut Engine) {
         self.computed = engine.snapshot().clone();
         let snapshot = self.external.iter().cloned().fold(self.master.with(&self.computed), Snapshot::with_other);
-        self.store.store(unread::guard(snapshot, self.is_incomplete, &engine.waiting_names()));
+        self.publish(unread::guard(snapshot, self.is_incomplete, &engine.waiting_names()));
+    }
+
+    fn publish(&self, snapshot: Snapshot) {
+        self.store.store(snapshot.with_clients(Arc::clone(&self.clients)).with_rotation(self.rotates_addresses));
     }
 }
 

@@ -40,6 +40,7 @@ impl MasterZones {
         }
         let mut all = self.whole.clone();
         computed.zones().filter_map(Zone::authoritative).for_each(|zone| all.insert(zone.clone()));
+        all.steering_mut().clone_from(computed.steering());
         all
     }
 }

@@ -7,6 +7,7 @@ use mcdns_config::Settings;
 use mcdns_core::{
     answer::{AuthoritativeZone, OtherZone},
     check::{Diagnostic, zone::ZoneContents},
+    clients::{ClientOptions, GeoTable},
     model::{HostWord, Observation},
     records::{HoldSummary, Options},
     traffic::{ProbeKey, ProbeResult},
@@ -69,6 +70,10 @@ pub enum Change {
     Probes(Vec<(ProbeKey, ProbeResult)>),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
+    /// New settings for locating clients and for rotation.
+    ClientOptions(Box<ClientOptions>),
+    /// The compiled geolocation database, or that there is none.
+    Geoip(Option<Arc<GeoTable>>),
     /// The generations that Domains are annotated with, by Domain name.
     Serials(Vec<(String, Option<Published>)>),
     /// Zones to serve as they are, each with its file and its note for the state directory.

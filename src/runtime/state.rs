@@ -9,6 +9,7 @@ use mcdns_catalog::{Catalog, read_note};
 use mcdns_core::{
     answer::PatchError,
     check::{Diagnostic, Finding, FindingCode},
+    clients::{ClientMap, ClientOptions, GeoTable},
     model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
     records::{DeletionGuard, DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update},
     traffic::{Confirmation, Drain},
@@ -24,6 +25,8 @@ use crate::{
 
 /// Milliseconds from a change to the next review, which visits all records.
 const REVIEW_DELAY: i64 = 2000;
+/// Least milliseconds between two rebuilds of the client map for changed Nodes; a rebuild visits all of them.
+const CLIENT_MAP_PAUSE: i64 = 1000;
 
 /// Everything that can change the state.
 pub enum Input {
@@ -102,6 +105,25 @@ pub struct State {
     paused: bool,
     review_at: Option<Timestamp>,
     records: usize,
+    clients: ClientInputs,
+}
+
+/// What the client map is built from beside the engine, and when.
+#[derive(Debug, Default)]
+struct ClientInputs {
+    options: ClientOptions,
+    geoip: Option<Arc<GeoTable>>,
+    is_changed: bool,
+    /// `None` if the next rebuild need not wait.
+    built_at: Option<Timestamp>,
+}
+
+impl ClientInputs {
+    /// A clock that was set back does not postpone the rebuild.
+    fn deadline(&self, now: Timestamp) -> Option<Timestamp> {
+        let built_at = self.built_at.filter(|at| *at <= now);
+        self.is_changed.then(|| built_at.map_or(now, |at| Timestamp(at.0 + CLIENT_MAP_PAUSE)))
+    }
 }
 
 impl State {
@@ -128,6 +150,7 @@ impl State {
             paused: false,
             review_at: Some(now),
             records: 0,
+            clients: ClientInputs::default(),
         };
         this.engine.set_deletion_guard(deletion_guard);
         let mut commit = Commit { initial: true, ..Commit::default() };
@@ -203,7 +226,7 @@ impl State {
         let serials = self.writes_serials().then(|| self.catalog.next_serial_due(now)).flatten();
         let deadlines =
             [self.engine_deadline(now), self.review_deadline(now), serials, self.catalog.next_divergence(now)];
-        deadlines.into_iter().flatten().min().filter(|_| !self.paused)
+        deadlines.into_iter().flatten().chain(self.clients.deadline(now)).min().filter(|_| !self.paused)
     }
 
     /// Readiness and counts.
@@ -246,6 +269,11 @@ impl State {
     /// All objects, and what follows from them.
     pub fn engine(&self) -> &Engine {
         &self.engine
+    }
+
+    /// Where clients are.
+    pub fn clients(&self) -> &Arc<ClientMap> {
+        self.catalog.clients()
     }
 
     /// Held deletions of objects, and those that sources hold back.
@@ -295,6 +323,7 @@ impl State {
     fn engine_findings(&self) -> Vec<Diagnostic> {
         let mut findings = self.engine.diagnostics();
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
+        findings.extend(self.engine.client_findings(&self.clients.options).into_iter().map(Into::into));
         findings.extend(self.overlay.iter().flat_map(Overlay::findings).map(Into::into));
         findings
     }
@@ -371,6 +400,13 @@ impl State {
                 let options = withhold_zones(*options, self.deferred_options.is_some());
                 self.compute(now, commit, |engine| engine.set_options(options, Some(now)));
             }
+            Change::ClientOptions(options) => {
+                (self.clients.options, self.clients.is_changed, self.clients.built_at) = (*options, true, None);
+                self.schedule_review(now);
+            }
+            Change::Geoip(table) => {
+                (self.clients.geoip, self.clients.is_changed, self.clients.built_at) = (table, true, None);
+            }
             Change::Serials(seen) => report(self.catalog.see_published(&mut self.engine, seen, now), commit),
             Change::Zones(zones) => {
                 for (zone, file, note) in zones {
@@ -431,11 +467,18 @@ impl State {
         }
     }
 
-    /// Adds the changes of probes, policies and drains to a commit, and records what must survive a restart.
+    /// Adds the changes of probes, policies and drains to a commit, records what must survive a restart, and rebuilds
+    /// the client map when that is due.
     fn collect_traffic(&mut self, now: Timestamp, commit: &mut Commit) {
         commit.traffic = self.engine.take_traffic_changes();
         if commit.traffic.memory {
             self.journal.record_traffic(&self.engine);
+        }
+        self.clients.is_changed |= commit.traffic.networks;
+        if self.clients.deadline(now).is_some_and(|at| at <= now) {
+            let ClientInputs { options, geoip, .. } = &self.clients;
+            self.catalog.set_clients(self.engine.client_map(options, geoip.clone()), options.rotate_addresses);
+            (self.clients.is_changed, self.clients.built_at) = (false, Some(now));
         }
         if !commit.traffic.policies.is_empty() || !commit.traffic.drains.is_empty() {
             self.schedule_review(now);

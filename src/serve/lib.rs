@@ -50,7 +50,8 @@ pub use access::{AccessList, AccessRule, Network};
 pub use client::{Client, Transport};
 pub use clock::Clock;
 pub use counters::{
-    Cells, Counters, LATENCY_BOUNDS, RCODES, Received, SIZE_BOUNDS, Totals, TransportTotals, ZoneOutcome, ZoneTotals,
+    Cells, Counters, LATENCY_BOUNDS, PoolTotals, RCODES, Received, SIZE_BOUNDS, Totals, TransportTotals, ZoneOutcome,
+    ZoneTotals,
 };
 pub use dnstap::{Dnstap, DnstapOutput};
 pub use edns::{COOKIE_SECRET, CookieSecrets};

@@ -172,6 +172,23 @@ impl<'a> Message<'a> {
         Some(start)
     }
 
+    /// Like [`Message::put_direct`] for the answer section, starting with the record at `offset`.
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "as for `put_direct`")]
+    pub(crate) fn put_rotated(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> bool {
+        let end = self.at + rrset.octets().len();
+        if end > self.limit {
+            return false;
+        }
+        let (last, first) = rrset.octets().split_at(offset);
+        let (front, back) = self.out[self.at..end].split_at_mut(first.len());
+        self.at = end;
+        self.counts += Section::Answer.count(rrset.records());
+        front.copy_from_slice(first);
+        back.copy_from_slice(last);
+        true
+    }
+
     /// Appends a whole RRset and returns its offset; `None`, with nothing written, if it does not fit.
     #[inline]
     pub(crate) fn put(&mut self, section: Section, rrset: EncodedRrset<'_>, owner: Owner<'_>) -> Option<usize> {

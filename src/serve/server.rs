@@ -223,12 +223,13 @@ impl Ports {
         policy: &PolicyStore,
         inherited: &mut Inherited,
     ) -> Result<Server, BindError> {
-        let vitals = Vitals::default();
-        let mut server = self.start_with(vitals.clone(), inherited, |listener| Live {
+        let (vitals, counters) = (Vitals::default(), Counters::default());
+        let mut server = self.start_with(vitals.clone(), counters.clone(), inherited, |listener| Live {
             store: Arc::clone(store),
             snapshots: store.reader(),
             policy: Cache::new(policy.shared()),
             responder: Responder::new(listener.options.clone())
+                .with_counters(&counters)
                 .with_transfers(Arc::clone(store.transfers()))
                 .with_tsig_failures(Arc::clone(&vitals.tsig_failures)),
             rate_limit: listener.options.rate_limit,
@@ -241,6 +242,7 @@ impl Ports {
     fn start_with<H: Handler>(
         self,
         vitals: Vitals,
+        counters: Counters,
         inherited: &mut Inherited,
         handler: impl Fn(&Listener) -> H,
     ) -> Result<Server, BindError> {
@@ -248,7 +250,7 @@ impl Ports {
         let (stop_streams, stopped) = watch::channel(None);
         let mut server = Server {
             addresses: opened.iter().map(|port| port.sockets.address).collect(),
-            counters: Counters::default(),
+            counters,
             vitals,
             notifier: None,
             certificates,
@@ -385,7 +387,7 @@ mod tests {
         let (open, gate) = mpsc::channel();
         let gate = Arc::new(Mutex::new(gate));
         let handler = |_: &Listener| Touchy { answer: Vec::new(), gate: Arc::clone(&gate) };
-        let server = ports.start_with(Vitals::default(), &mut Inherited::default(), handler);
+        let server = ports.start_with(Vitals::default(), Counters::default(), &mut Inherited::default(), handler);
         (open, server.expect("threads"))
     }
 

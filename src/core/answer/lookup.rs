@@ -183,6 +183,12 @@ impl AuthoritativeZone {
         self.table.find::<false>(name.hash(cut), name.part(cut..apex))?.rrset(RecordType::DS)
     }
 
+    /// Whether a delegation or a DNAME hides the name.
+    #[inline]
+    pub(super) fn is_below_cut(&self, name: &QueryName, apex: usize, record_type: RecordType) -> bool {
+        self.cuts.mask() != 0 && self.cut_above(name, apex, record_type).is_some()
+    }
+
     /// The first delegation or DNAME on the way down from the apex.
     #[cold]
     fn cut_above(&self, name: &QueryName, apex: usize, record_type: RecordType) -> Option<Outcome<'_>> {
@@ -217,7 +223,7 @@ impl AuthoritativeZone {
     }
 
     /// The first label, not before `from`, at which a name starts that exists.
-    fn closest_encloser(&self, name: &QueryName, apex: usize, from: usize) -> usize {
+    pub(super) fn closest_encloser(&self, name: &QueryName, apex: usize, from: usize) -> usize {
         let exists =
             |&label: &usize| !matches!(self.source::<false>(name, apex, label, name.hash(label)), Source::Absent);
         // The apex always exists.

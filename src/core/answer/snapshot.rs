@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use crate::{
     check::zone::ZoneContents,
+    clients::ClientMap,
     dns::{OwnerName, RecordType, Rrset},
 };
 
@@ -15,6 +16,7 @@ use super::{
     other::{OtherSlot, OtherZone},
     patch::{Entry, Generation, Levels, Patch, Soa},
     query_name::{QueryName, name_hash},
+    rotation::Rotation,
     steering::SteeringTable,
     zone::AuthoritativeZone,
 };
@@ -34,6 +36,9 @@ pub struct Snapshot {
     generation: Generation,
     zones: Arc<ZoneSet>,
     steering: SteeringTable,
+    clients: Arc<ClientMap>,
+    /// `serve.rotateAddresses` is off.
+    keeps_order: bool,
 }
 
 /// A zone, by how it finds its answers.
@@ -126,12 +131,48 @@ impl Snapshot {
     }
 
     /// The names whose answers are chosen for each query. They are no part of any zone's content.
+    #[inline]
     pub fn steering(&self) -> &SteeringTable {
         &self.steering
     }
 
-    pub(crate) fn steering_mut(&mut self) -> &mut SteeringTable {
+    /// The steered names, for a change. The generation stays, which counts patches.
+    pub fn steering_mut(&mut self) -> &mut SteeringTable {
         &mut self.steering
+    }
+
+    /// Where clients are.
+    #[inline]
+    pub fn clients(&self) -> &Arc<ClientMap> {
+        &self.clients
+    }
+
+    /// The same snapshot with another client map.
+    #[must_use]
+    pub fn with_clients(self, clients: Arc<ClientMap>) -> Self {
+        Self { clients, ..self }
+    }
+
+    /// Whether generated address RRsets rotate, as they do by default.
+    #[inline]
+    pub fn rotates_addresses(&self) -> bool {
+        !self.keeps_order
+    }
+
+    /// The same snapshot with rotation on or off.
+    #[must_use]
+    pub fn with_rotation(self, rotates: bool) -> Self {
+        Self { keeps_order: !rotates, ..self }
+    }
+
+    /// Marks the addresses of a zone as generated, so that they rotate, except those at `static_names`.
+    pub fn mark_generated<'a>(&mut self, apex: &OwnerName, static_names: impl IntoIterator<Item = &'a OwnerName>) {
+        let rotation = Rotation::except(static_names);
+        if self.authoritative(apex).is_some_and(|zone| zone.rotation != rotation)
+            && let Some(zone) = Arc::make_mut(&mut self.zones).get_mut(apex)
+        {
+            Arc::make_mut(zone).rotation = rotation;
+        }
     }
 
     /// Returns the next snapshot; this one stays as it is. An empty patch gives the same generation.

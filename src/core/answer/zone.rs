@@ -14,6 +14,7 @@ use super::{
     overlay::{CutDepths, Overlay, commit},
     patch::{Entry, Levels, Soa, ZonePatch},
     query_name::{descendant_hash, name_hash},
+    rotation::Rotation,
     snapshot::PatchError,
     table::Table,
 };
@@ -26,6 +27,7 @@ pub struct AuthoritativeZone {
     pub(super) levels: Arc<LevelIndex>,
     pub(super) table: Table,
     pub(super) cuts: CutDepths,
+    pub(super) rotation: Rotation,
 }
 
 /// What there is once per zone.
@@ -119,6 +121,7 @@ impl AuthoritativeZone {
             levels: Arc::default(),
             table: Table::new(),
             cuts: CutDepths::default(),
+            rotation: Rotation::None,
         }
     }
 

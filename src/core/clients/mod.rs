@@ -1,5 +1,21 @@
 //! Where clients are, for answers that prefer the nearest pools.
+//!
+//! ```text
+//!   clients.networks, members' Nodes ─► longest prefix ─┐
+//!   GeoIP database ─► coordinates ──────────────────────┴─► ClientMap ─► Site ─► Proximity of each pool
+//! ```
 
+mod geography;
+mod map;
 mod options;
+mod ranges;
+mod site;
+#[cfg(test)]
+mod tests;
 
+pub use geography::{GeoTable, GeoTableBuilder};
+pub(crate) use map::Position;
+pub use map::{ClientMap, Member};
 pub use options::{ClientNetwork, ClientOptions, Coordinates};
+pub use site::Proximity;
+pub(crate) use site::{Site, stable_hash};

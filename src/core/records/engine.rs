@@ -35,7 +35,7 @@ use super::{
 };
 use crate::{
     answer::{Entry, Levels, Patch, PatchError, Snapshot, Soa, Zone, ZonePatch},
-    dns::{OwnerName, Rrset, Serial},
+    dns::{OwnerName, RecordType, Rrset, Serial},
     model::{ClusterName, HostWord, Kind, Model, Object, Observation, RecordKey, Scope, Timestamp, Touched, Workload},
     steering::Target,
 };
@@ -209,15 +209,30 @@ impl Engine {
     /// Applies all differences to the snapshot.
     pub(super) fn update(&mut self, affected: Affected, accepted: Vec<Observation>) -> Update {
         let steered = self.steering_changes(&affected);
+        let is_full = matches!(affected, Affected::All);
         let (patch, changes) = self.difference(affected);
         let Accepted { snapshot, patch, changes, refused } = accept(&self.snapshot, patch, changes);
         self.snapshot = snapshot;
         for (name, answers) in steered {
             self.snapshot.steering_mut().set(name, answers);
         }
+        if is_full {
+            self.mark_generated();
+        }
         let host_names_changed = self.host_users.settle();
         let resettled = std::mem::take(&mut self.resettled);
         Update { patch, accepted, changes, refused, host_names_changed, resettled, ..Update::default() }
+    }
+
+    /// Lets all addresses rotate except those of static records.
+    fn mark_generated(&mut self) {
+        let has_order =
+            |rrset: &Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA) && rrset.data().len() > 1;
+        for zone in &self.zones.list {
+            let names = zone.static_zone.iter().flat_map(|static_zone| &static_zone.names);
+            let names = names.filter(|(_, rrsets)| rrsets.iter().any(has_order));
+            self.snapshot.mark_generated(&zone.apex, names.map(|(name, _)| name));
+        }
     }
 
     /// Sets the SOA of a zone, both in the snapshot and in `patch`, which led to the snapshot.

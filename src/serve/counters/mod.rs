@@ -13,6 +13,7 @@
 //! for a sample only.
 
 mod buckets;
+mod pools;
 mod types;
 mod zones;
 
@@ -20,7 +21,7 @@ use std::{
     array,
     collections::BTreeMap,
     sync::{
-        Arc,
+        Arc, Mutex, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
     time::Instant,
@@ -33,6 +34,8 @@ use crate::{
 };
 
 pub use buckets::{LATENCY_BOUNDS, SIZE_BOUNDS};
+pub(crate) use pools::PoolCells;
+pub use pools::PoolTotals;
 pub use zones::{ZoneOutcome, ZoneTotals};
 
 use buckets::{LATENCIES, SIZES};
@@ -49,6 +52,8 @@ pub struct Counters {
     /// By [`Transport`], in the order of [`Transport::ALL`].
     threads: [Vec<Arc<Cells>>; Transport::ALL.len()],
     taps: TapStore,
+    /// By responder. Locked only to add one and to sum them.
+    pools: Arc<Mutex<Vec<Arc<PoolCells>>>>,
 }
 
 /// Sums over all threads since the start.
@@ -153,6 +158,17 @@ impl Counters {
             cells.zones.add_to(&mut zones, &mut other_zones);
         }
         Totals { udp, tcp, tls, https, quic, zones, other_zones }
+    }
+
+    /// The steered answers of all responders.
+    pub fn pools(&self) -> PoolTotals {
+        let mut totals = PoolTotals::default();
+        self.pools.lock().unwrap_or_else(PoisonError::into_inner).iter().for_each(|cells| cells.add_to(&mut totals));
+        totals
+    }
+
+    pub(crate) fn add_pools(&self, cells: Arc<PoolCells>) {
+        self.pools.lock().unwrap_or_else(PoisonError::into_inner).push(cells);
     }
 
     /// The query log and dnstap, shared by all threads.

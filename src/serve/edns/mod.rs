@@ -8,7 +8,7 @@
 //! | option | in | what |
 //! |---|---|---|
 //! | NSID (3) | RFC 5001 | only to clients that ask for it |
-//! | client subnet (8) | RFC 7871 | echoed with scope 0, since no answer depends on it |
+//! | client subnet (8) | RFC 7871 | echoed, with the scope that the answer holds for |
 //! | cookie (10) | RFC 7873, RFC 9018 | see [`cookie`] |
 //! | TCP keepalive (11) | RFC 7828 | only to clients that ask for it, over TCP and TLS |
 //! | padding (12) | RFC 7830, RFC 8467 | only to clients that pad, on encrypted transports |
@@ -96,6 +96,8 @@ impl<'r> RequestOptions<'r> {
 pub(crate) struct ReplyOptions<'a> {
     pub(crate) cookie: Option<[u8; cookie::WHOLE]>,
     pub(crate) subnet: Option<Subnet<'a>>,
+    /// How many leading bits of the client's address the answer depends on.
+    pub(crate) scope: u8,
     /// In units of 100 milliseconds.
     pub(crate) keepalive: Option<u16>,
     /// The INFO-CODE of an extended error.
@@ -123,7 +125,7 @@ impl ReplyOptions<'_> {
             at = put(&mut out[..end], at, COOKIE, &cookie);
         }
         if let Some(subnet) = self.subnet {
-            at = put(&mut out[..end], at, SUBNET, subnet.echo(&mut [0; subnet::LONGEST]));
+            at = put(&mut out[..end], at, SUBNET, subnet.echo(self.scope, &mut [0; subnet::LONGEST]));
         }
         if let Some(keepalive) = self.keepalive {
             at = put(&mut out[..end], at, KEEPALIVE, &keepalive.to_be_bytes());

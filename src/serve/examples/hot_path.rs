@@ -1,24 +1,37 @@
 //! Measures the answer path in process, without sockets: building, answering and counting, changing, memory.
 //!
 //! ```text
-//! cargo run --release -p mcdns-serve --example hot_path [SERVICES [QUERIES]]
+//! cargo run --release -p mcdns-serve --example hot_path [SERVICES [QUERIES [CASE]]]
 //! ```
 //!
 //! The zone has the shape of a federation: a global name with four addresses per service, two regions with two
 //! each, four availability zones with one each; every tenth service has an empty region. Questions are a mix of
 //! all of them with NODATA and NXDOMAIN. For instructions per query, run it under callgrind with two numbers of
 //! queries and divide the difference.
+//!
+//! | Case | Queries |
+//! |---|---|
+//! | `plain` (default) | that mix, with rotation |
+//! | `beside` | the same, while as many other names are steered |
+//! | `weighted` | global names with four weighted pools |
+//! | `affinity` | the same with `ClientSubnet`, and a client subnet option |
+//! | `proximity` | global names with four pools in two regions, and a client subnet option from `clients.networks` |
+//! | `geoip` | the same for clients among 200,000 ranges of a geolocation database |
 
 use std::{
     collections::BTreeMap,
     fs,
     io::{self, Write as _},
+    net::Ipv4Addr,
+    sync::Arc,
     time::Instant,
 };
 
 use mcdns_core::{
     answer::{Entry, Levels, Patch, Snapshot, Soa, ZonePatch},
+    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
     dns::{OwnerName, RecordType, Rrset, Serial},
+    traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
 };
 use mcdns_serve::{Answer, Client, Counters, Policy, Responder, SnapshotStore, Transport};
 
@@ -32,6 +45,7 @@ fn main() -> io::Result<()> {
     let mut arguments = std::env::args().skip(1).map(|argument| argument.parse::<usize>().unwrap_or(0));
     let services = arguments.next().unwrap_or(10_000).max(20);
     let queries = arguments.next().unwrap_or(2_000_000);
+    let case = std::env::args().nth(3).unwrap_or_else(|| "plain".to_owned());
     let mut out = io::stdout().lock();
 
     let mut snapshot = Snapshot::default();
@@ -46,7 +60,9 @@ fn main() -> io::Result<()> {
     let names = snapshot.zones().next().map_or(0, |zone| zone.entries().count());
     writeln!(out, "{names} names in {spent:.3} s, {}", memory())?;
 
-    let requests: Vec<Vec<u8>> = (0..20_000).map(|number| request(number, services)).collect();
+    snapshot.mark_generated(&name(APEX), []);
+    let snapshot = steer(snapshot, services, &case)?;
+    let requests: Vec<Vec<u8>> = (0..20_000).map(|number| request(number, services, &case)).collect();
     let store = SnapshotStore::new(snapshot);
     let mut responder = Responder::default();
     let policy = Policy::default();
@@ -122,12 +138,50 @@ fn patch(names: BTreeMap<OwnerName, Option<Entry>>, first: bool) -> Patch {
     Patch { zones: [(name(APEX), ZonePatch { soa: first.then_some(soa), levels, names })].into(), ..Patch::default() }
 }
 
-/// 60 % global names, 15 % regions, 10 % availability zones, 5 % NODATA, 10 % NXDOMAIN.
-fn request(number: usize, services: usize) -> Vec<u8> {
+/// Adds the steered names and the client map of a case.
+fn steer(mut snapshot: Snapshot, services: usize, case: &str) -> io::Result<Snapshot> {
+    let weighted = Selection { one_pool: true, ..Selection::default() };
+    let (selection, steered) = match case {
+        "plain" => return Ok(snapshot),
+        "beside" => (weighted, services..2 * services),
+        "weighted" => (weighted, 0..services),
+        "affinity" => (Selection { affinity: Affinity::ClientSubnet, ..weighted }, 0..services),
+        "proximity" | "geoip" => (Selection { proximity: true, ..Selection::default() }, 0..services),
+        _ => return Err(io::Error::other(format!("unknown case `{case}`"))),
+    };
+    let pool = |number: u8| {
+        let (region, labels) = REGIONS[usize::from(number / 2)];
+        let cluster = labels[usize::from(number % 2)];
+        let availability_zones = [cluster.into()].into();
+        let locations = vec![Location { cluster: cluster.into(), region: Some(region.into()), availability_zones }];
+        let rrsets = vec![Rrset::new(RecordType::A, 180, vec![[10, number, 0, 1].into(), [10, number, 0, 2].into()])];
+        AnswerPool { name: cluster.into(), locations, weight: 1 + u32::from(number), rrsets }
+    };
+    for service in steered {
+        let stages = vec![Stage { percent: 100, pools: (0..4).map(pool).collect() }];
+        let owner = name(&format!("{}.{APEX}", prefix(service)));
+        snapshot.steering_mut().set(owner, Some(Arc::new(SteeredName { selection, stages })));
+    }
+    let (mut options, mut geoip) = (ClientOptions::default(), GeoTableBuilder::default());
+    for number in 0..256 {
+        let cidr = format!("10.{number}.0.0/16").parse().map_err(io::Error::other)?;
+        let region = Some(REGIONS[number % 2].0.into());
+        options.networks.push(ClientNetwork { cidr, cluster: None, region, availability_zone: None });
+    }
+    for number in (0..200_000).take_while(|_| case == "geoip") {
+        let network = format!("{}/20", Ipv4Addr::from((64 << 24) + (number << 12)));
+        let coordinates = Coordinates { latitude: f64::from(number % 60), longitude: f64::from(number % 359) - 179.0 };
+        geoip.push(network.parse().map_err(io::Error::other)?, coordinates);
+    }
+    Ok(snapshot.with_clients(Arc::new(ClientMap::new(&options, &BTreeMap::new(), Some(Arc::new(geoip.finish()))))))
+}
+
+/// The mix is 60 % global names, 15 % regions, 10 % availability zones, 5 % NODATA, 10 % NXDOMAIN.
+fn request(number: usize, services: usize, case: &str) -> Vec<u8> {
     let service = number.wrapping_mul(2_654_435_761) % services;
     let prefix = prefix(service);
     let (region, availability_zones) = REGIONS[number / 20 % 2];
-    let (asked, record_type) = match number % 20 {
+    let (asked, record_type) = match if matches!(case, "plain" | "beside") { number % 20 } else { 0 } {
         0..12 => (prefix, RecordType::A),
         12..15 => (format!("{prefix}.{region}"), RecordType::A),
         15..17 => (format!("{prefix}.{}.{region}", availability_zones[number / 40 % 2]), RecordType::A),
@@ -137,7 +191,14 @@ fn request(number: usize, services: usize) -> Vec<u8> {
     let mut request = vec![0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 1];
     request.extend_from_slice(name(&format!("{asked}.{APEX}")).as_wire());
     request.extend_from_slice(&record_type.0.to_be_bytes());
-    request.extend_from_slice(&[0, 1, 0, 0, 41, 4, 0xd0, 0, 0, 0, 0, 0, 0]);
+    request.extend_from_slice(&[0, 1, 0, 0, 41, 4, 0xd0, 0, 0, 0, 0, 0]);
+    if matches!(case, "affinity" | "proximity" | "geoip") {
+        let [low, middle, high, ..] = number.wrapping_mul(2_654_435_761).to_le_bytes();
+        let first = if case == "geoip" { 64 + high % 48 } else { 10 };
+        request.extend_from_slice(&[11, 0, 8, 0, 7, 0, 1, 24, 0, first, middle, low]);
+    } else {
+        request.push(0);
+    }
     request
 }
 

@@ -11,7 +11,7 @@
 //! of what follows.
 
 use mcdns_core::{
-    answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Snapshot, Zone},
+    answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone},
     dns::RecordType,
 };
 
@@ -37,6 +37,7 @@ pub(super) struct Chain<'c, 'm> {
     pub(super) name: &'c mut QueryName,
     pub(super) scratch: &'c mut Scratch,
     pub(super) message: &'c mut Message<'m>,
+    pub(super) requester: Requester<'c>,
     /// Tag of the first name's zone; 0 at first.
     pub(super) zone: u64,
     /// As in [`Reply::source`](super::Reply::source).
@@ -97,15 +98,28 @@ impl Chain<'_, '_> {
     /// Writes the answer of `zone` for the name, which is in the message at `place`.
     #[inline]
     fn step(&mut self, zone: &AuthoritativeZone, apex: usize, place: usize, record_type: RecordType) -> Step {
+        if self.snapshot.steering().may_have(self.name)
+            && let Some(step) = self.step_steered(zone, apex, place, record_type)
+        {
+            return step;
+        }
         match zone.find_answer(self.name, apex, record_type) {
             Ok(rrset) => {
                 if place == HEADER {
                     self.zone = zone.tag();
                     self.message.authoritative = true;
                 }
+                if zone.rotates(rrset, self.name) && self.snapshot.rotates_addresses() {
+                    return self.answer_rotated(rrset, place);
+                }
                 self.answer(rrset, place)
             }
             Err(miss) => {
+                if self.snapshot.steering().has_wildcards()
+                    && let Some(step) = self.step_steered(zone, apex, place, record_type)
+                {
+                    return step;
+                }
                 let outcome = zone.lookup_behind(self.name, apex, record_type, miss);
                 self.step_by(&outcome, zone, apex, place, record_type)
             }
@@ -144,7 +158,7 @@ impl Chain<'_, '_> {
 
     /// The step for any outcome. Not inlined, because plain answers would also have to save its registers.
     #[inline(never)]
-    fn step_by(
+    pub(super) fn step_by(
         &mut self,
         outcome: &Outcome<'_>,
         zone: &AuthoritativeZone,
@@ -158,14 +172,15 @@ impl Chain<'_, '_> {
             self.message.authoritative = !matches!(outcome, Outcome::Referral { .. });
         }
         match *outcome {
+            Outcome::Answer(rrset)
+                if self.snapshot.rotates_addresses() && zone.rotates_answer(rrset, self.name, apex) =>
+            {
+                self.answer_rotated(rrset, place)
+            }
             Outcome::Answer(rrset) => self.answer(rrset, place),
             Outcome::Alias(rrset) => {
                 self.note_source(rrset);
-                let owner = Owner::within(place, self.name, 0);
-                let start = self.message.put(Section::Answer, rrset, owner);
-                let data = rrset.octets().len() - rrset.data().next().map_or(0, |(data_at, _)| data_at);
-                // The CNAME was written last, and its target is at its end.
-                start.map_or(Step::Full, |_| Step::Next(self.message.octets().len() - data))
+                put_stored_alias(self.message, rrset, Owner::within(place, self.name, 0))
             }
             Outcome::Climb(ref climb) => {
                 let Self { name, message, .. } = self;
@@ -206,7 +221,7 @@ impl Chain<'_, '_> {
 
     /// An RRset is identified by its address in the snapshot.
     #[inline]
-    fn note_source(&mut self, rrset: EncodedRrset<'_>) {
+    pub(super) fn note_source(&mut self, rrset: EncodedRrset<'_>) {
         self.source = rrset.octets().as_ptr().addr();
     }
 
@@ -365,6 +380,9 @@ impl Chain<'_, '_> {
         else {
             return;
         };
+        if self.add_steered(zone, apex, place) {
+            return;
+        }
         let owner = Owner::within(place, &self.scratch.extra, 0);
         let mut is_known = false;
         for addresses in zone.addresses(&self.scratch.extra, apex) {
@@ -406,6 +424,15 @@ fn has_redirection(octets: &[u8], owner: &[u8], dname: EncodedRrset<'_>) -> bool
         let place = usize::from(pointer.map_or(0, u16::from_be_bytes) & 0x3fff);
         octets.get(place..place + owner.len()).is_some_and(|name| name.eq_ignore_ascii_case(owner))
     })
+}
+
+/// Writes a CNAME, and continues with its target.
+#[inline]
+pub(super) fn put_stored_alias(message: &mut Message<'_>, rrset: EncodedRrset<'_>, owner: Owner<'_>) -> Step {
+    let start = message.put(Section::Answer, rrset, owner);
+    let data = rrset.octets().len() - rrset.data().next().map_or(0, |(data_at, _)| data_at);
+    // The CNAME was written last, and its target is at its end.
+    start.map_or(Step::Full, |_| Step::Next(message.octets().len() - data))
 }
 
 /// An alias ends the chain if it is what was asked for.

@@ -8,25 +8,29 @@
 //! ```
 //!
 //! A plain query has one question of class IN for a type that zones hold, and no OPT record or one of version 0 without
-//! options. All other requests are handled behind a single cold call ([`unusual`]), which costs plain queries nothing.
+//! options. A client subnet alone has a short path too ([`subnet`]). All other requests are handled behind a cold call
+//! ([`unusual`]), which costs plain queries nothing.
 
 mod chain;
 mod chaos;
 mod other;
 mod signed;
+mod steered;
+mod subnet;
 mod transfer;
 mod unusual;
 
 use std::sync::Arc;
 
 use mcdns_core::{
-    answer::{QueryName, Records, Snapshot},
+    answer::{QueryName, Records, Requester, Snapshot},
     dns::RecordType,
 };
 
 use crate::{
     client::{Client, Transport},
     clock::Clock,
+    counters::Counters,
     message::Message,
     policy::{Condition, ListenerOptions, Policy},
     rcode::REFUSED,
@@ -37,6 +41,7 @@ use crate::{
 };
 
 use chain::Chain;
+use steered::Steering;
 use unusual::Request;
 
 /// Largest message over streams, in octets (RFC 1035 section 4.2.2).
@@ -92,6 +97,7 @@ struct Scratch {
     /// For answers of zones of other kinds.
     records: Records,
     clock: Clock,
+    steering: Steering,
 }
 
 /// Answers requests, with buffers of its own; create one per thread.
@@ -109,7 +115,7 @@ pub struct Responder {
 }
 
 impl Responder {
-    /// Allocates buffers of some 70 KB, for a listener with these options.
+    /// Allocates buffers of some 90 KB, for a listener with these options.
     pub fn new(options: ListenerOptions) -> Self {
         Self::with_clock(options, Clock::default())
     }
@@ -117,7 +123,8 @@ impl Responder {
     /// Like [`Responder::new`], with another clock, which is read only for cookies and signatures.
     pub fn with_clock(options: ListenerOptions, clock: Clock) -> Self {
         let out = vec![0; STREAM_PAYLOAD].into_boxed_slice();
-        let scratch = Scratch { extra: QueryName::new(), records: Records::default(), clock: clock.clone() };
+        let (records, steering) = Default::default();
+        let scratch = Scratch { extra: QueryName::new(), records, clock: clock.clone(), steering };
         let (transfers, failures) = Default::default();
         Self { options, clock, transfers, failures, transfers_permitted: true, name: QueryName::new(), scratch, out }
     }
@@ -126,6 +133,13 @@ impl Responder {
     #[must_use]
     pub fn with_transfers(self, transfers: Arc<TransferHistory>) -> Self {
         Self { transfers, ..self }
+    }
+
+    /// Adds the steered answers of this responder to [`Counters::pools`].
+    #[must_use]
+    pub fn with_counters(self, counters: &Counters) -> Self {
+        counters.add_pools(Arc::clone(&self.scratch.steering.pools));
+        self
     }
 
     /// Sets whether zone transfers are allowed over the connection that the next requests come from; if not, they are
@@ -141,13 +155,18 @@ impl Responder {
         if request.len() < HEADER {
             return Answer::Silence;
         }
-        if let Some((question, edns)) = self.read_plain(request)
+        let whole = || Request { snapshot, policy, octets: request, client, signer: None, reserve: 0 };
+        if let Some(question) = self.read_plain(request)
             && policy.condition == Condition::Ready
         {
+            let Ok(edns) = read_plain_edns(request, question.end) else {
+                return self.respond_with_options(&whole(), question);
+            };
             let limit = self.limit(edns, client.transport);
             let Self { name, scratch, out, .. } = self;
             let mut message = Message::start(out, request, question.end, limit, edns);
-            let mut chain = Chain { snapshot, name, scratch, message: &mut message, zone: 0, source: 0 };
+            let requester = Requester::Source(&client.address);
+            let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
             let rcode = chain.follow(question.record_type);
             let (zone, source) = (chain.zone, chain.source);
             // A client that uses EDNS is told why it is refused, and an answer that does not fit is tried again packed.
@@ -159,21 +178,18 @@ impl Responder {
                 return Answer::Message(reply);
             }
         }
-        self.respond_unusual(&Request { snapshot, policy, octets: request, client, signer: None, reserve: 0 })
+        self.respond_unusual(&whole())
     }
 
-    /// Reads question and EDNS of a plain query.
+    /// Reads the question of a plain query.
     #[inline]
-    fn read_plain(&mut self, request: &[u8]) -> Option<(Question, Option<Edns>)> {
+    fn read_plain(&mut self, request: &[u8]) -> Option<Question> {
         // A query; QDCOUNT 1, ANCOUNT and NSCOUNT 0.
         if request[2] & (QR | OPCODE) != 0 || request[4..10] != [0, 1, 0, 0, 0, 0] {
             return None;
         }
         let question = read_question(request, &mut self.name)?;
-        if question.class != CLASS_IN || is_for_itself(question.record_type) {
-            return None;
-        }
-        Some((question, read_plain_edns(request, question.end).ok()?))
+        (question.class == CLASS_IN && !is_for_itself(question.record_type)).then_some(question)
     }
 
     /// Largest answer, in octets.

@@ -6,8 +6,8 @@
 
 use mcdns_core::{
     answer::{
-        AuthoritativeZone, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef, Records,
-        Snapshot, Verdict, Zone,
+        AuthoritativeZone, Chosen, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef,
+        Records, Requester, Snapshot, Verdict, Zone,
     },
     dns::{RecordType, Ttl},
 };
@@ -15,6 +15,7 @@ use mcdns_core::{
 use super::{
     Scratch,
     chain::{Chain, MAX_CHAIN, Step},
+    steered::Steering,
 };
 use crate::{
     message::{Owner, Section},
@@ -98,11 +99,11 @@ impl Chain<'_, '_> {
     }
 
     fn ask_other(&mut self, zone: &dyn OtherZone, record_type: RecordType) -> Verdict {
-        let Self { name, scratch: Scratch { records, clock, .. }, snapshot, message, .. } = self;
+        let Self { name, scratch: Scratch { records, clock, steering, .. }, snapshot, message, requester, .. } = self;
         records.start(message.room());
         let now = clock.now();
         let question = OtherQuestion { name, record_type, part: Part::Answer, now };
-        zone.answer(&question, &mut Others { snapshot, now, depth: 0 }, records)
+        zone.answer(&question, &mut Others { snapshot, steering, requester: *requester, now, depth: 0 }, records)
     }
 
     /// Copies all records into the message. Additional records that do not fit are left out: the client can ask for
@@ -134,6 +135,8 @@ impl Chain<'_, '_> {
 /// The zones of a snapshot, as seen by a zone of another kind.
 struct Others<'a> {
     snapshot: &'a Snapshot,
+    steering: &'a mut Steering,
+    requester: Requester<'a>,
     now: u64,
     depth: usize,
 }
@@ -152,11 +155,27 @@ impl Elsewhere for Others<'_> {
             let target = match snapshot.find_zone(&next, record_type) {
                 None => None,
                 Some((Zone::Other(zone), _)) => self.ask(&**zone, &next, record_type, part, records),
+                Some((Zone::Authoritative(zone), apex))
+                    if let Some(steered) = snapshot.steering().lookup(zone, &next, apex, record_type) =>
+                {
+                    let choose = if part == Part::Answer { Steering::answer } else { Steering::additional };
+                    match choose(self.steering, snapshot, steered, record_type, self.requester) {
+                        Chosen::Addresses(rrset) => push(&Outcome::Answer(rrset), &next, part, records),
+                        Chosen::Alias(rrset) => push(&Outcome::Alias(rrset), &next, part, records)
+                            .filter(|_| !matches!(record_type, RecordType::CNAME | RecordType::ANY)),
+                        Chosen::NoData => None,
+                    }
+                }
                 Some((Zone::Authoritative(zone), apex)) => match zone.lookup(&next, apex, record_type) {
                     Outcome::Negative(Negative::NxDomain) => match snapshot.other_zone(zone.apex()) {
                         Some(other) => self.ask(&**other, &next, record_type, part, records),
                         None => None,
                     },
+                    Outcome::Answer(rrset)
+                        if snapshot.rotates_addresses() && zone.rotates_answer(rrset, &next, apex) =>
+                    {
+                        push(&Outcome::Answer(self.steering.chooser.rotate(rrset)), &next, part, records)
+                    }
                     outcome => push(&outcome, &next, part, records),
                 },
             };

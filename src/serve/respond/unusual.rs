@@ -12,12 +12,15 @@
 //! If the request has an OPT record, so has the answer (RFC 6891 section 7); the question is repeated if it could be
 //! read.
 
-use mcdns_core::{answer::Snapshot, dns::RecordType};
+use mcdns_core::{
+    answer::{Requester, Snapshot},
+    dns::RecordType,
+};
 
 use super::{Answer, Chain, Reply, Responder, is_for_itself};
 use crate::{
     client::{Client, Transport},
-    edns::{self, ReplyOptions, RequestOptions, Verdict},
+    edns::{self, ReplyOptions, RequestOptions, Subnet, Verdict},
     message::{Limit, Message},
     policy::{Condition, Policy},
     rcode::{BADCOOKIE, BADVERS, FORMERR, NOERROR, NOTAUTH, NOTIMP, NXDOMAIN, REFUSED, SERVFAIL},
@@ -151,12 +154,16 @@ impl Responder {
         // A client cannot retry after TC on a stream, so there the records take precedence over the options.
         let needed = if request.client.transport == Transport::Udp { options.needed() } else { 0 };
         let mut message = Message::start_with(out, request.octets, Some(&question), limit, parts.edns, needed);
-        let mut chain = Chain { snapshot: request.snapshot, name, scratch, message: &mut message, zone: 0, source: 0 };
+        let (snapshot, address) = (request.snapshot, options.subnet.and_then(Subnet::address));
+        let requester = address.as_ref().map_or(Requester::Source(&request.client.address), Requester::Subnet);
+        scratch.steering.chooser.take_scope();
+        let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
         let mut rcode = chain.follow(question.record_type);
         if chain.message.truncated {
             rcode = chain.follow_packed(question.end, question.record_type);
         }
         let (zone, source) = (chain.zone, chain.source);
+        options.scope = scratch.steering.chooser.take_scope();
         options.error = match (rcode, request.policy.condition) {
             (REFUSED, Condition::NotReady) => {
                 rcode = SERVFAIL;

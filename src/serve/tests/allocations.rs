@@ -1,8 +1,12 @@
 //! The hot path allocates nothing.
 
+use mcdns_core::traffic::Selection;
 use mcdns_serve::{Answer, CookieSecrets, Counters, Policy, Responder, SnapshotStore, Transport};
 
-use crate::support::{client, query, snapshot, with_edns};
+use crate::{
+    steering::{NEAREST, STICKY, WEIGHTED, clients, steer},
+    support::{client, name, query, snapshot, with_edns},
+};
 
 #[test]
 fn a_udp_query_allocates_nothing() {
@@ -11,13 +15,21 @@ fn a_udp_query_allocates_nothing() {
         @ MX 1 www
         ns1 A 192.0.2.53
         www A 192.0.2.1
+        www A 192.0.2.2
         web.shop climb
         child NS ns.child
         ns.child A 192.0.2.9
         *.wild CNAME web.shop.us-a.us
         moved DNAME wild
     ";
-    let store = SnapshotStore::new(snapshot(&[("example.com", zone)]));
+    let mut snapshot = snapshot(&[("example.com", zone)]).with_clients(clients());
+    snapshot.mark_generated(&name("example.com"), []);
+    let pools = "ohio 3 10.0.0.1 10.0.0.2, tokyo 1 10.0.0.3 10.0.0.4, tokyo-2 1 10.0.0.4 10.0.0.5";
+    let few = Selection { max_addresses: 2.try_into().ok(), ..NEAREST };
+    for (owner, selection) in [("weighted", WEIGHTED), ("sticky", STICKY), ("*.near", few)] {
+        steer(&mut snapshot, owner, selection, &[(40, pools), (60, pools)]);
+    }
+    let store = SnapshotStore::new(snapshot);
     let mut responder = Responder::default();
     let cookies = CookieSecrets { current: [7; 16], other: Some([8; 16]) };
     let policy = Policy { nsid: Some((*b"here").into()), cookies: Some(cookies), ..Policy::default() };
@@ -33,13 +45,17 @@ fn a_udp_query_allocates_nothing() {
         ("example.com", "MX"),
         ("example.com", "SOA"),
         ("example.net", "A"),
+        ("weighted.example.com", "A"),
+        ("weighted.example.com", "AAAA"),
+        ("sticky.example.com", "A"),
+        ("x.near.example.com", "A"),
     ];
     // NSID, client subnet, cookie.
     let options = [0, 3, 0, 0, 0, 8, 0, 7, 0, 1, 24, 0, 198, 51, 100, 0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8];
     let with = |options: &[u8]| {
         questions.map(|(asked, record_type)| with_edns(query(asked, record_type), 1232, 0, 0, options))
     };
-    let requests = [with(&[]), with(&options)].concat();
+    let requests = [with(&[]), with(&options), with(&options[4..15])].concat();
     let cells = Counters::default().add_thread(Transport::Udp);
     // The first load of a thread allocates its place among the readers, and the first answer of a zone allocates the
     // table that counts zones.

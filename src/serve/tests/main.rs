@@ -16,6 +16,7 @@ mod record_types;
 mod service_bindings;
 mod signatures;
 mod skydns;
+mod steering;
 mod streams;
 mod support;
 mod taps;

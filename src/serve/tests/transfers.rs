@@ -84,7 +84,7 @@ fn messages(store: &SnapshotStore, request: &[u8], client: &Client, policy: &Pol
     }
 }
 
-fn over_tcp(store: &SnapshotStore, request: &[u8]) -> Vec<Line> {
+pub(crate) fn over_tcp(store: &SnapshotStore, request: &[u8]) -> Vec<Line> {
     let (messages, _) = messages(store, request, &client(Transport::Tcp), &open_policy());
     records(&messages)
 }

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod directory;
+mod geoip;
 mod kubernetes;
 mod skydns;
 mod static_records;
@@ -14,6 +15,7 @@ use mcdns_core::model::{Object, ObjectKey};
 
 pub use addresses::{HostNames, HostsSource, ResolverSource, hosts_file};
 pub use directory::{DirectorySource, directory_options};
+pub use geoip::{ClientSource, read_geoip};
 pub use kubernetes::KubernetesSource;
 pub use skydns::SkyDnsSource;
 pub use static_records::StaticRecords;

@@ -13,9 +13,6 @@ use crate::{
     records::{DEFAULT_TTL, compose::Slot},
 };
 
-/// The property that asks a provider for the addresses of a host name instead of a CNAME.
-pub(super) const ALIAS: &str = "alias";
-
 /// A usable entry of a DNSEndpoint.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
@@ -66,7 +63,7 @@ impl ForeignRrset {
     pub fn parse(&self, routing: &Routing, is_apex: impl Fn(&OwnerName) -> bool) -> Result<(OwnerName, Rrset), String> {
         let text = |Mistake { message, help }| help.map_or(message.clone(), |help| format!("{message}; {help}"));
         let Reading { owner, entry, errors, .. } = read(self, routing.clone(), is_apex).map_err(text)?;
-        if entry.is_alias && !asks_for_alias(routing) {
+        if entry.is_alias && !routing.is_alias() {
             return Err(text(cname_at_apex()));
         }
         if !errors.is_empty() {
@@ -100,12 +97,14 @@ pub(super) fn read(
         _ => return Err(format!("recordTTL {} is above 2147483647", written.ttl).into()),
     };
     let is_alias = match written_type {
-        RecordType::CNAME if is_apex(&owner) && !asks_for_alias(&routing) && routing.properties.contains_key(ALIAS) => {
+        RecordType::CNAME
+            if is_apex(&owner) && !routing.is_alias() && routing.properties.contains_key(Routing::ALIAS) =>
+        {
             return Err(cname_at_apex());
         }
-        RecordType::CNAME => is_apex(&owner) || asks_for_alias(&routing),
+        RecordType::CNAME => is_apex(&owner) || routing.is_alias(),
         RecordType::A | RecordType::AAAA => {
-            asks_for_alias(&routing) && written.targets.iter().all(|target| target.parse::<IpAddr>().is_err())
+            routing.is_alias() && written.targets.iter().all(|target| target.parse::<IpAddr>().is_err())
         }
         _ => false,
     };
@@ -136,10 +135,6 @@ pub(super) fn read(
         return Err(mistakes::too_large(&owner, record_type, rrset.data().len()));
     }
     Ok(Reading { owner, entry: Entry { rrset, written_type, routing, is_alias }, errors, warnings })
-}
-
-fn asks_for_alias(routing: &Routing) -> bool {
-    routing.properties.get(ALIAS).is_some_and(|value| matches!(value.as_str(), "true" | "A" | "AAAA"))
 }
 
 fn cname_at_apex() -> Mistake {

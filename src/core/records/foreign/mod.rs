@@ -6,6 +6,7 @@
 mod entry;
 mod merge;
 mod report;
+mod weighted;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,6 +29,7 @@ use crate::{
     dns::{OwnerName, RecordType, Rrset},
     model::{Fact, ForeignRrset, Kind, NamespacedName, Object, ObjectKey, RecordKey, Timestamp, unpack_endpoints},
     plan::RoutedSet,
+    traffic::SteeredName,
 };
 
 /// The admitted entries of all DNSEndpoints.
@@ -35,7 +37,7 @@ use crate::{
 pub(super) struct Foreign {
     objects: BTreeMap<NamespacedName, Indexed>,
     /// In order of precedence. Most names have one entry, for which a tree would waste a node.
-    by_name: NameMap<Vec<Given>>,
+    by_name: NameMap<Vec<Declaration>>,
     /// Names with entries, by the global name whose level they would be.
     beneath: NameMap<BTreeSet<OwnerName>>,
 }
@@ -54,7 +56,7 @@ struct Indexed {
 
 /// An entry and where it is written.
 #[derive(Debug)]
-struct Given {
+struct Declaration {
     object: NamespacedName,
     created: Timestamp,
     /// Position in `spec.endpoints`.
@@ -62,7 +64,7 @@ struct Given {
     entry: Box<Entry>,
 }
 
-impl Given {
+impl Declaration {
     fn rank(&self) -> Rank<'_> {
         (self.created, &self.object)
     }
@@ -80,7 +82,8 @@ impl Foreign {
     ) {
         if let Some(before) = self.objects.remove(key) {
             for name in before.names {
-                if self.remove(context, &name, (before.created, key)).iter().any(|given| given.entry.is_routed()) {
+                if self.remove(context, &name, (before.created, key)).iter().any(|declared| declared.entry.is_routed())
+                {
                     routed.insert(name.clone());
                 }
                 names.insert(name);
@@ -91,9 +94,10 @@ impl Foreign {
         }
     }
 
-    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: Rank<'_>) -> Vec<Given> {
+    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: Rank<'_>) -> Vec<Declaration> {
         let Some(all) = self.by_name.get_mut(name) else { return Vec::new() };
-        let own = all.partition_point(|given| given.rank() < rank)..all.partition_point(|given| given.rank() <= rank);
+        let own = all.partition_point(|declared| declared.rank() < rank)
+            ..all.partition_point(|declared| declared.rank() <= rank);
         let entries = all.drain(own).collect();
         if all.is_empty() {
             self.by_name.remove(name);
@@ -132,8 +136,8 @@ impl Foreign {
                 self.beneath.entry(global).or_default().insert(name.clone());
             }
             let entries = self.by_name.entry(name).or_insert_with(|| Vec::with_capacity(1));
-            let position = entries.partition_point(|given| given.rank() <= (created, key));
-            entries.insert(position, Given { object: key.clone(), created, index, entry: Box::new(entry) });
+            let position = entries.partition_point(|declared| declared.rank() <= (created, key));
+            entries.insert(position, Declaration { object: key.clone(), created, index, entry: Box::new(entry) });
         }
         &self.objects.entry(key.clone()).or_insert(indexed).names
     }
@@ -155,10 +159,10 @@ impl Foreign {
 
     /// True if publishers may get more for the name than its RRsets.
     pub(super) fn is_routed(&self, name: &OwnerName) -> bool {
-        self.entries(name).any(|given| given.entry.is_routed())
+        self.entries(name).any(|declared| declared.entry.is_routed())
     }
 
-    fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &Given> + use<'_> {
+    fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &Declaration> + use<'_> {
         self.by_name.get(name).into_iter().flatten()
     }
 
@@ -220,6 +224,12 @@ impl<'a> Published<'a> {
         self.merge_foreign(name).served
     }
 
+    /// The answers at a name where DNSEndpoints have weighted sets.
+    pub(super) fn steered_by_endpoints(self, name: &OwnerName) -> Option<SteeredName> {
+        let merged = self.foreign.is_routed(name).then(|| self.merge_foreign(name))?;
+        weighted::steered(merged.pools, merged.served)
+    }
+
     fn merge_foreign(self, name: &OwnerName) -> Merged<'a> {
         if self.foreign.by_name.contains_key(name) {
             merge::merge(name, self.foreign.entries(name), &self.taken(name))
@@ -246,7 +256,7 @@ impl Engine {
             return Vec::new();
         }
         let accepted = self.published().merge_foreign(owner).accepted;
-        let entries = || accepted.iter().map(|given| &*given.entry);
+        let entries = || accepted.iter().map(|declared| &*declared.entry);
         let routed: BTreeSet<_> = entries().filter(|entry| entry.is_routed()).map(|entry| entry.written_type).collect();
         let set = |entry: &Entry| RoutedSet {
             rrset: entry.rrset.clone(),

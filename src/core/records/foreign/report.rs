@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Given, merge::Note, subject};
+use super::{Declaration, merge::Note, subject};
 use crate::{
     check::{Diagnostic, Finding, FindingCode, Severity, mistakes, shorten},
     dns::OwnerName,
@@ -40,14 +40,14 @@ impl Engine {
 
     fn merge_findings(&self, name: &OwnerName) -> Vec<Diagnostic> {
         let notes = self.published().merge_foreign(name).notes.into_iter();
-        let located = |(given, note): (&Given, Note<'_>)| {
-            let object = self.model.foreign.get(&given.object)?;
-            Some(locate(describe(name, given, note), &given.object, object, given.index))
+        let located = |(declared, note): (&Declaration, Note<'_>)| {
+            let object = self.model.foreign.get(&declared.object)?;
+            Some(locate(describe(name, declared, note), &declared.object, object, declared.index))
         };
         // An ownership record repeats the properties of the record that it marks.
-        let is_repeated = |(given, note): &(&Given, Note<'_>)| {
+        let is_repeated = |(declared, note): &(&Declaration, Note<'_>)| {
             matches!(note, Note::Standby(_) | Note::Ignored(_))
-                && self.context().is_webhook_text(&given.object, &given.entry)
+                && self.context().is_webhook_text(&declared.object, &declared.entry)
         };
         notes.filter(|one| !is_repeated(one)).filter_map(located).collect()
     }
@@ -58,17 +58,17 @@ pub(super) fn locate(finding: Finding, key: &NamespacedName, object: &Object, in
     finding.field(format!("spec.endpoints[{index}]")).at_origin(object.origin.as_ref()).with_subject(subject(key))
 }
 
-fn describe(name: &OwnerName, given: &Given, note: Note<'_>) -> Finding {
-    let set = match given.entry.routing.set_identifier.as_str() {
-        "" => format!("{name} {}", given.entry.written_type),
-        identifier => format!("{name} {} (set `{}`)", given.entry.written_type, shorten(identifier)),
+fn describe(name: &OwnerName, declared: &Declaration, note: Note<'_>) -> Finding {
+    let set = match declared.entry.routing.set_identifier.as_str() {
+        "" => format!("{name} {}", declared.entry.written_type),
+        identifier => format!("{name} {} (set `{}`)", declared.entry.written_type, shorten(identifier)),
     };
     let finding = |code, severity, message: String| Finding { severity, ..Finding::new(code, message) };
     let for_publishers = "Route 53 and webhook publishers get the entry as it is written";
     match note {
         Note::Taken(holder) => Finding::new(FindingCode::NameTaken, format!("{set} conflicts with {holder}"))
             .help("static records come first, then records, then DNSEndpoints; A and AAAA have one owner, and a CNAME excludes other types"),
-        Note::Overridden(first, why) if first.object == given.object => {
+        Note::Overridden(first, why) if first.object == declared.object => {
             let message = format!("{set} is overridden by spec.endpoints[{}]: {why}", first.index);
             Finding::new(FindingCode::ForeignRrset, message).help("remove one of the two entries")
         }
@@ -77,7 +77,7 @@ fn describe(name: &OwnerName, given: &Given, note: Note<'_>) -> Finding {
             Finding::new(FindingCode::NameTaken, message).help("the oldest DNSEndpoint wins; make both identical, or remove one")
         }
         Note::OtherTtl(first) => {
-            let (own, used) = (given.entry.rrset.ttl, first.entry.rrset.ttl);
+            let (own, used) = (declared.entry.rrset.ttl, first.entry.rrset.ttl);
             Finding::new(FindingCode::ZoneTtl, format!("{set} has TTL {own}, but is served with TTL {used}"))
                 .help("give all entries with this name and type the same recordTTL")
         }
@@ -99,10 +99,10 @@ fn describe(name: &OwnerName, given: &Given, note: Note<'_>) -> Finding {
     }
 }
 
-fn list_objects(entries: &[&Given]) -> Option<String> {
+fn list_objects(entries: &[&Declaration]) -> Option<String> {
     /// Keeps the text short where many objects share a name.
     const MAX_LISTED: usize = 10;
-    let objects: BTreeSet<&NamespacedName> = entries.iter().map(|given| &given.object).collect();
+    let objects: BTreeSet<&NamespacedName> = entries.iter().map(|declared| &declared.object).collect();
     let mut listed: Vec<String> = objects.iter().take(MAX_LISTED).map(|key| subject(key).to_string()).collect();
     listed.extend((objects.len() > MAX_LISTED).then(|| format!("and {} more", objects.len() - MAX_LISTED)));
     (!listed.is_empty()).then(|| listed.join(", "))

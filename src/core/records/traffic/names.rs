@@ -191,18 +191,27 @@ impl Engine {
         let mut names = std::mem::take(&mut self.traffic.stale_names);
         let table = self.snapshot().steering();
         match affected {
-            Affected::All => names.extend(table.names().cloned()),
+            Affected::All => {
+                let routed = self.foreign.names().filter(|name| self.foreign.is_routed(name));
+                names.extend(table.names().chain(routed).cloned());
+            }
             // A name may have changed hands between two records, of which only one was computed again.
             Affected::Names(affected) if !table.is_empty() || !self.traffic.tracked.is_empty() => {
                 names.extend(affected.iter().cloned());
             }
-            Affected::Names(_) => {}
+            Affected::Names(affected) => {
+                names.extend(affected.iter().filter(|name| self.foreign.is_routed(name)).cloned());
+            }
         }
         let changes = names.into_iter().map(|name| (self.steered_at(&name), name));
         changes.filter(|(now, name)| now.as_ref() != table.get(name)).map(|(now, name)| (name, now)).collect()
     }
 
     fn steered_at(&self, name: &OwnerName) -> Option<Arc<SteeredName>> {
+        self.steered_by_record(name).or_else(|| self.published().steered_by_endpoints(name).map(Arc::new))
+    }
+
+    fn steered_by_record(&self, name: &OwnerName) -> Option<Arc<SteeredName>> {
         let published = self.published();
         let claimant = published.winner(name)?.claimant();
         let steered = self.records.get(&claimant.key())?.traffic.as_ref()?.steered.get(name)?;

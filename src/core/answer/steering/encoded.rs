@@ -1,0 +1,122 @@
+//! The pools of a steered name, prepared for queries.
+
+use std::sync::Arc;
+
+use crate::{
+    answer::{EncodedRrset, node::encode_record},
+    clients::{Site, stable_hash},
+    dns::{RecordType, Rrset},
+    model::ClusterName,
+    traffic::{AnswerPool, Selection, SteeredName},
+};
+
+/// A [`SteeredName`] in the form that queries read.
+#[derive(Debug, Clone)]
+pub(super) struct EncodedName {
+    pub(super) source: Arc<SteeredName>,
+    pub(super) selection: Selection,
+    pub(super) stages: Box<[EncodedStage]>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct EncodedStage {
+    /// The sum of the percentages of this stage and those before it.
+    pub(super) end: u32,
+    /// For A and for AAAA. The first holds the CNAMEs of an alias.
+    candidates: [Candidates; 2],
+    pub(super) is_alias: bool,
+}
+
+/// The pools of a stage that have one type.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Candidates {
+    pub(super) pools: Box<[EncodedPool]>,
+    /// The records of all pools, each once; empty if an answer has one pool.
+    pub(super) all: Box<[u8]>,
+    /// Whether two pools share a record.
+    pub(super) overlap: bool,
+}
+
+/// The records of one type in one pool.
+#[derive(Debug, Clone)]
+pub struct EncodedPool {
+    name: ClusterName,
+    pub(super) hash: u64,
+    pub(super) weight: u32,
+    pub(super) sites: Box<[Site]>,
+    pub(super) octets: Box<[u8]>,
+}
+
+impl EncodedName {
+    pub(super) fn new(source: Arc<SteeredName>) -> Self {
+        let mut end = 0;
+        let stages = source.stages.iter().map(|stage| {
+            end += u32::from(stage.percent);
+            let of = |record_type| Candidates::new(&stage.pools, record_type, source.selection);
+            let aliases = of(RecordType::CNAME);
+            let is_alias = !aliases.pools.is_empty();
+            let candidates =
+                if is_alias { [aliases, Candidates::default()] } else { [RecordType::A, RecordType::AAAA].map(of) };
+            EncodedStage { end, candidates, is_alias }
+        });
+        Self { selection: source.selection, stages: stages.collect(), source }
+    }
+}
+
+impl EncodedStage {
+    /// Returns the pools that can answer a query for this type. ANY gets one RRset (RFC 8482 section 4.1).
+    #[inline]
+    pub(super) fn candidates(&self, record_type: RecordType) -> Option<&Candidates> {
+        let index = match record_type {
+            _ if self.is_alias => 0,
+            RecordType::A => 0,
+            RecordType::AAAA => 1,
+            RecordType::ANY => usize::from(self.candidates[0].pools.is_empty()),
+            _ => return None,
+        };
+        Some(&self.candidates[index]).filter(|candidates| !candidates.pools.is_empty())
+    }
+}
+
+impl Candidates {
+    fn new(pools: &[AnswerPool], record_type: RecordType, selection: Selection) -> Self {
+        let has_type = |rrset: &&Rrset| rrset.record_type == record_type && !rrset.data().is_empty();
+        let found: Vec<_> = pools.iter().filter_map(|pool| Some((pool, pool.rrsets.iter().find(has_type)?))).collect();
+        // Any of the pools may end up in one RRset, which has one TTL.
+        let ttl = found.iter().map(|(_, rrset)| rrset.ttl).min().unwrap_or_default();
+        let encode = |rrset: &Rrset| {
+            let mut octets = Vec::new();
+            rrset.data().iter().for_each(|data| encode_record(&mut octets, record_type, ttl, data));
+            octets.into_boxed_slice()
+        };
+        let pools = found.iter().map(|(pool, rrset)| EncodedPool {
+            name: pool.name.clone(),
+            hash: stable_hash(&pool.name),
+            weight: pool.weight.max(1),
+            sites: pool.locations.iter().filter(|_| selection.proximity).map(Site::of).collect(),
+            octets: encode(rrset),
+        });
+        let data = found.iter().filter(|_| !selection.one_pool).flat_map(|(_, rrset)| rrset.data());
+        let all = Rrset::new(record_type, ttl, data.clone().cloned().collect());
+        Self { pools: pools.collect(), overlap: all.data().len() < data.count(), all: encode(&all) }
+    }
+}
+
+impl EncodedPool {
+    /// The cluster, external target or set identifier; empty for a level that falls back.
+    #[inline]
+    pub fn name(&self) -> &ClusterName {
+        &self.name
+    }
+
+    /// A hash of the name.
+    #[inline]
+    pub fn tag(&self) -> u64 {
+        self.hash
+    }
+
+    /// The record of a pool that is an alias.
+    pub(super) fn alias(&self) -> EncodedRrset<'_> {
+        EncodedRrset::new(&self.octets, 1)
+    }
+}

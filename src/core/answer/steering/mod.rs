@@ -1,0 +1,23 @@
+//! The names whose answers are chosen for each query.
+//!
+//! | File | Job |
+//! |---|---|
+//! | `table.rs` | the persistent hash table of names |
+//! | `encoded.rs` | a name's pools, encoded for the wire |
+//! | `lookup.rs` | whether the table or the zone answers a query |
+//! | `choose.rs` | the steps of one answer |
+//! | `draw.rs` | random and hashed choices |
+//! | `explain.rs` | the shares that those steps give |
+
+mod choose;
+mod draw;
+mod encoded;
+mod explain;
+mod lookup;
+mod table;
+
+pub use choose::{Chooser, Chosen, Requester};
+pub use encoded::EncodedPool;
+pub use explain::{PoolShare, explain_steering};
+pub use lookup::Steered;
+pub use table::SteeringTable;

@@ -1,0 +1,144 @@
+//! Coordinates of regions and of networks.
+
+use std::{collections::BTreeMap, fmt, net::IpAddr};
+
+use ipnet::IpNet;
+
+use super::{Coordinates, ranges::Ranges};
+
+const EARTH_RADIUS_KM: f32 = 6371.0;
+
+/// AWS regions, with the latitude and longitude of the city or area that each is named after.
+pub(super) const AWS_REGIONS: [(&str, f64, f64); 38] = [
+    ("af-south-1", -33.9, 18.4),
+    ("ap-east-1", 22.3, 114.2),
+    ("ap-east-2", 25.0, 121.6),
+    ("ap-northeast-1", 35.7, 139.7),
+    ("ap-northeast-2", 37.6, 127.0),
+    ("ap-northeast-3", 34.7, 135.5),
+    ("ap-south-1", 19.1, 72.9),
+    ("ap-south-2", 17.4, 78.5),
+    ("ap-southeast-1", 1.3, 103.8),
+    ("ap-southeast-2", -33.9, 151.2),
+    ("ap-southeast-3", -6.2, 106.8),
+    ("ap-southeast-4", -37.8, 145.0),
+    ("ap-southeast-5", 3.1, 101.7),
+    ("ap-southeast-6", -36.8, 174.8),
+    ("ap-southeast-7", 13.8, 100.5),
+    ("ca-central-1", 45.5, -73.6),
+    ("ca-west-1", 51.0, -114.1),
+    ("cn-north-1", 39.9, 116.4),
+    ("cn-northwest-1", 37.5, 105.2),
+    ("eu-central-1", 50.1, 8.7),
+    ("eu-central-2", 47.4, 8.5),
+    ("eu-north-1", 59.3, 18.1),
+    ("eu-south-1", 45.5, 9.2),
+    ("eu-south-2", 41.6, -0.9),
+    ("eu-west-1", 53.3, -6.3),
+    ("eu-west-2", 51.5, -0.1),
+    ("eu-west-3", 48.9, 2.4),
+    ("il-central-1", 32.1, 34.8),
+    ("me-central-1", 25.2, 55.3),
+    ("me-south-1", 26.1, 50.6),
+    ("mx-central-1", 20.6, -100.4),
+    ("sa-east-1", -23.6, -46.6),
+    ("us-east-1", 39.0, -77.5),
+    ("us-east-2", 40.0, -83.0),
+    ("us-gov-east-1", 40.0, -83.0),
+    ("us-gov-west-1", 45.8, -119.7),
+    ("us-west-1", 37.4, -122.0),
+    ("us-west-2", 45.8, -119.7),
+];
+
+/// A position on the unit sphere, so that a query compares distances without trigonometry.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Point([f32; 3]);
+
+/// The coordinates of networks, compiled from a geolocation database.
+#[derive(Default)]
+pub struct GeoTable {
+    ranges: Ranges,
+    points: Vec<Point>,
+}
+
+/// Builds a [`GeoTable`].
+#[derive(Debug, Default)]
+pub struct GeoTableBuilder {
+    table: GeoTable,
+    /// Indices of points by tenths of a degree.
+    indices: BTreeMap<[i16; 2], u32>,
+}
+
+impl Point {
+    #[expect(clippy::cast_possible_truncation, reason = "single precision resolves about a metre")]
+    pub(super) fn at(coordinates: Coordinates) -> Self {
+        let (latitude, longitude) = (coordinates.latitude.to_radians(), coordinates.longitude.to_radians());
+        let vector = [latitude.cos() * longitude.cos(), latitude.cos() * longitude.sin(), latitude.sin()];
+        Self(vector.map(|part| part as f32))
+    }
+
+    /// The square of the straight line to another point, which grows with the distance on the surface.
+    #[inline]
+    pub(super) fn squared_chord(self, other: Self) -> f32 {
+        self.0.iter().zip(other.0).map(|(one, other)| (one - other) * (one - other)).sum()
+    }
+
+    pub(super) fn kilometres(squared_chord: f32) -> f32 {
+        2.0 * EARTH_RADIUS_KM * (squared_chord.sqrt() / 2.0).min(1.0).asin()
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [x, y, z] = self.0;
+        write!(f, "latitude {:.1}, longitude {:.1}", z.asin().to_degrees(), y.atan2(x).to_degrees())
+    }
+}
+
+impl GeoTable {
+    /// Whether no network has coordinates.
+    pub fn is_empty(&self) -> bool {
+        self.points.is_empty()
+    }
+
+    /// Returns the position of an address, and the length of the prefix that shares it.
+    #[inline]
+    pub(super) fn find(&self, address: IpAddr) -> (Option<Point>, u8) {
+        let (index, prefix) = self.ranges.find(address);
+        (index.map(|index| self.points[index]), prefix)
+    }
+}
+
+/// Compares identity, because comparing millions of ranges would delay every rebuild of the client map.
+impl PartialEq for GeoTable {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+/// Omits the ranges, of which there are millions.
+impl fmt::Debug for GeoTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GeoTable").field("points", &self.points.len()).finish_non_exhaustive()
+    }
+}
+
+impl GeoTableBuilder {
+    /// Adds a network, rounding its coordinates to a tenth of a degree. This is fast only in order of address.
+    #[expect(clippy::cast_possible_truncation, reason = "valid coordinates fit, and give fewer than 7 million points")]
+    pub fn push(&mut self, network: IpNet, coordinates: Coordinates) {
+        let tenths = [coordinates.latitude, coordinates.longitude].map(|degrees| (degrees * 10.0).round() as i16);
+        let index = *self.indices.entry(tenths).or_insert_with(|| {
+            let [latitude, longitude] = tenths.map(|tenths| f64::from(tenths) / 10.0);
+            self.table.points.push(Point::at(Coordinates { latitude, longitude }));
+            (self.table.points.len() - 1) as u32
+        });
+        self.table.ranges.push(network, index);
+    }
+
+    /// Returns the table.
+    pub fn finish(mut self) -> GeoTable {
+        self.table.ranges.shrink_to_fit();
+        self.table
+    }
+}

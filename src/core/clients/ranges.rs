@@ -1,0 +1,103 @@
+//! A map from addresses to numbers, stored as sorted ranges.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+
+/// The value of addresses that are in no network.
+const NONE: u32 = u32::MAX;
+
+/// Ranges of both families. Neighbouring ranges have different values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Ranges {
+    v4: Family<u32>,
+    v6: Family<u128>,
+}
+
+/// The first address and the value of each range. Addresses before the first one have no value.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Family<T> {
+    starts: Vec<T>,
+    values: Vec<u32>,
+}
+
+/// An address as a number.
+trait Bits: Copy + Ord + Default {
+    fn next(self) -> Option<Self>;
+    fn previous(self) -> Option<Self>;
+    /// The length of the shortest prefix of `self` that excludes `other`.
+    fn prefix_without(self, other: Self) -> u32;
+}
+
+macro_rules! bits {
+    ($($number:ty),+) => {$(
+        impl Bits for $number {
+            fn next(self) -> Option<Self> {
+                self.checked_add(1)
+            }
+
+            fn previous(self) -> Option<Self> {
+                self.checked_sub(1)
+            }
+
+            fn prefix_without(self, other: Self) -> u32 {
+                (self ^ other).leading_zeros() + 1
+            }
+        }
+    )+};
+}
+bits!(u32, u128);
+
+impl Ranges {
+    /// Sets the value of a network. Networks must come in order of their first address, wider ones first.
+    pub(super) fn push(&mut self, network: IpNet, value: u32) {
+        match network {
+            IpNet::V4(network) => self.v4.push(network.network().into(), network.broadcast().into(), value),
+            IpNet::V6(network) => self.v6.push(network.network().into(), network.broadcast().into(), value),
+        }
+    }
+
+    /// Returns the value of an address, and the length of its shortest prefix in which all addresses have that value.
+    #[inline]
+    pub(super) fn find(&self, address: IpAddr) -> (Option<usize>, u8) {
+        let (value, prefix) = match address {
+            IpAddr::V4(address) => self.v4.find(address.into()),
+            IpAddr::V6(address) => self.v6.find(address.into()),
+        };
+        ((value != NONE).then_some(value as usize), u8::try_from(prefix).unwrap_or(u8::MAX))
+    }
+
+    pub(super) fn shrink_to_fit(&mut self) {
+        self.v4.starts.shrink_to_fit();
+        self.v4.values.shrink_to_fit();
+        self.v6.starts.shrink_to_fit();
+        self.v6.values.shrink_to_fit();
+    }
+}
+
+impl<T: Bits> Family<T> {
+    /// Only the ends of enclosing networks lie after `first`, so this moves few elements.
+    fn push(&mut self, first: T, last: T, value: u32) {
+        let from = self.starts.iter().rposition(|start| *start < first).map_or(0, |index| index + 1);
+        let next = last.next();
+        let to = from + self.starts[from..].iter().take_while(|start| next.is_none_or(|next| **start <= next)).count();
+        let (before, after) = (self.value_before(from), self.value_before(to));
+        let start = (before != value).then_some((first, value));
+        let bounds = start.into_iter().chain(next.filter(|_| after != value).map(|next| (next, after)));
+        self.starts.splice(from..to, bounds.clone().map(|(start, _)| start));
+        self.values.splice(from..to, bounds.map(|(_, value)| value));
+    }
+
+    #[inline]
+    fn value_before(&self, index: usize) -> u32 {
+        self.values.get(index.wrapping_sub(1)).copied().unwrap_or(NONE)
+    }
+
+    #[inline]
+    fn find(&self, address: T) -> (u32, u32) {
+        let index = self.starts.partition_point(|start| *start <= address);
+        let below = self.starts.get(index.wrapping_sub(1)).and_then(|start| start.previous());
+        let prefix = |outside: Option<T>| outside.map_or(0, |outside| address.prefix_without(outside));
+        (self.value_before(index), prefix(below).max(prefix(self.starts.get(index).copied())))
+    }
+}

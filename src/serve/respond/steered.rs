@@ -1,0 +1,121 @@
+//! Answers that are chosen for each query, and addresses that rotate.
+
+use std::sync::Arc;
+
+use mcdns_core::{
+    answer::{AuthoritativeZone, Chooser, Chosen, EncodedRrset, Negative, Outcome, Requester, Snapshot, Steered},
+    dns::RecordType,
+};
+
+use super::{
+    Scratch,
+    chain::{Chain, Step, put_stored_alias},
+};
+use crate::{
+    counters::PoolCells,
+    message::{Owner, Section},
+    rcode::NOERROR,
+    request::HEADER,
+};
+
+/// One responder's state for choosing answers.
+#[derive(Debug, Default)]
+pub(super) struct Steering {
+    pub(super) chooser: Chooser,
+    pub(super) pools: Arc<PoolCells>,
+}
+
+impl Steering {
+    /// Chooses the RRset for an answer section, and counts its pools.
+    #[inline]
+    pub(super) fn answer<'a>(
+        &'a mut self,
+        snapshot: &Snapshot,
+        steered: Steered<'a>,
+        record_type: RecordType,
+        requester: Requester<'_>,
+    ) -> Chosen<'a> {
+        self.chooser.choose(snapshot, steered, record_type, requester, |pool| self.pools.count(pool))
+    }
+
+    /// Chooses addresses for an additional section. Resolvers cache those for all clients, whatever the scope (RFC 7871
+    /// section 7.3.1), so a name that depends on the client gets none.
+    pub(super) fn additional<'a>(
+        &'a mut self,
+        snapshot: &Snapshot,
+        steered: Steered<'a>,
+        record_type: RecordType,
+        requester: Requester<'_>,
+    ) -> Chosen<'a> {
+        if steered.depends_on_client() {
+            return Chosen::NoData;
+        }
+        self.chooser.choose(snapshot, steered, record_type, requester, |_| ())
+    }
+}
+
+impl Chain<'_, '_> {
+    /// Writes the answer for a steered name; `None` if the zone answers.
+    #[inline(never)]
+    pub(super) fn step_steered(
+        &mut self,
+        zone: &AuthoritativeZone,
+        apex: usize,
+        place: usize,
+        record_type: RecordType,
+    ) -> Option<Step> {
+        let steered = self.snapshot.steering().lookup(zone, self.name, apex, record_type)?;
+        if place == HEADER {
+            self.zone = zone.tag();
+            self.message.authoritative = true;
+        }
+        let owner = Owner::within(place, self.name, 0);
+        let step = match self.scratch.steering.answer(self.snapshot, steered, record_type, self.requester) {
+            Chosen::Addresses(rrset) => done(self.message.put(Section::Answer, rrset, owner)),
+            Chosen::Alias(rrset) if matches!(record_type, RecordType::CNAME | RecordType::ANY) => {
+                done(self.message.put(Section::Answer, rrset, owner))
+            }
+            Chosen::Alias(rrset) => put_stored_alias(self.message, rrset, owner),
+            Chosen::NoData => {
+                return Some(self.step_by(&Outcome::Negative(Negative::NoData), zone, apex, place, record_type));
+            }
+        };
+        self.source = steered.identity(record_type);
+        Some(step)
+    }
+
+    /// Adds the addresses of the name in `extra`, which is in the message at `place`. False if it is not steered.
+    pub(super) fn add_steered(&mut self, zone: &AuthoritativeZone, apex: usize, place: usize) -> bool {
+        let Scratch { extra, steering, .. } = self.scratch;
+        let Some(steered) = self.snapshot.steering().lookup(zone, extra, apex, RecordType::A) else { return false };
+        for record_type in [RecordType::A, RecordType::AAAA] {
+            if let Chosen::Addresses(rrset) = steering.additional(self.snapshot, steered, record_type, self.requester) {
+                let _ = self.message.put(Section::Additional, rrset, Owner::within(place, extra, 0));
+            }
+        }
+        true
+    }
+
+    /// Writes an address RRset of a zone in its next order.
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "most answers take this path, and a call would add a third to its cost")]
+    pub(super) fn answer_rotated(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
+        self.note_source(rrset);
+        if place == HEADER && self.message.put_rotated(rrset, self.scratch.steering.chooser.next_offset(rrset)) {
+            return Step::Done(NOERROR);
+        }
+        self.answer_rotated_copy(rrset, place)
+    }
+
+    /// Handles any owner, and a packed message.
+    #[inline(never)]
+    fn answer_rotated_copy(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
+        let rotated = self.scratch.steering.chooser.rotate(rrset);
+        done(self.message.put(Section::Answer, rotated, Owner::within(place, self.name, 0)))
+    }
+}
+
+#[inline]
+fn done(start: Option<usize>) -> Step {
+    start.map_or(Step::Full, |_| Step::Done(NOERROR))
+}

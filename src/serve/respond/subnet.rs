@@ -1,0 +1,58 @@
+//! Queries that are plain except for a client subnet option, as resolvers send them to steered names.
+
+use mcdns_core::answer::Requester;
+
+use super::{Answer, Chain, Reply, Request, Responder};
+use crate::{
+    edns::Subnet,
+    message::Message,
+    rcode::REFUSED,
+    request::{Edns, HEADER, Question, number},
+    wire::OPT,
+};
+
+/// Code and length in front of an option's data.
+const OPTION_HEAD: usize = 4;
+/// The offset of SCOPE PREFIX-LENGTH in the option.
+const SCOPE: usize = OPTION_HEAD + 3;
+
+impl Responder {
+    /// Answers a request whose question is plain and has been read, but whose remainder is not plain.
+    #[inline(never)]
+    pub(super) fn respond_with_options(&mut self, request: &Request<'_>, question: Question) -> Answer<'_> {
+        let Request { snapshot, octets, client, .. } = *request;
+        let Some((edns, subnet)) = read_subnet_only(octets, question.end) else { return self.respond_unusual(request) };
+        let (option, address) = (&octets[question.end + OPT..], subnet.address());
+        let limit = self.limit(Some(edns), client.transport) - option.len();
+        let Self { name, scratch, out, .. } = self;
+        let mut message = Message::start(out, octets, question.end, limit, Some(edns));
+        let requester = address.as_ref().map_or(Requester::Source(&client.address), Requester::Subnet);
+        scratch.steering.chooser.take_scope();
+        let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
+        let rcode = chain.follow(question.record_type);
+        let (zone, source) = (chain.zone, chain.source);
+        if rcode == REFUSED || message.truncated {
+            return self.respond_unusual(request);
+        }
+        let end = message.finish(octets, rcode, self.options.udp_payload);
+        let scope = subnet.scope(self.scratch.steering.chooser.take_scope());
+        // RDLENGTH and the option are those of the query.
+        let out = &mut self.out[..end + option.len()];
+        out[end - 2..].copy_from_slice(&octets[question.end + OPT - 2..]);
+        out[end + SCOPE] = scope;
+        let record_type = question.record_type;
+        Answer::Message(Reply { octets: out, rcode, truncated: false, record_type, zone, source, trusted: false })
+    }
+}
+
+/// Reads an OPT record of version 0 that ends the request and has a valid client subnet as its only option.
+#[inline]
+fn read_subnet_only(request: &[u8], question_end: usize) -> Option<(Edns, Subnet<'_>)> {
+    let (head, data) = request[question_end..].split_first_chunk::<{ OPT + OPTION_HEAD }>()?;
+    let [0, 0, 41, _, _, _, 0, flags, _, 0, options, 0, 8, 0, length] = *head else { return None };
+    let is_alone = usize::from(length) == data.len() && usize::from(options) == OPTION_HEAD + data.len();
+    if !is_alone || request[10..HEADER] != [0, 1] {
+        return None;
+    }
+    Some((Edns { payload: number(head, 3), version: 0, dnssec_ok: flags & 0x80 != 0 }, Subnet::read(data).ok()?))
+}

@@ -1,0 +1,405 @@
+//! Answers that are chosen for each query, their client subnet scope, and rotation.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use hickory_proto::op::Message;
+use mcdns_core::{
+    answer::{Snapshot, explain_steering},
+    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
+    dns::{RecordType, Rrset, Serial},
+    traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
+};
+use mcdns_serve::{Client, Counters, Policy, Responder, SnapshotStore, Transport};
+use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
+use proptest::prelude::*;
+use rstest::rstest;
+
+use crate::{
+    support::{ask, client, name, query, reply, snapshot, with_edns},
+    transfers::over_tcp,
+};
+
+const ALL: Selection = Selection { proximity: false, one_pool: false, affinity: Affinity::None, max_addresses: None };
+pub(crate) const WEIGHTED: Selection = Selection { one_pool: true, ..ALL };
+pub(crate) const STICKY: Selection = Selection { affinity: Affinity::ClientSubnet, ..WEIGHTED };
+pub(crate) const NEAREST: Selection = Selection { proximity: true, ..ALL };
+
+const ZONE: &str = "
+    www CNAME app
+    app A 192.0.2.1
+    app TXT hello
+    many A 10.0.0.1
+    many A 10.0.0.2
+    many A 10.0.0.3
+    to-many CNAME many
+    *.any A 10.0.0.1
+    *.any A 10.0.0.2
+    *.kept A 10.0.0.1
+    *.kept A 10.0.0.2
+    web A 192.0.2.2
+    web climb
+    web.jp A 192.0.2.3
+    *.wild A 192.0.2.4
+    own.wild A 192.0.2.5
+    mail MX 1 app
+    child NS ns.example.net.
+";
+/// An NSID option, which takes a query off the short path for client subnets.
+const NSID: [u8; 4] = [0, 3, 0, 0];
+
+/// Steers a name in example.com. A stage lists pools as `NAME WEIGHT TARGET...`; a pool's name gives its region.
+pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, stages: &[(u8, &str)]) {
+    let pool = |text: &str| {
+        let words: Vec<&str> = text.split_whitespace().collect();
+        let mut sets: BTreeMap<RecordType, Vec<Box<[u8]>>> = BTreeMap::new();
+        for target in &words[2..] {
+            let (record_type, data) = match target.parse() {
+                Ok(IpAddr::V4(address)) => (RecordType::A, address.octets().into()),
+                Ok(IpAddr::V6(address)) => (RecordType::AAAA, address.octets().into()),
+                Err(_) => (RecordType::CNAME, name(&format!("{target}.example.com")).as_wire().into()),
+            };
+            sets.entry(record_type).or_default().push(data);
+        }
+        let region = if words[0].starts_with("tokyo") { "ap-northeast-1" } else { "us-east-2" };
+        AnswerPool {
+            name: words[0].into(),
+            locations: vec![Location { cluster: words[0].into(), region: Some(region.into()), ..Location::default() }],
+            weight: words[1].parse().expect("a weight"),
+            rrsets: sets.into_iter().map(|(record_type, data)| Rrset::new(record_type, 5, data)).collect(),
+        }
+    };
+    let stage = |&(percent, pools): &(u8, &str)| Stage { percent, pools: pools.split(',').map(pool).collect() };
+    let steered = SteeredName { selection, stages: stages.iter().map(stage).collect() };
+    snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
+}
+
+fn network(cidr: &str, cluster: Option<&str>, region: &str) -> ClientNetwork {
+    let (cidr, cluster) = (cidr.parse().expect("a network"), cluster.map(Into::into));
+    ClientNetwork { cidr, cluster, region: Some(region.into()), availability_zone: None }
+}
+
+fn map(networks: Vec<ClientNetwork>) -> Arc<ClientMap> {
+    let mut geoip = GeoTableBuilder::default();
+    for (cidr, longitude) in [("10.0.4.0/22", 127.0), ("10.0.8.0/23", -100.0), ("203.0.112.0/23", 127.0)] {
+        geoip.push(cidr.parse().expect("a network"), Coordinates { latitude: 37.0, longitude });
+    }
+    let options = ClientOptions { networks, ..ClientOptions::default() };
+    Arc::new(ClientMap::new(&options, &BTreeMap::new(), Some(Arc::new(geoip.finish()))))
+}
+
+pub(crate) fn clients() -> Arc<ClientMap> {
+    map(vec![
+        network("192.0.2.0/24", None, "eu-west-1"),
+        network("198.51.100.0/24", None, "ap-northeast-1"),
+        network("2001:db8::/32", Some("tokyo-2"), "ap-northeast-1"),
+    ])
+}
+
+fn subnet(address: &str, prefix: u8) -> Vec<u8> {
+    let (family, octets) = match address.parse().expect("an address") {
+        IpAddr::V4(address) => (1, address.octets().to_vec()),
+        IpAddr::V6(address) => (2, address.octets().to_vec()),
+    };
+    let length = prefix.div_ceil(8);
+    [&[0, 8, 0, 4 + length, 0, family, prefix, 0], &octets[..usize::from(length)]].concat()
+}
+
+struct Server {
+    snapshot: Snapshot,
+    responder: Responder,
+    client: Client,
+}
+
+impl Server {
+    fn new() -> Self {
+        let mut snapshot = snapshot(&[("example.com", ZONE)]).with_clients(clients());
+        snapshot.mark_generated(&name("example.com"), [&name("*.kept.example.com")]);
+        Self { snapshot, responder: Responder::default(), client: client(Transport::Udp) }
+    }
+
+    fn with(mut self, owner: &str, selection: Selection, pools: &str) -> Self {
+        steer(&mut self.snapshot, owner, selection, &[(100, pools)]);
+        self
+    }
+
+    /// Returns the answer and its key for rate limiting.
+    fn send(&mut self, owner: &str, record_type: &str, options: &[u8]) -> (Vec<u8>, usize) {
+        let request = with_edns(query(&format!("{owner}.example.com"), record_type), 1232, 0, 0, options);
+        let answer = self.responder.respond(&self.snapshot, &Policy::default(), &request, &self.client);
+        reply(answer).map(|reply| (reply.octets.to_vec(), reply.source)).expect("an answer")
+    }
+
+    fn data(&mut self, owner: &str) -> String {
+        data(&self.send(owner, "A", &[]).0).join(" ")
+    }
+
+    /// Returns the sorted data and the scope of the answer to a query with this client subnet option.
+    fn scoped(&mut self, owner: &str, record_type: &str, option: &[u8], more: &[u8]) -> (String, u8) {
+        let (octets, _) = self.send(owner, record_type, &[more, option].concat());
+        let mut echoed = octets[octets.len() - option.len()..].to_vec();
+        let scope = std::mem::take(&mut echoed[7]);
+        assert_eq!(echoed, option);
+        let mut data = data(&octets);
+        data.sort();
+        (data.join(" "), scope)
+    }
+}
+
+fn data(octets: &[u8]) -> Vec<String> {
+    let message = Message::from_vec(octets).expect("a message");
+    message.answers.iter().map(|record| record.data.to_string().replace(".example.com.", "")).collect()
+}
+
+/// Asserts the percentage of each outcome among 100,000, within one point.
+#[track_caller]
+fn assert_shares(expected: &[(u8, u32)], mut outcome: impl FnMut(u32) -> u8) {
+    let mut counts = BTreeMap::new();
+    (0..100_000).for_each(|number| *counts.entry(outcome(number)).or_insert(0_u32) += 1);
+    let is_close = |(key, percent): &(u8, u32)| counts.get(key).is_some_and(|n| n.abs_diff(percent * 1000) < 1000);
+    assert!(counts.len() == expected.len() && expected.iter().all(is_close), "{counts:?}");
+}
+
+/// The last octet of the last address in an answer with EDNS and these options.
+fn last_octet(octets: &[u8], options: &[u8]) -> u8 {
+    octets[octets.len() - options.len() - 12]
+}
+
+fn numbered_subnet(number: u32) -> [u8; 11] {
+    let [_, high, middle, low] = number.to_be_bytes();
+    [0, 8, 0, 7, 0, 1, 24, 0, 20 + high, middle, low]
+}
+
+#[rstest]
+#[case::addresses("app", "A", "NOERROR aa; answer app 5 A 10.9.0.1")]
+#[case::case_is_kept("aPp", "A", "NOERROR aa; answer aPp 5 A 10.9.0.1")]
+#[case::missing_family("app", "AAAA", "NOERROR aa; SOA")]
+#[case::other_type("app", "TXT", "NOERROR aa; answer app 180 TXT hello")]
+#[case::any("app", "ANY", "NOERROR aa; answer app 5 A 10.9.0.1")]
+#[case::chain("www", "A", "NOERROR aa; answer www 180 CNAME app; answer app 5 A 10.9.0.1")]
+#[case::additional("mail", "MX", "NOERROR aa; answer mail 180 MX 1 app; additional app 5 A 10.9.0.1")]
+#[case::zone_falls_back("web.us", "A", "NOERROR aa; answer web.us 5 A 10.9.0.1")]
+#[case::zone_falls_back_cname("web.us", "CNAME", "NOERROR aa; SOA")]
+#[case::zone_falls_back_other("web.us", "MX", "NOERROR aa; SOA")]
+#[case::fallback_into("web.us-a.us", "A", "NOERROR aa; answer web.us-a.us 60 CNAME web.us; answer web.us 5 A 10.9.0.1")]
+#[case::local_fallback("web.jp", "A", "NOERROR aa; answer web.jp 5 CNAME web; answer web 180 A 192.0.2.2")]
+#[case::local_fallback_cname("web.jp", "CNAME", "NOERROR aa; answer web.jp 5 CNAME web")]
+#[case::local_fallback_other("web.jp", "MX", "NOERROR aa; answer web.jp 5 CNAME web; SOA")]
+#[case::not_in_zone("only.here", "A", "NOERROR aa; answer only.here 5 A 10.9.0.1")]
+#[case::not_in_zone_other("only.here", "TXT", "NOERROR aa; SOA")]
+#[case::empty_non_terminal("here", "A", "NOERROR aa; SOA")]
+#[case::sibling("not.here", "A", "NXDOMAIN aa; SOA")]
+#[case::wildcard("a.b.wild", "A", "NOERROR aa; answer a.b.wild 5 A 10.9.0.1")]
+#[case::beside_wildcard("own.wild", "A", "NOERROR aa; answer own.wild 180 A 192.0.2.5")]
+#[case::below_a_name_beside_wildcard("a.own.wild", "A", "NXDOMAIN aa; SOA")]
+#[case::wildcard_not_in_zone("a.new", "A", "NOERROR aa; answer a.new 5 A 10.9.0.1")]
+#[case::below_cut("a.child", "A", "NOERROR; authority child 180 NS ns.example.net.")]
+#[case::alias_loop("loop", "A", "NOERROR aa; answer loop 5 CNAME loop")]
+#[case::from_skydns("a.sky", "A", "NOERROR aa; answer a.sky 5 CNAME app; answer app 5 A 10.9.0.1")]
+fn the_local_view_overrides_the_zone(#[case] owner: &str, #[case] record_type: &str, #[case] expected: &str) {
+    let mut server = Server::new().with("web.jp", ALL, "up 1 web").with("loop", ALL, "up 1 loop");
+    for owner in ["app", "web.us", "only.here", "*.wild", "*.new", "a.child"] {
+        server = server.with(owner, ALL, "ohio 1 10.9.0.1, tokyo 1 10.9.0.1");
+    }
+    let mut keys = Keys::new(Prefix::default());
+    keys.put(b"/skydns/com/example/sky/a", br#"{"host":"app.example.com","ttl":5}"#, 1, 0);
+    let sky = SkyDnsZone::new(&name("sky.example.com"), keys, Serial(1), LeaseLimits::default()).expect("a zone");
+    let answer = ask(&server.snapshot.with_other(Arc::new(sky)), &format!("{owner}.example.com"), record_type);
+    let lines = answer.lines().map(|line| if line.contains(" SOA ") { "SOA" } else { line });
+    assert_eq!(lines.collect::<Vec<_>>().join("; ").replace(".example.com.", ""), expected);
+}
+
+#[test]
+fn transfers_have_the_content_of_the_zone() {
+    let transfer = |server: Server| over_tcp(&SnapshotStore::new(server.snapshot), &query("example.com", "AXFR"));
+    let steered = transfer(Server::new().with("app", ALL, "ohio 1 10.9.0.1").with("new", ALL, "ohio 1 10.9.0.1"));
+    assert!(steered.iter().any(|record| record.contains("192.0.2.1")));
+    assert_eq!(steered, transfer(Server::new()));
+}
+
+#[test]
+fn stages_weights_and_windows_are_independent() {
+    let mut server = Server::new();
+    let one = Selection { max_addresses: 1.try_into().ok(), ..WEIGHTED };
+    let both = "ohio 1 10.0.0.1 10.0.0.2, tokyo 1 10.0.0.3 10.0.0.4";
+    steer(&mut server.snapshot, "app", one, &[(20, "tokyo 1 10.0.0.3 10.0.0.4"), (80, both)]);
+    assert_shares(&[(1, 20), (2, 20), (3, 30), (4, 30)], |_| last_octet(&server.send("app", "A", &[]).0, &[]));
+}
+
+#[test]
+fn weights_multiply_along_a_chain_and_are_counted() {
+    let mut server = Server::new().with("www", WEIGHTED, "blue 4 app, green 1 web");
+    server = server.with("app", WEIGHTED, "ohio 3 10.0.0.5, tokyo 1 10.0.0.6, v6 9 2001:db8::1");
+    let counters = Counters::default();
+    server.responder = Responder::default().with_counters(&counters);
+    assert_shares(&[(2, 20), (5, 60), (6, 20)], |_| last_octet(&server.send("www", "A", &[]).0, &[]));
+    let counted = counters.pools().by_pool;
+    assert_eq!((counted["blue"] + counted["green"], counted["ohio"] + counted["tokyo"]), (100_000, counted["blue"]));
+}
+
+#[test]
+fn affinity_follows_the_weights_and_a_lost_pool_moves_only_its_clients() {
+    let mut all = Server::new().with("app", STICKY, "a 70 10.0.0.1, b 25 10.0.0.2, c 5 10.0.0.3");
+    let mut fewer = Server::new().with("app", STICKY, "c 5 10.0.0.3, a 70 10.0.0.1");
+    let mut pinned = String::new();
+    assert_shares(&[(1, 70), (2, 25), (3, 5)], |number| {
+        let option = numbered_subnet(number);
+        let [before, after] = [&mut all, &mut fewer].map(|one| last_octet(&one.send("app", "A", &option).0, &option));
+        assert!(before == after || before == 2);
+        pinned.extend((number < 40).then_some(char::from(b'0' + before)));
+        before
+    });
+    assert_eq!(pinned, "1111222111111122111111111112111111122121", "replicas of different releases must agree");
+}
+
+#[test]
+fn a_drain_moves_each_subnet_once() {
+    let mut steps = [25, 50].map(|percent| {
+        let mut server = Server::new();
+        let stages = [(percent, "b 1 10.0.0.2"), (100 - percent, "a 1 10.0.0.1, b 1 10.0.0.2")];
+        steer(&mut server.snapshot, "app", STICKY, &stages);
+        server
+    });
+    assert_shares(&[(1, 25), (2, 75)], |number| {
+        let option = numbered_subnet(number);
+        let [early, late] = steps.each_mut().map(|one| last_octet(&one.send("app", "A", &option).0, &option));
+        assert!(early <= late);
+        late
+    });
+}
+
+#[rstest]
+#[case::region("www", "A", "198.51.100.0", 24, "10.0.0.2 10.0.0.3 app", 24)]
+#[case::cluster("app", "A", "2001:db8:1::", 56, "10.0.0.2 10.0.0.3", 32)]
+#[case::nearest_region("app", "A", "192.0.2.7", 32, "10.0.0.1", 24)]
+#[case::database("app", "A", "203.0.113.0", 24, "10.0.0.2 10.0.0.3", 23)]
+#[case::unknown("app", "A", "64.0.0.0", 24, "10.0.0.1 10.0.0.2 10.0.0.3", 2)]
+#[case::wider_source("app", "A", "198.51.0.0", 16, "10.0.0.1 10.0.0.2 10.0.0.3", 18)]
+#[case::opted_out("app", "A", "0.0.0.0", 0, "10.0.0.1", 0)]
+#[case::family_in_one_pool("app", "AAAA", "198.51.100.0", 24, "2001:db8::1", 0)]
+#[case::affinity("sticky", "A", "64.0.0.1", 32, "10.0.0.9", 24)]
+#[case::affinity_ipv6("sticky", "A", "2001:db8::", 48, "10.0.0.9", 56)]
+#[case::negative("sticky", "AAAA", "64.0.0.0", 24, "", 0)]
+#[case::independent("web", "A", "64.0.0.0", 24, "192.0.2.2", 0)]
+#[case::additional("mail", "MX", "64.0.0.0", 24, "1 app", 0)]
+fn the_scope_says_how_much_of_the_address_was_used(
+    #[case] owner: &str,
+    #[case] record_type: &str,
+    #[case] address: &str,
+    #[case] prefix: u8,
+    #[case] expected: &str,
+    #[case] scope: u8,
+) {
+    let pools = "ohio 1 10.0.0.1 2001:db8::1, tokyo 1 10.0.0.2, tokyo-2 1 10.0.0.2 10.0.0.3";
+    let mut server = Server::new().with("app", NEAREST, pools).with("sticky", STICKY, "ohio 1 10.0.0.9");
+    for transport in Transport::ALL {
+        server.client.transport = transport;
+        for more in [&[][..], &NSID] {
+            // An answer for the source address must leave no scope behind.
+            server.data("sticky");
+            assert_eq!(server.scoped(owner, record_type, &subnet(address, prefix), more), (expected.to_owned(), scope));
+        }
+    }
+}
+
+#[test]
+fn the_source_locates_a_client_and_additional_sections_never_do() {
+    let mut server = Server::new().with("app", NEAREST, "ohio 1 10.0.0.1, tokyo 1 10.0.0.2");
+    assert_eq!(server.data("app"), "10.0.0.1");
+    server.client.address = "[::ffff:198.51.100.1]:53".parse().expect("an address");
+    assert_eq!(server.data("app"), "10.0.0.2");
+    assert!(!ask(&server.snapshot, "mail.example.com", "MX").contains("additional"));
+}
+
+#[test]
+fn generated_addresses_rotate_unless_that_is_turned_off() {
+    let pools = "ohio 1 10.0.0.1 10.0.0.2, tokyo 1 10.0.0.2 10.0.0.3";
+    let two = Selection { max_addresses: 2.try_into().ok(), ..ALL };
+    let mut server = Server::new().with("app", ALL, pools).with("two", two, pools);
+    // Two queries per round: a plain counter would never move an RRset of two records.
+    let orders = |server: &mut Server, owner: &str| {
+        let round = |_| [server.data(owner), server.data("many")][0].replace("10.0.0.", "");
+        (0..60).map(round).collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
+    };
+    for (owner, on, off) in [
+        ("many", "1 2 3, 2 3 1, 3 1 2", "1 2 3"),
+        ("app", "1 2 3, 2 3 1, 3 1 2", "1 2 3"),
+        ("to-many", "many 1 2 3, many 2 3 1, many 3 1 2", "many 1 2 3"),
+        ("two", "1 2, 2 3, 3 1", "1 2, 2 3, 3 1"),
+        ("a.any", "1 2, 2 1", "1 2"),
+        ("a.kept", "1 2", "1 2"),
+    ] {
+        for (rotates, expected) in [(true, on), (false, off)] {
+            server.snapshot = server.snapshot.with_rotation(rotates);
+            assert_eq!(orders(&mut server, owner), expected, "{owner}");
+        }
+    }
+    server.snapshot = snapshot(&[("example.com", ZONE)]);
+    assert_eq!(orders(&mut server, "many"), "1 2 3", "a master file");
+}
+
+#[test]
+fn rate_limiting_counts_all_answers_of_a_name_and_type_as_one_kind() {
+    let pools = "ohio 1 10.0.0.1 10.0.0.2 2001:db8::1, tokyo 1 10.0.0.3";
+    let mut server = Server::new().with("app", WEIGHTED, pools).with("*.wild", WEIGHTED, pools);
+    let mut all = BTreeSet::new();
+    for (owner, record_type) in [("app", "A"), ("app", "AAAA"), ("N.wild", "A"), ("many", "A")] {
+        let source = |number: u8| server.send(&owner.replace('N', &number.to_string()), record_type, &[]).1;
+        let sources: BTreeSet<usize> = (0..20).map(source).collect();
+        assert!(sources.len() == 1 && all.insert(sources) && !all.contains(&BTreeSet::from([0])), "{owner}");
+    }
+}
+
+#[test]
+fn a_pool_that_does_not_fit_is_truncated_over_udp() {
+    let addresses: Vec<String> = (0..=255).map(|number| format!("10.0.0.{number}")).collect();
+    let mut server = Server::new().with("app", WEIGHTED, &format!("ohio 1 {}", addresses.join(" ")));
+    let option = subnet("64.0.0.0", 24);
+    let message = Message::from_vec(&server.send("app", "A", &option).0).expect("a message");
+    assert!(message.metadata.truncation && message.answers.is_empty());
+    server.client.transport = Transport::Tcp;
+    assert_eq!(data(&server.send("app", "A", &option).0).len(), 256);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+    /// Clients and networks are in 10.0.0.0/20, in units of 64 addresses.
+    #[test]
+    fn a_scope_covers_only_clients_with_the_same_answer(
+        networks in prop::collection::vec((0..64_u8, 20..=26_u8, 0..4_usize), 0..8),
+        is_sticky: bool,
+        percent in 1..100_u8,
+    ) {
+        let address = |unit: u8| format!("10.0.{}.{}", unit / 4, unit % 4 * 64);
+        let places = [(None, "ap-northeast-1"), (None, "us-west-2"), (Some("ohio-2"), "us-east-2"), (None, "moon")];
+        let networks = networks.into_iter().map(|(unit, prefix, place)| {
+            network(&format!("{}/{prefix}", address(unit)), places[place].0, places[place].1)
+        });
+        let selection = Selection { proximity: true, ..if is_sticky { STICKY } else { ALL } };
+        let pools = "ohio 2 10.9.0.1, ohio-2 1 10.9.0.2, tokyo 1 10.9.0.3, tokyo-2 3 10.9.0.4";
+        let mut server = Server::new().with("app", selection, pools);
+        server.snapshot = server.snapshot.with_clients(map(networks.collect()));
+        steer(&mut server.snapshot, "web.us", STICKY, &[(percent, "up 1 app"), (100 - percent, "ohio 1 10.9.0.1")]);
+        for owner in ["web.us", "www"] {
+            let ask = |unit| server.scoped(owner, "A", &subnet(&address(unit), 26), &NSID[..usize::from(unit % 2) * 4]);
+            let answers: Vec<_> = (0..64).map(ask).collect();
+            for (unit, (data, scope)) in answers.iter().enumerate() {
+                prop_assert!(*scope <= 26 && (*scope >= 24 || !is_sticky));
+                let size = 1_usize << (26 - scope.max(&20));
+                prop_assert!(answers[unit / size * size..][..size].iter().all(|(other, _)| other == data));
+            }
+        }
+        // The explanation names the pools of the answer.
+        let steered = server.snapshot.steering().get(&name("app.example.com")).expect("steered").clone();
+        for unit in 0..64 {
+            let shares = explain_steering(&steered, server.snapshot.clients(), address(unit).parse().ok());
+            let explained = (1..).zip(shares).filter(|(_, share)| share.percent > 99.9);
+            let explained: Vec<_> = explained.map(|(number, _)| format!("10.9.0.{number}")).collect();
+            prop_assert_eq!(server.scoped("app", "A", &subnet(&address(unit), 26), &[]).0, explained.join(" "));
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! The settings for locating clients, and the MaxMind database that they name.
+
+use std::{
+    collections::HashMap,
+    error::Error,
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures::future::BoxFuture;
+use maxminddb::{Reader, WithinOptions};
+use mcdns_config::Settings;
+use mcdns_core::{
+    check::{Finding, FindingCode},
+    clients::{ClientOptions, Coordinates, GeoTable, GeoTableBuilder},
+};
+use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus};
+use serde::Deserialize;
+use tokio::task::{JoinHandle, spawn_blocking};
+
+use crate::master_file::FileWatch;
+
+const ID: SourceId = SourceId("clients");
+/// A search tree has one more leaf than nodes. This leaves room for subtrees that a writer shares, and ends the walk
+/// through a damaged tree whose cycles would give 2¹²⁸ networks.
+const NETWORKS_PER_NODE: usize = 16;
+
+type Loaded = Result<GeoTable, Box<Finding>>;
+
+/// Follows `clients.*` and `serve.rotateAddresses`, and reloads the database when its file changes.
+pub struct ClientSource {
+    database: Option<PathBuf>,
+    watch: FileWatch,
+    /// Compiling a database takes seconds, so it runs on another thread.
+    loading: Option<JoinHandle<Loaded>>,
+}
+
+/// The part of a database's record that is used.
+#[derive(Deserialize)]
+struct Record {
+    location: Option<RecordLocation>,
+}
+
+#[derive(Deserialize)]
+struct RecordLocation {
+    latitude: Option<f64>,
+    longitude: Option<f64>,
+}
+
+impl ClientSource {
+    /// Reads the database, so that the first answers already use it. An unusable one gives a finding.
+    pub fn open(settings: &Settings) -> (Self, SourceEvent) {
+        Self::with_options(settings.client_options())
+    }
+
+    fn with_options(options: ClientOptions) -> (Self, SourceEvent) {
+        let database = options.geoip_database.clone();
+        let watch = FileWatch::new(database.clone());
+        let mut first = event(database.as_deref().map(read_geoip).transpose());
+        first.changes.push(Change::ClientOptions(Box::new(options)));
+        (Self { database, watch, loading: None }, first)
+    }
+
+    fn set_options(&mut self, options: ClientOptions) -> SourceEvent {
+        self.database.clone_from(&options.geoip_database);
+        self.watch = FileWatch::new(self.database.clone());
+        self.load();
+        let mut event = if self.database.is_some() { SourceEvent::new(ID, Vec::new(), None) } else { event(Ok(None)) };
+        event.changes.push(Change::ClientOptions(Box::new(options)));
+        event
+    }
+
+    fn load(&mut self) {
+        self.loading = self.database.clone().map(|path| spawn_blocking(move || read_geoip(&path)));
+    }
+}
+
+impl Source for ClientSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            loop {
+                if let (Some(loading), Some(path)) = (&mut self.loading, &self.database) {
+                    let loaded = loading.await.unwrap_or_else(|error| Err(unusable(path, &error).into()));
+                    self.loading = None;
+                    return event(loaded.map(Some));
+                }
+                self.watch.next().await;
+                self.load();
+            }
+        })
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
+        Some(self.set_options(settings.client_options()))
+    }
+}
+
+/// After an error, the previous table stays.
+fn event(loaded: Result<Option<GeoTable>, Box<Finding>>) -> SourceEvent {
+    match loaded {
+        Ok(table) => SourceEvent::new(ID, vec![Change::Geoip(table.map(Arc::new))], Some(SourceStatus::default())),
+        Err(finding) => SourceEvent::new(ID, Vec::new(), Some(SourceStatus::with_findings([*finding]))),
+    }
+}
+
+/// Compiles a MaxMind database with coordinates, such as `GeoLite2-City.mmdb`.
+pub fn read_geoip(path: &Path) -> Result<GeoTable, Box<Finding>> {
+    compile(path).map_err(|error| unusable(path, &*error).into())
+}
+
+fn unusable(path: &Path, error: &dyn Error) -> Finding {
+    let finding = Finding::new(FindingCode::Unreadable, format!("the database cannot be used: {error}"));
+    let help =
+        "provide an unpacked City database in MaxMind DB format (.mmdb); the last good one, if any, stays in use";
+    finding.at(&path.to_string_lossy().into(), 0, 0).field("clients.geoipDatabase").help(help)
+}
+
+fn compile(path: &Path) -> Result<GeoTable, Box<dyn Error>> {
+    // Reading a pipe or a device might never end.
+    if !fs::metadata(path)?.is_file() {
+        return Err("it is not a regular file".into());
+    }
+    let reader = Reader::from_source(fs::read(path)?)?;
+    let limit = (reader.metadata().node_count as usize).saturating_mul(NETWORKS_PER_NODE);
+    let (mut table, mut decoded) = (GeoTableBuilder::default(), HashMap::new());
+    for (index, found) in reader.networks(WithinOptions::default().include_networks_without_data())?.enumerate() {
+        let found = found?;
+        if index > limit {
+            return Err("its search tree is damaged".into());
+        }
+        let Some(offset) = found.offset() else { continue };
+        // Millions of networks share far fewer records.
+        let coordinates = if let Some(known) = decoded.get(&offset) {
+            *known
+        } else {
+            *decoded.entry(offset).or_insert(found.decode::<Record>()?.and_then(Record::coordinates))
+        };
+        if let Some(coordinates) = coordinates {
+            let network = found.network()?;
+            table.push(ipnet::IpNet::new(network.network(), network.prefix())?, coordinates);
+        }
+    }
+    let table = table.finish();
+    if table.is_empty() {
+        return Err("no network in it has location.latitude and location.longitude".into());
+    }
+    Ok(table)
+}
+
+impl Record {
+    fn coordinates(self) -> Option<Coordinates> {
+        let location = self.location?;
+        let (latitude, longitude) = (location.latitude?, location.longitude?);
+        (latitude.abs() <= 90.0 && longitude.abs() <= 180.0).then_some(Coordinates { latitude, longitude })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use maxminddb_writer::{Database, metadata::IpVersion, paths::IpAddrWithMask};
+    use mcdns_core::clients::ClientMap;
+
+    use super::*;
+
+    /// A database of both families, which has IPv4 below `::/96`.
+    fn database(field: &str, networks: &[(&str, f64, f64)]) -> Vec<u8> {
+        let mut database = Database::default();
+        database.metadata.ip_version = IpVersion::V6;
+        database.metadata.binary_format_major_version = 2;
+        database.metadata.database_type = "Test-City".to_owned();
+        for (network, latitude, longitude) in networks {
+            let location = BTreeMap::from([("latitude", latitude), ("longitude", longitude)]);
+            let data = database.insert_value(BTreeMap::from([(field, location)])).unwrap();
+            database.insert_node(network.parse::<IpAddrWithMask>().unwrap(), data);
+        }
+        database.write_to(Vec::new()).unwrap()
+    }
+
+    fn two_cities() -> Vec<u8> {
+        database("location", &[("::c633:6400/120", 52.52, 13.4), ("2001:db8::/32", -33.9, 151.2)])
+    }
+
+    fn describe(event: &SourceEvent, address: &str) -> Option<String> {
+        let Some(Change::Geoip(table)) = event.changes.first() else { panic!("no table in {:?}", event.status) };
+        ClientMap::new(&ClientOptions::default(), &BTreeMap::new(), table.clone()).describe(address.parse().unwrap())
+    }
+
+    /// The text of the only finding of an event that leaves the table alone.
+    fn refusal(event: SourceEvent) -> String {
+        assert!(!event.changes.iter().any(|change| matches!(change, Change::Geoip(_))));
+        let [finding] = event.status.unwrap().findings.try_into().unwrap();
+        assert_eq!(finding.field.as_deref(), Some("clients.geoipDatabase"));
+        finding.message.clone()
+    }
+
+    #[tokio::test]
+    async fn a_changed_database_is_reloaded_and_a_bad_one_changes_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("city.mmdb");
+        let options = ClientOptions { geoip_database: Some(path.clone()), ..ClientOptions::default() };
+        let (mut source, first) = ClientSource::with_options(options);
+        assert!(refusal(first).contains("No such file"));
+
+        fs::write(&path, two_cities()).unwrap();
+        let event = source.next().await;
+        assert!(describe(&event, "198.51.100.7").unwrap().starts_with("latitude 52.5, longitude 13.4"));
+        assert!(describe(&event, "2001:db8::1").unwrap().starts_with("latitude -33.9, longitude 151.2"));
+        assert_eq!(describe(&event, "198.51.101.7"), None);
+        assert_eq!(event.status, Some(SourceStatus::default()));
+
+        fs::write(&path, database("country", &[("2001:db8::/32", 0.0, 0.0)])).unwrap();
+        assert!(refusal(source.next().await).contains("location.latitude"));
+
+        let event = source.set_options(ClientOptions::default());
+        assert_eq!((describe(&event, "198.51.100.7"), event.status), (None, Some(SourceStatus::default())));
+    }
+
+    #[test]
+    fn a_damaged_database_never_panics_or_hangs() {
+        let (file, good) = (tempfile::NamedTempFile::new().unwrap(), two_cities());
+        let read = |octets: &[u8]| {
+            fs::write(file.path(), octets).unwrap();
+            read_geoip(file.path()).is_ok()
+        };
+        assert!(read(&good));
+        assert!((0..good.len()).step_by(13).all(|length| !read(&good[..length])));
+        for at in 0..good.len() {
+            let mut damaged = good.clone();
+            damaged[at] = if at % 2 == 0 { 0 } else { !damaged[at] };
+            read(&damaged);
+        }
+        // Both branches of the first 40 nodes lead to the next node.
+        let mut shared = good.clone();
+        for (node, next) in shared.chunks_exact_mut(6).zip(1..=40) {
+            node.copy_from_slice(&[0, 0, next, 0, 0, next]);
+        }
+        assert!(!read(&shared));
+        assert!(read_geoip(Path::new("/dev/null")).unwrap_err().message.contains("not a regular file"));
+    }
+}
