@@ -1,10 +1,10 @@
 //! `mcdns plan`: what publishers would change, and why.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, rendered};
-use mcdns_core::{model::Timestamp, plan::GuardOptions};
+use mcdns_core::{check::Finding, model::Timestamp, plan::GuardOptions};
 use mcdns_publish::{EngineSource, PublishedZone, WithEngine};
 use tokio::sync::watch;
 
@@ -43,7 +43,8 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
     }
     let engine = Arc::new(loaded.engine);
     let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
-    let (mut plans, mut failed) = (Vec::new(), Vec::new());
+    let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.findings);
+    let mut limitations = BTreeSet::new();
     small_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
         {
@@ -58,15 +59,17 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
                     Ok(plan) => plans.push(plan),
                     Err(error) => failed.push((one.publisher.name().to_owned(), apex.clone(), error)),
                 }
+                limitations.extend(zone.limitations().all());
             }
         }
     });
+    findings.extend(limitations.iter().map(|limitation| Finding::from(limitation.finding())));
     let format = match arguments.output {
         PlanOutput::Text => PlanFormat::Text,
         PlanOutput::Json => PlanFormat::Json,
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
-    Ok(rendered(&plans, failed, loaded.findings, format))
+    Ok(rendered(&plans, failed, findings, format))
 }
 
 fn ask(arguments: &args::Plan, admin: SocketAddr) -> Result<PlanAnswer> {

@@ -77,7 +77,8 @@ pub fn start(
     let source = Arc::new(Informed { source, inbox: inbox.clone() });
     let (told, report) = watch::channel(ZoneReport::new(&zone));
     let (newest, receipts) = watch::channel(String::new());
-    let follower = follow(zone.publisher().clone(), zone.apex().clone(), receipts, inbox.clone());
+    let follower = follow(zone.publisher().clone(), zone.apex().clone(), (newest.clone(), receipts), inbox.clone());
+    let limitations = zone.limitations().clone();
     let driver = Driver {
         zone,
         source,
@@ -103,7 +104,7 @@ pub fn start(
     };
     let span = tracing::debug_span!("publish", publisher = driver.zone.publisher().name(), zone = %driver.zone.apex());
     let task = tokio::spawn(driver.run().instrument(span));
-    ZoneHandle { inbox, report, _task: Arc::new(Ends(task)) }
+    ZoneHandle { inbox, report, limitations, _task: Arc::new(Ends(task)) }
 }
 
 struct Driver {
@@ -129,7 +130,7 @@ struct Driver {
     /// The reading for a requested plan, and the clients that wait for it.
     previewing: Option<BoxFuture<'static, Result<CurrentZone, PublishError>>>,
     askers: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
-    /// The receipt of the newest change, for the task that follows it.
+    /// The receipt of the newest change, for the task that follows it; empty once there is nothing to wait for.
     newest: watch::Sender<String>,
     _follower: Ends<()>,
     /// The current checksum in the release annotation.
@@ -190,6 +191,12 @@ impl Driver {
                 match self.read.take() {
                     Some(read) => self.compare(read).await,
                     None => self.step().await,
+                }
+                if self.is_compared && self.failures == 0 {
+                    self.pass_barriers().await;
+                    if self.zone.maintain().await {
+                        self.inbox.filled.notify_one();
+                    }
                 }
             }
             let wake = if leads { self.next_wake() } else { None };
@@ -274,6 +281,29 @@ impl Driver {
                 Reviewed::Failed(PublishError::NotLeader)
             };
             let _ = asker.send(answer);
+        }
+    }
+
+    /// Answers each barrier whose names the system holds, once the newest change is in force.
+    async fn pass_barriers(&mut self) {
+        let barriers = std::mem::take(&mut self.inbox.lock().barriers);
+        for (names, mut asker) in barriers.into_iter().filter(|(_, asker)| !asker.is_closed()) {
+            if self.is_comparing() || !self.zone.holds(&*self.source, &names).await {
+                self.inbox.lock().barriers.push((names, asker));
+                continue;
+            }
+            let (publisher, apex) = (self.zone.publisher().clone(), self.zone.apex().clone());
+            let receipt = self.newest.borrow().clone();
+            tokio::spawn(async move {
+                let is_in_force = receipt.is_empty()
+                    || tokio::select! {
+                        verified = publisher.verify(&apex, &receipt) => verified.is_ok(),
+                        () = asker.closed() => false,
+                    };
+                if is_in_force {
+                    let _ = asker.send(());
+                }
+            });
         }
     }
 
@@ -480,15 +510,26 @@ impl Driver {
 async fn follow(
     publisher: Arc<dyn Publisher>,
     zone: OwnerName,
-    mut newest: watch::Receiver<String>,
+    (unverified, mut newest): (watch::Sender<String>, watch::Receiver<String>),
     inbox: Arc<Inbox>,
 ) {
     while newest.changed().await.is_ok() {
         let receipt = newest.borrow_and_update().clone();
-        if let Err(error) = publisher.verify(&zone, &receipt).await {
+        let verified = publisher.verify(&zone, &receipt).await;
+        if let Err(error) = &verified {
             let publisher = publisher.name();
             warn!(publisher, %zone, kind = error.kind(), %error, "a published change did not take effect");
-            inbox.fill(|pending| pending.zone = true);
+        }
+        // This also wakes the zone's task, whose maintenance may wait for the change.
+        inbox.fill(|pending| pending.zone |= verified.is_err());
+        // A change that is merely slow may still take effect, so barriers keep asking about it.
+        if !matches!(verified, Err(PublishError::Unavailable { .. })) {
+            unverified.send_if_modified(|newest| {
+                if *newest == receipt {
+                    newest.clear();
+                }
+                false
+            });
         }
     }
 }

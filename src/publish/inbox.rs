@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use mcdns_core::{
@@ -15,7 +16,10 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{PublishError, RoutedName, Step, WantedSource, ZoneReport};
+use crate::{Limitations, PublishError, RoutedName, Step, WantedSource, ZoneReport};
+
+/// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
+const VERIFY_AGAIN: Duration = Duration::from_secs(5);
 
 /// The result of applying a reviewed plan.
 #[derive(Debug, Clone)]
@@ -33,6 +37,7 @@ pub enum Reviewed {
 pub struct ZoneHandle {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) report: watch::Receiver<ZoneReport>,
+    pub(crate) limitations: Limitations,
     pub(crate) _task: Arc<Ends<()>>,
 }
 
@@ -64,6 +69,8 @@ pub(crate) struct Pending {
     pub(crate) previews: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
     /// Requests to apply a plan: its checksum, and whether to include held changes.
     pub(crate) reviews: Vec<(String, bool, oneshot::Sender<Reviewed>)>,
+    /// Requests to report when these names are in force.
+    pub(crate) barriers: Vec<(BTreeSet<OwnerName>, oneshot::Sender<()>)>,
 }
 
 impl ZoneHandle {
@@ -114,6 +121,19 @@ impl ZoneHandle {
         answer.await.unwrap_or(Reviewed::Failed(PublishError::NotLeader))
     }
 
+    /// Waits until this program writes the zone, and the addresses that are wanted at these names are in force. It waits
+    /// for as long as one of them is failing, held or skipped.
+    pub async fn in_force(&self, names: BTreeSet<OwnerName>) {
+        loop {
+            let (sender, answer) = oneshot::channel();
+            self.inbox.fill(|pending| pending.barriers.push((names.clone(), sender)));
+            if answer.await.is_ok() {
+                return;
+            }
+            tokio::time::sleep(VERIFY_AGAIN).await;
+        }
+    }
+
     /// The report of the zone, to be watched.
     pub fn report(&self) -> watch::Receiver<ZoneReport> {
         self.report.clone()
@@ -143,6 +163,10 @@ impl WantedSource for Informed {
         self.source.routed_names(apex, owners)
     }
 
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        self.source.withdrawn_names(owners)
+    }
+
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {
         self.inbox.lock().names.clone()
     }
@@ -154,6 +178,7 @@ impl Pending {
         self.zone = false;
         self.names.clear();
         self.again.clear();
+        self.barriers.retain(|(_, asker)| !asker.is_closed());
     }
 
     /// Number of waiting names.

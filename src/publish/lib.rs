@@ -14,6 +14,7 @@ pub mod battery;
 mod driver;
 mod error;
 mod inbox;
+mod limitations;
 pub mod ownership;
 mod publisher;
 mod report;
@@ -26,6 +27,7 @@ pub use apply::{Applied, apply_changes};
 pub use driver::{Timing, start};
 pub use error::{PublishError, Retry};
 pub use inbox::{Reviewed, ZoneHandle};
+pub use limitations::{Limitation, Limitations};
 pub use publisher::{
     ApplyReport, Batch, Capabilities, Drift, Leadership, Outcome, Publisher, ReadName, Unpublishable, ZoneStore,
 };

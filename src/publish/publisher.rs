@@ -56,6 +56,12 @@ pub trait Publisher: Send + Sync + 'static {
         Ok(Translation { ignored: name.flattened()?, group: self.translate(&name.wanted)? })
     }
 
+    /// What [`translate_routed`](Self::translate_routed) leaves out of a name's policy, each as `FIELD: what happens
+    /// instead`. By default, the static result is published.
+    fn limitations(&self, name: &RoutedName) -> Vec<String> {
+        name.policy.iter().filter_map(|policy| policy.spec.static_limitation()).collect()
+    }
+
     /// Like [`prepare`](Self::prepare), for [`translate_routed`](Self::translate_routed).
     fn prepare_routed<'a>(
         &'a self,
@@ -111,6 +117,19 @@ pub trait Publisher: Send + Sync + 'static {
     fn verify<'a>(&'a self, apex: &'a OwnerName, receipt: &'a str) -> BoxFuture<'a, Result<(), PublishError>> {
         let _ = (apex, receipt);
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Maintains what the system keeps for the zone beside its records, such as health checks. The leader calls it
+    /// between steps, when `current` is certain, so it must be cheap if nothing is to be done. Returns true to be called
+    /// again at once.
+    fn maintain<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        current: &'a CurrentZone,
+        leadership: &'a dyn Leadership,
+    ) -> BoxFuture<'a, bool> {
+        let _ = (apex, current, leadership);
+        Box::pin(std::future::ready(false))
     }
 
     /// Changes by others as they happen, if the system reports them. When the stream ends, the loop reads the zone and

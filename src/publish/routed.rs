@@ -1,12 +1,13 @@
 //! Names with routed sets, and the part of a name that a provider can hold.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_core::{
     check::shorten,
-    dns::{RecordType, rdata_target},
+    dns::{RecordType, Rrset, rdata_target},
     model::Routing,
     plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, WantedName, type_family},
+    records::NamePolicy,
 };
 
 use crate::{Capabilities, Unpublishable};
@@ -18,6 +19,8 @@ pub struct RoutedName {
     pub wanted: WantedName,
     /// Providers with routing publish these instead of the RRsets of the same types.
     pub routed: Vec<RoutedSet>,
+    /// The TrafficPolicy behind the addresses. Providers with routing may publish it instead of the address RRsets.
+    pub policy: Option<Arc<NamePolicy>>,
 }
 
 /// A name in a provider's form.
@@ -31,7 +34,7 @@ pub struct Translation {
 
 impl From<WantedName> for RoutedName {
     fn from(wanted: WantedName) -> Self {
-        Self { wanted, routed: Vec::new() }
+        Self { wanted, routed: Vec::new(), policy: None }
     }
 }
 
@@ -109,13 +112,16 @@ impl RoutedName {
             return Err(Unpublishable(format!("type {} is not supported there", set.record_type)));
         }
         let wanted = capabilities.fit(self.wanted.clone())?.unwrap_or_else(|| self.filtered(|_| false).wanted);
-        Ok(Self { wanted, routed: self.routed.clone() })
+        Ok(Self { wanted, routed: self.routed.clone(), policy: self.policy.clone() })
     }
 
     pub(crate) fn filtered(&self, keep: impl Fn(RecordType) -> bool) -> Self {
         let mut part = self.clone();
         part.wanted.rrsets.retain(|rrset| keep(rrset.record_type));
         part.routed.retain(|set| keep(set.record_type));
+        // A policy stands for both address families.
+        let is_address = |rrset: &&Rrset| type_family(rrset.record_type) == RecordType::A;
+        part.policy.take_if(|_| self.wanted.rrsets.iter().filter(is_address).any(|rrset| !keep(rrset.record_type)));
         part
     }
 

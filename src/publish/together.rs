@@ -9,16 +9,19 @@ use std::{
 };
 
 use mcdns_core::{
-    dns::OwnerName,
+    dns::{OwnerName, Ttl},
     plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName},
-    records::{EmptyLevels, Engine, Update},
+    records::{DrainedNames, EmptyLevels, Engine, Update},
 };
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Leadership, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, Reviewed, RoutedName, Timing,
-    WantedSource, ZoneHandle, ZoneReport, start,
+    Leadership, Limitation, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, Reviewed,
+    RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport, start,
 };
+
+/// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference, `ResourceRecordSet`).
+const ALIAS_TTL: Ttl = 60;
 
 /// One entry of `publish.to`, with its publisher.
 #[derive(Clone)]
@@ -58,6 +61,8 @@ pub struct EngineSource {
 #[derive(Debug, Default)]
 pub struct Publishing {
     zones: Vec<(String, OwnerName, ZoneHandle)>,
+    /// The publishers that can publish host names as aliases.
+    with_aliases: BTreeSet<String>,
 }
 
 /// Reports when the state of some zone of a [`Publishing`] changes.
@@ -114,10 +119,12 @@ impl EngineView<'_> {
     /// The given names, or all, with their routed sets; `None` if there is no such zone.
     pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let names = owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?;
+        let mut policies = self.0.name_policies(&names);
         let with_routing = |wanted: WantedName| {
             // The routed sets at a delegation or its glue belong to the zone below.
             let is_delegation = wanted.infrastructure == Some(Infrastructure::Delegation);
-            RoutedName { routed: if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) }, wanted }
+            let routed = if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) };
+            RoutedName { routed, policy: policies.remove(&wanted.owner).map(Arc::new), wanted }
         };
         Some(names.into_iter().map(with_routing).collect())
     }
@@ -145,6 +152,10 @@ impl WantedSource for EngineSource {
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         self.ask(|engine| EngineView(engine, self.empty_levels).routed(apex, owners))?
     }
+
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        self.ask(|engine| engine.withdrawn_levels(owners)).unwrap_or_default()
+    }
 }
 
 impl Publishing {
@@ -171,6 +182,8 @@ impl Publishing {
         guard: GuardOptions,
         timing: Timing,
     ) -> Self {
+        let with_aliases = destinations.iter().map(|one| &one.publisher).filter(|one| one.capabilities().alias);
+        let with_aliases = with_aliases.map(|publisher| publisher.name().to_owned()).collect();
         let mut started = Vec::new();
         for destination in destinations {
             let Destination { ref publisher, ref zones, options, empty_levels, .. } = destination;
@@ -184,7 +197,7 @@ impl Publishing {
                 started.push((publisher.name().to_owned(), apex.clone(), handle));
             }
         }
-        Self { zones: started }
+        Self { zones: started, with_aliases }
     }
 
     /// Reports the result of observations. `engine` must have processed them already; call this before it is read again.
@@ -231,6 +244,28 @@ impl Publishing {
         for (_, apex, handle) in &self.zones {
             handle.offer(checksums.get(apex).copied());
         }
+    }
+
+    /// Waits until these names are in force at every publisher of their zones; see [`ZoneHandle::in_force`]. Returns the
+    /// TTL that the publishers cannot lower, or 0.
+    pub fn in_force(&self, drained: &DrainedNames) -> impl Future<Output = Ttl> + Send + use<> {
+        let (mut waits, mut has_aliases) = (Vec::new(), false);
+        for (publisher, apex, handle) in &self.zones {
+            let Some(names) = drained.names.get(apex) else { continue };
+            has_aliases |= drained.has_host_names && self.with_aliases.contains(publisher);
+            let (handle, names) = (handle.clone(), names.clone());
+            waits.push(async move { handle.in_force(names).await });
+        }
+        async move {
+            futures::future::join_all(waits).await;
+            if has_aliases { ALIAS_TTL } else { 0 }
+        }
+    }
+
+    /// What the publishers cannot express of the policies at these names, which are given by apex. Only the leader knows.
+    pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<Limitation> {
+        let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
+        written.filter_map(|(_, apex, handle)| Some(handle.limitations.at(names.get(apex)?))).flatten().collect()
     }
 
     /// The reports of all zones, in the order of the settings.

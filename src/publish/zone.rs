@@ -32,7 +32,7 @@ use mcdns_core::{
 };
 use tokio::time::Instant;
 
-use crate::{Applied, Leadership, PublishError, Publisher, apply_changes};
+use crate::{Applied, Leadership, Limitations, PublishError, Publisher, apply_changes};
 
 pub use self::wishes::WantedSource;
 use self::wishes::Wishes;
@@ -87,6 +87,7 @@ pub struct PublishedZone {
     /// What made names change since they were last planned.
     causes: BTreeMap<OwnerName, Arc<str>>,
     last: Plan,
+    limitations: Limitations,
 }
 
 /// The result of one step.
@@ -157,6 +158,7 @@ impl PublishedZone {
             tries: BTreeMap::new(),
             causes: BTreeMap::new(),
             last,
+            limitations: Limitations::default(),
         }
     }
 
@@ -185,6 +187,19 @@ impl PublishedZone {
     /// The plan of the last comparison of the whole zone, with skipped and held names.
     pub fn last_plan(&self) -> &Plan {
         &self.last
+    }
+
+    /// What the publisher cannot express of traffic policies. Every plan and preview updates it.
+    pub fn limitations(&self) -> &Limitations {
+        &self.limitations
+    }
+
+    /// Calls [`Publisher::maintain`] if the state of every name is known. Returns true to be called again at once.
+    pub async fn maintain(&self) -> bool {
+        match self.current.as_ref().filter(|_| self.doubtful.is_empty() && self.leadership.holds()) {
+            Some(current) => self.publisher.maintain(&self.apex, current, &*self.leadership).await,
+            None => false,
+        }
     }
 
     /// The refused names.
@@ -383,7 +398,15 @@ impl PublishedZone {
                 None => "found when the zone was compared".to_owned(),
             }
         };
-        guard.check(plan, World { current, cause: &cause, zone_known: wishes.zone_known }, now)
+        let world = World { current, cause: &cause, zone_known: wishes.zone_known };
+        if wishes.withdrawn.is_empty() {
+            return guard.check(plan, world, now);
+        }
+        let (withdrawn, others): (Vec<_>, _) =
+            plan.changes.into_iter().partition(|change| wishes.withdrawn.contains(change.owner()));
+        let mut plan = guard.check(Plan::new(&plan.publisher, plan.zone, others, plan.skipped), world, now);
+        plan.changes.extend(withdrawn);
+        Plan { held: plan.held, ..Plan::new(&plan.publisher, plan.zone, plan.changes, plan.skipped) }
     }
 
     async fn carry_out(&mut self, plan: Plan, scope: &Scope, now: Timestamp) -> Step {

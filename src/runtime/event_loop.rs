@@ -24,6 +24,7 @@ use crate::{
     handover::{HandoverRequest, HandoverSender},
     journal::{STATE_DIRECTORY, damage_event},
     now, open_state,
+    publishers::LimitationReporter,
     reload::Reload,
     sleep_until,
 };
@@ -81,9 +82,11 @@ impl Runtime {
         inbox: Inbox,
         set_log_level: fn(&str) -> Result<(), String>,
     ) -> Result<Self, StartError> {
-        let Components { mut setup, sources, subscribers } = components;
+        let Components { mut setup, sources, mut subscribers } = components;
         inbox.store.transfers().set_limits(settings.transfer_limits);
         let mut reload = Reload::new(settings, inbox.store.transfers(), set_log_level);
+        inbox.handle.policy.get_or_init(|| reload.policy().clone());
+        subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
         setup.events.push(settings_event(&reload));
         setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));
         let (state, commit) = State::start(setup, inbox.store.clone(), now());

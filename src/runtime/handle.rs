@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use mcdns_publish::Publishing;
-use mcdns_serve::SnapshotStore;
+use mcdns_serve::{PolicyStore, SnapshotStore};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{Commit, Input, SourceEvent, SourceId, SourceStatus, State, Status};
@@ -15,6 +15,8 @@ pub struct RuntimeHandle {
     status: watch::Receiver<Status>,
     store: Arc<SnapshotStore>,
     pub(crate) publishing: Arc<OnceLock<Publishing>>,
+    /// The DNS server's settings, once it has started.
+    pub(crate) policy: Arc<OnceLock<PolicyStore>>,
 }
 
 /// The runtime's end of all handles.
@@ -23,6 +25,8 @@ pub struct Inbox {
     pub(crate) requests: mpsc::UnboundedReceiver<Request>,
     pub(crate) status: watch::Sender<Status>,
     pub(crate) store: Arc<SnapshotStore>,
+    /// For the runtime's own subscribers.
+    pub(crate) handle: RuntimeHandle,
 }
 
 type Reply = Box<dyn FnOnce(&Commit, &State) + Send>;
@@ -36,8 +40,15 @@ impl RuntimeHandle {
     /// Creates a handle before its runtime, so that sources and subscribers can have one.
     pub fn new() -> (Self, Inbox) {
         let (requests, status) = (mpsc::unbounded_channel(), watch::channel(Status::default()));
-        let handle = Self { requests: requests.0, status: status.1, store: Arc::default(), publishing: Arc::default() };
-        let inbox = Inbox { requests: requests.1, status: status.0, store: handle.store.clone() };
+        let handle = Self {
+            requests: requests.0,
+            status: status.1,
+            store: Arc::default(),
+            publishing: Arc::default(),
+            policy: Arc::default(),
+        };
+        let inbox =
+            Inbox { requests: requests.1, status: status.0, store: handle.store.clone(), handle: handle.clone() };
         (handle, inbox)
     }
 

@@ -34,7 +34,7 @@ pub use journal::{OpenState, open_state};
 pub use log::{ChangeLog, log_findings};
 pub use mcdns_catalog::{Note, Published};
 pub use overlay::Overlay;
-pub use publishers::Publishers;
+pub use publishers::{Publishers, policy_limitations};
 pub use server::{DnsServer, Sockets, StartError};
 pub use source::{Change, InitialSync, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
 pub use state::{Input, Role, Setup, State};

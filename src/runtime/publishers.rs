@@ -1,5 +1,8 @@
 //! Starts the publishers once the sources are read, passes commits on to them, and reports their problems.
 
+mod drains;
+mod limitations;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -19,6 +22,9 @@ use mcdns_publish::{
 };
 use tokio::sync::watch;
 
+use self::drains::Confirmations;
+pub(crate) use self::limitations::LimitationReporter;
+pub use self::limitations::policy_limitations;
 use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, plural, sleep_until};
 
 /// How long the start waits for host names to resolve. Names that depend on an unresolved host name are left unchanged
@@ -43,6 +49,7 @@ pub struct Publishers {
     skipped: BTreeMap<(String, OwnerName), BTreeSet<OwnerName>>,
     /// The release annotation of each Domain. It may be older than the publishers, or than this replica's leadership.
     releases: BTreeMap<Arc<str>, String>,
+    confirmations: Confirmations,
 }
 
 impl Publishers {
@@ -65,6 +72,7 @@ impl Publishers {
             deadline: None,
             skipped: BTreeMap::new(),
             releases: BTreeMap::new(),
+            confirmations: Confirmations::default(),
         }
     }
 
@@ -128,6 +136,7 @@ impl Subscriber for Publishers {
         if !started {
             commit.updates.iter().for_each(|update| publishing.observed(engine, update));
         }
+        self.confirmations.update(engine, publishing, &self.leadership, &self.runtime);
         if domains_changed || started {
             let offers = self
                 .releases
@@ -177,6 +186,11 @@ impl WantedSource for DesiredNames {
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let (apex, owners, levels) = (apex.clone(), owners.cloned(), self.1);
         self.0.blocking_view(move |state| EngineView(state.engine(), levels).routed(&apex, owners.as_ref()))?
+    }
+
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let owners = owners.clone();
+        self.0.blocking_view(move |state| state.engine().withdrawn_levels(&owners)).unwrap_or_default()
     }
 }
 

@@ -227,6 +227,8 @@ impl TxtRegistry {
         if set.identifier.is_some() {
             mark.properties = set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect();
         }
+        // These properties describe resources that mcdns creates for the set alone.
+        mark.properties.retain(|name, _| !name.starts_with("mcdns/"));
         // Route 53 requires a health check for a primary TXT set, which the alias that it marks may not have.
         if mark.properties.remove(Routing::FAILOVER).is_some() {
             mark.properties.remove("aws/health-check-id");

@@ -7,14 +7,17 @@ use std::{
 
 use mcdns_core::{
     dns::{OwnerName, RecordType, Rrset, display_rdata},
-    plan::{CurrentZone, Desired, Group, Infrastructure, Omission, Plan, WantedName, plan_with_omissions},
+    plan::{
+        CurrentZone, Desired, Group, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName,
+        plan_with_omissions, type_family,
+    },
 };
 
 use super::{
     Neighbour, PublishedZone,
     reading::{is_theirs, others},
 };
-use crate::{PublishError, Retry, RoutedName, Translation, Unpublishable, ownership::parse_labels};
+use crate::{Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, ownership::parse_labels};
 
 /// The source of the records that a zone should hold; it is queried afresh each time.
 pub trait WantedSource: Send + Sync + 'static {
@@ -36,6 +39,13 @@ pub trait WantedSource: Send + Sync + 'static {
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
         Some(names.into_iter().map(RoutedName::from).collect())
+    }
+
+    /// Those of these names that a health check or a drain has emptied. The guard does not count their deletion as a
+    /// loss.
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let _ = owners;
+        BTreeSet::new()
     }
 
     /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
@@ -68,6 +78,9 @@ pub(super) struct Wishes {
     pub(super) zone_known: bool,
     /// Causes of changed names that the zone does not have yet.
     pub(super) causes: BTreeMap<OwnerName, Arc<str>>,
+    /// Names that are deleted because of a health check or a drain.
+    pub(super) withdrawn: BTreeSet<OwnerName>,
+    limitations: BTreeMap<OwnerName, Vec<Limitation>>,
 }
 
 impl PublishedZone {
@@ -81,13 +94,37 @@ impl PublishedZone {
         let wanted = source.routed_names(&self.apex, names);
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         self.translate(wanted.unwrap_or_default(), current, &mut wishes).await?;
+        self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
         let Wishes { desired, omissions, .. } = &wishes;
         let names: BTreeSet<&OwnerName> = match names {
             Some(names) => names.iter().collect(),
             None => current.names.keys().chain(desired.keys()).collect(),
         };
         let publisher = self.publisher.name();
-        Ok((plan_with_omissions(publisher, &self.apex, current, desired, omissions, names, self.options), wishes))
+        let plan = plan_with_omissions(publisher, &self.apex, current, desired, omissions, names, self.options);
+        let deleted = plan.changes.iter().filter(|change| change.after().is_none());
+        let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
+        if !deleted.is_empty() {
+            wishes.withdrawn = source.withdrawn_names(&deleted);
+        }
+        Ok((plan, wishes))
+    }
+
+    /// True if the system is known to hold the addresses that are wanted at these names now.
+    pub async fn holds(&self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) -> bool {
+        let Some(current) = self.current.as_ref().filter(|_| self.doubtful.is_disjoint(names)) else { return false };
+        let Ok((plan, wishes)) = self.draft(source, Some(names), current).await else { return false };
+        // Ignored properties and other types do not keep traffic anywhere.
+        let is_harmless = |skipped: &Skipped| {
+            wishes.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {
+                matches!(&skipped.why, SkipReason::Unpublishable(why) if *why == omission.why)
+                    && omission.types.iter().all(|one| type_family(*one) != RecordType::A)
+            })
+        };
+        wishes.zone_known
+            && names.iter().all(|name| !current.unreadable.contains_key(name))
+            && plan.changes.iter().all(|change| !change.changed_families().contains(&RecordType::A))
+            && plan.skipped.iter().all(is_harmless)
     }
 
     /// Translates wanted names into the publisher's form.
@@ -105,11 +142,11 @@ impl PublishedZone {
         };
         let others = others(&*self.publisher, &self.apex, &self.below).await?;
         let ours = names.into_iter().filter(|name| !is_theirs(&others, &name.wanted.owner));
-        for RoutedName { wanted, routed } in ours.filter_map(without_marks) {
+        for RoutedName { wanted, routed, policy } in ours.filter_map(without_marks) {
             let owner = wanted.owner.clone();
             match self.delegated(wanted).await? {
                 Ok(wanted) => {
-                    let name = RoutedName { wanted, routed };
+                    let name = RoutedName { wanted, routed, policy };
                     let fit = |part: &RoutedName| part.fit(self.publisher.capabilities());
                     let (fitted, omissions) = name.largest_part(current.names.get(&owner), fit);
                     let fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
@@ -127,6 +164,13 @@ impl PublishedZone {
             let standing = current.names.get(&name.wanted.owner);
             let (translation, mut omissions) =
                 if name.is_empty() { (None, Vec::new()) } else { name.largest_part(standing, translate) };
+            if let Some(policy) = &name.policy {
+                let output = format!("publisher {}", self.publisher.name());
+                let limitation =
+                    |message| Limitation { policy: policy.source.clone(), output: output.clone(), message };
+                let limitations: Vec<_> = self.publisher.limitations(&name).into_iter().map(limitation).collect();
+                wishes.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
+            }
             let WantedName { owner, reason, unsettled, .. } = name.wanted;
             let Translation { group, ignored } = translation.unwrap_or_else(|| Group::new(owner.clone(), []).into());
             omissions.extend(ignored.into_iter().map(|why| Omission { types: Vec::new(), why }));

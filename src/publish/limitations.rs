@@ -1,0 +1,68 @@
+//! The parts of traffic policies that a publisher cannot express.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use mcdns_core::{
+    check::{Diagnostic, Finding, FindingCode},
+    dns::OwnerName,
+    model::{ExtensionKind, NamespacedName},
+};
+
+/// A part of a TrafficPolicy that one output cannot express.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Limitation {
+    /// The TrafficPolicy.
+    pub policy: NamespacedName,
+    /// The output, such as `publisher aws`.
+    pub output: String,
+    /// The field, and what the output does instead.
+    pub message: String,
+}
+
+/// The limitations of one zone by name, as of the last plan for each name. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub struct Limitations(Arc<Mutex<BTreeMap<OwnerName, Vec<Limitation>>>>);
+
+impl Limitation {
+    /// The limitation as one sentence.
+    pub fn summary(&self) -> String {
+        format!("{} cannot express {}", self.output, self.message)
+    }
+
+    /// The limitation as a finding about the policy.
+    pub fn finding(&self) -> Diagnostic {
+        let help = "the rest of the policy is in effect there, and mcdns's own answers follow all of it";
+        let subject = ExtensionKind::TrafficPolicy.host_key(&self.policy.namespace, &self.policy.name);
+        Finding::new(FindingCode::NotPublished, self.summary()).help(help).with_subject(&subject)
+    }
+}
+
+impl Limitations {
+    /// Those at these names.
+    pub fn at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> BTreeSet<Limitation> {
+        let by_name = self.lock();
+        names.into_iter().filter_map(|name| by_name.get(name)).flatten().cloned().collect()
+    }
+
+    /// Those at any name.
+    pub fn all(&self) -> BTreeSet<Limitation> {
+        self.lock().values().flatten().cloned().collect()
+    }
+
+    /// Replaces the limitations of these names, or of all.
+    pub(crate) fn replace(&self, names: Option<&BTreeSet<OwnerName>>, new: BTreeMap<OwnerName, Vec<Limitation>>) {
+        let mut by_name = self.lock();
+        match names {
+            Some(names) => names.iter().for_each(|name| drop(by_name.remove(name))),
+            None => by_name.clear(),
+        }
+        by_name.extend(new);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Vec<Limitation>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

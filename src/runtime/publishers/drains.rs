@@ -1,0 +1,48 @@
+//! Confirms the checkpoints of drains once the publishers hold their content.
+
+use std::sync::Arc;
+
+use mcdns_core::{
+    records::{DrainCheckpoint, Engine},
+    traffic::Confirmation,
+};
+use mcdns_publish::{Leadership, Publishing};
+use tokio::task::AbortHandle;
+
+use crate::{Input, RuntimeHandle};
+
+/// One waiting task for each checkpoint.
+#[derive(Default)]
+pub(super) struct Confirmations(Vec<(DrainCheckpoint, AbortHandle)>);
+
+impl Confirmations {
+    /// Waits for the current checkpoints, and no longer for others.
+    pub(super) fn update(
+        &mut self,
+        engine: &Engine,
+        publishing: &Publishing,
+        leadership: &Arc<dyn Leadership>,
+        runtime: &RuntimeHandle,
+    ) {
+        let mut checkpoints: Vec<DrainCheckpoint> = engine.drain_checkpoints().collect();
+        self.0.extract_if(.., |(known, _)| !checkpoints.contains(known)).for_each(|(_, task)| task.abort());
+        checkpoints.retain(|checkpoint| self.0.iter().all(|(known, _)| known != checkpoint));
+        for checkpoint in checkpoints {
+            let in_force = publishing.in_force(&engine.drained_names(&checkpoint.name));
+            let (confirmed, leadership, runtime) = (checkpoint.clone(), leadership.clone(), runtime.clone());
+            let task = tokio::spawn(async move {
+                leadership.until(true).await;
+                let fixed_ttl = in_force.await;
+                tracing::info!(drain = %confirmed.name, "the publishers hold the current step of the drain");
+                runtime.send(Input::ConfirmDrain(confirmed, Confirmation { fixed_ttl }));
+            });
+            self.0.push((checkpoint, task.abort_handle()));
+        }
+    }
+}
+
+impl Drop for Confirmations {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|(_, task)| task.abort());
+    }
+}

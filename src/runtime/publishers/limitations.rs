@@ -1,0 +1,88 @@
+//! Reports which parts of each TrafficPolicy the outputs cannot express.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_core::{model::NamespacedName, records::Engine};
+use mcdns_publish::Limitation;
+use mcdns_serve::{AccessRule, PolicyStore, ZonePolicy};
+
+use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber};
+
+const SOURCE: SourceId = SourceId("policy outputs");
+
+/// The subscriber that reports limitations as findings, and has statuses written again when they change.
+pub(crate) struct LimitationReporter {
+    runtime: RuntimeHandle,
+    reported: BTreeSet<Limitation>,
+}
+
+/// Returns one sentence for each part of a policy that a publisher, zone transfers or DNSEndpoints cannot express.
+pub fn policy_limitations(
+    runtime: &RuntimeHandle,
+    engine: &Engine,
+    has_dns_endpoints: bool,
+    policy: &NamespacedName,
+) -> Vec<String> {
+    limitations(runtime, engine, has_dns_endpoints, policy).iter().map(Limitation::summary).collect()
+}
+
+fn limitations(
+    runtime: &RuntimeHandle,
+    engine: &Engine,
+    has_dns_endpoints: bool,
+    policy: &NamespacedName,
+) -> BTreeSet<Limitation> {
+    let Some(spec) = engine.policy_spec(policy) else { return BTreeSet::new() };
+    let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let governed = spec.records(&policy.namespace).filter(|record| engine.policy_of(record) == Some(policy));
+    for (apex, more) in governed.flat_map(|record| engine.names_of_record(&record)) {
+        names.entry(apex).or_default().extend(more);
+    }
+    let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();
+    // Another record may have one of the names.
+    limitations.retain(|limitation| limitation.policy == *policy);
+    let settings = runtime.policy.get().map(PolicyStore::load);
+    let is_transferred = settings.is_some_and(|settings| names.keys().any(|apex| has_secondaries(settings.zone(apex))));
+    let outputs = [("DNSEndpoints", has_dns_endpoints && !names.is_empty()), ("zone transfers", is_transferred)];
+    for (output, _) in outputs.into_iter().filter(|(_, is_used)| *is_used) {
+        let limitation = |message| Limitation { policy: policy.clone(), output: output.to_owned(), message };
+        limitations.extend(spec.static_limitation().map(limitation));
+    }
+    limitations
+}
+
+/// Transfers to loopback without a key are for inspection, unless a secondary is notified.
+fn has_secondaries(zone: &ZonePolicy) -> bool {
+    let is_local = |rule: &AccessRule| {
+        rule.keys.is_empty()
+            && !rule.networks.is_empty()
+            && rule.networks.iter().all(|network| network.address.is_loopback())
+    };
+    !zone.notify.is_empty() || !zone.transfer.rules.iter().all(is_local)
+}
+
+impl LimitationReporter {
+    pub(crate) fn new(runtime: RuntimeHandle) -> Self {
+        Self { runtime, reported: BTreeSet::new() }
+    }
+}
+
+impl Subscriber for LimitationReporter {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        if !commit.review {
+            return;
+        }
+        let engine = state.engine();
+        // Whether anybody reads DNSEndpoints is unknown, so they get a condition but no finding.
+        let all = engine.policy_names().flat_map(|policy| limitations(&self.runtime, engine, false, policy));
+        let all: BTreeSet<Limitation> = all.collect();
+        if all == self.reported {
+            return;
+        }
+        let changed = all.symmetric_difference(&self.reported).map(|limitation| &limitation.policy);
+        let records = changed.filter_map(|name| Some(engine.policy_spec(name)?.records(&name.namespace))).flatten();
+        self.runtime.send(Input::Refresh(records.collect()));
+        self.runtime.report(SOURCE, SourceStatus::with_findings(all.iter().map(Limitation::finding)));
+        self.reported = all;
+    }
+}
