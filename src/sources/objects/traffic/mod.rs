@@ -4,6 +4,8 @@ mod check;
 mod drain;
 mod policy;
 pub(super) mod status;
+#[cfg(test)]
+mod tests;
 
 use std::{fmt::Display, ops::RangeInclusive, time::Duration};
 

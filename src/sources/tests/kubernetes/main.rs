@@ -4,4 +4,5 @@ mod faults;
 mod health;
 mod host;
 mod members;
+mod traffic;
 mod world;

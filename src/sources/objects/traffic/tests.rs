@@ -1,0 +1,322 @@
+//! Valid and invalid policies and drains, their statuses, and the companions of objects in files.
+
+use std::{sync::Arc, time::Duration};
+
+use mcdns_core::{
+    check::Severity,
+    model::{Extension, ExtensionKind, Timestamp},
+    traffic::{AddressVerdict, Affinity, Drain, DrainPhase, HealthCheck, Protocol, TrafficPolicy, Weights},
+};
+use proptest::prelude::*;
+use rstest::rstest;
+use serde_json::{Value, json};
+
+use crate::objects::{
+    Content, RESOURCES, read_listed,
+    tests::{META, complaints, host, member},
+};
+
+const HEAD: &str = "apiVersion: mcdns.io/v1alpha1\n";
+const TARGET: &str = "targetRefs: [{kind: ServiceDNSRecord, name: web}]";
+
+fn read(kind: &str, spec: &str) -> Content {
+    host(&format!("{HEAD}kind: {kind}\n{META}spec: {{{spec}}}\n"))
+}
+
+fn read_policy(fields: &str) -> Content {
+    read("TrafficPolicy", &format!("{TARGET}, {fields}"))
+}
+
+fn extensions(content: &Content) -> Vec<Extension> {
+    content.objects.iter().filter_map(|(_, object)| Extension::from_fact(&object.fact)).collect()
+}
+
+fn policy(content: &Content) -> Arc<TrafficPolicy> {
+    match &extensions(content)[..] {
+        [Extension::TrafficPolicy(policy)] => policy.clone(),
+        _ => panic!("{content:#?}"),
+    }
+}
+
+fn check(fields: &str) -> HealthCheck {
+    let content = read_policy(&format!("healthCheck: {{{fields}}}"));
+    assert_eq!(complaints(&content), [""; 0]);
+    HealthCheck::clone(policy(&content).health_check.as_ref().expect("a check"))
+}
+
+/// Asserts that the only object is refused for `field`, with `words` in the message or the help.
+fn assert_refused(content: &Content, field: &str, words: &str) {
+    let [finding] = &content.findings[..] else { panic!("{content:#?}") };
+    assert_eq!((finding.severity, finding.field.as_deref()), (Severity::Error, Some(field)), "{finding}");
+    assert!(finding.summary().contains(words), "{finding}");
+    assert!(content.objects.is_empty() && content.wrong.len() == 1, "{content:#?}");
+}
+
+/// Reads an object as the API server returns it.
+fn listed(kind: &str, spec: &Value, status: &Value) -> (Vec<Extension>, Vec<String>) {
+    let row = RESOURCES.iter().find(|row| row.kind_name() == kind).expect("a row");
+    let object = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": spec, "status": status});
+    let (observations, diagnostics) = read_listed(&object.to_string(), row).expect("an object");
+    let extensions = observations.iter().filter_map(|one| Extension::from_fact(&one.object.as_ref()?.fact));
+    (extensions.collect(), diagnostics.iter().map(|one| one.finding.summary()).collect())
+}
+
+#[test]
+fn every_section_is_read() {
+    let content = read_policy(
+        "healthCheck: {protocol: HTTP, port: 8080, maxStale: 1h}, proximity: {}, affinity: ClientSubnet, \
+         maxAddresses: 4.0, weights: {from: Static, clusters: {ohio-1: 80, '*': 1}}, \
+         failover: {minHealthyPercent: 50, failbackDelay: 5m, tiers: [{clusters: [ohio-1], regions: null}, \
+         {regions: [ap-northeast-1]}, {clusterSelector: {matchLabels: {tier: edge}}}]}, \
+         externalTargets: [{name: vm-1, addresses: [192.0.2.90, '2001:db8::1'], region: us, availabilityZone: us1, \
+         weight: 10}]",
+    );
+    assert_eq!(complaints(&content), [""; 0]);
+    assert_eq!(content.objects[0].0, ExtensionKind::TrafficPolicy.host_key("shop", "web"));
+    assert!(content.objects[0].1.origin.is_some());
+    let policy = policy(&content);
+    assert_eq!(policy.health_check.as_deref(), Some(&HealthCheck::new(Protocol::Http, 8080)));
+    assert_eq!((policy.max_stale, policy.proximity), (Some(Duration::from_hours(1)), true));
+    assert_eq!((policy.affinity, policy.max_addresses.map(u16::from)), (Affinity::ClientSubnet, Some(4)));
+    assert_eq!(policy.weights, Some(Weights::Static([("ohio-1".into(), 80), ("*".into(), 1)].into())));
+    let failover = &policy.failover;
+    assert_eq!((failover.min_healthy_percent, failover.failback_delay), (50, Duration::from_mins(5)));
+    assert_eq!((&*failover.tiers[0].clusters[0], &*failover.tiers[1].regions[0]), ("ohio-1", "ap-northeast-1"));
+    assert_eq!(failover.tiers[2].cluster_selector.as_ref().expect("a selector").requirements[0].key, "tier");
+    let vm = &policy.external_targets[0];
+    assert_eq!((vm.addresses.len(), vm.availability_zone.as_deref(), vm.weight), (2, Some("us1"), Some(10)));
+}
+
+#[test]
+fn a_check_gets_its_defaults() {
+    assert_eq!(check("protocol: HTTP"), HealthCheck::new(Protocol::Http, 80));
+    assert_eq!(check("protocol: HTTPS"), HealthCheck::new(Protocol::Https, 443));
+    assert_eq!(check("protocol: HTTP, interval: 200ms").timeout, Duration::from_millis(200));
+    assert_eq!(check("protocol: HTTP, host: WWW.example.com.").host.as_deref(), Some("www.example.com"));
+    let grpc = check("protocol: GRPC, port: 9, service: a.B, tls: true, insecureSkipVerify: true");
+    assert_eq!((&*grpc.service, grpc.tls, grpc.insecure_skip_verify), ("a.B", true, true));
+}
+
+#[rstest]
+#[case("204", &[(204, 204)])]
+#[case("200-299", &[(200, 299)])]
+#[case("'404, 200-299'", &[(200, 299), (404, 404)])]
+#[case("[300-399, 200, '200']", &[(200, 200), (300, 399)])]
+fn statuses_are_codes_and_ranges(#[case] written: &str, #[case] expected: &[(u16, u16)]) {
+    assert_eq!(check(&format!("protocol: HTTP, expectedStatuses: {written}")).expected_statuses, expected);
+}
+
+#[test]
+fn a_ca_holds_certificates_and_no_key() {
+    let made = rcgen::generate_simple_self_signed(["ca.example".to_owned()]).expect("a certificate");
+    let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    assert_eq!(check(&format!("protocol: HTTPS, ca: {}", json!(certificate))).ca.as_deref(), Some(&*certificate));
+    let garbled = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n".to_owned();
+    for (ca, words) in [(certificate + &key, "private key"), (garbled, "invalid certificate")] {
+        let content = read_policy(&format!("healthCheck: {{protocol: HTTPS, ca: {}}}", json!(ca)));
+        assert_refused(&content, "spec.healthCheck.ca", words);
+    }
+}
+
+#[rstest]
+#[case("port: 80", "protocol", "is missing")]
+#[case("protocol: http", "protocol", "did you mean `HTTP`?")]
+#[case("protocol: TCP", "port", "is missing")]
+#[case("protocol: TCP, port: 65536", "port", "from 1 to 65535")]
+#[case("protocol: TCP, port: '80'", "port", "write 80 without quotes")]
+#[case("protocol: HTTP, interval: 199ms", "interval", "from 200ms to 1h")]
+#[case("protocol: HTTP, interval: often", "interval", "not a valid duration")]
+#[case("protocol: HTTP, timeout: 3s", "timeout", "longer than the interval of 2s")]
+#[case("protocol: HTTP, failureThreshold: 0", "failureThreshold", "from 1 to")]
+#[case("protocol: HTTP, expectedStatuses: [399-200]", "expectedStatuses", "`399-200`")]
+#[case("protocol: HTTP, expectedStatuses: []", "expectedStatuses", "is empty")]
+#[case("protocol: HTTP, path: healthz", "path", "does not start with")]
+#[case(r#"protocol: HTTP, path: "/a\r\nX: y""#, "path", r"contains '\r'")]
+#[case(r#"protocol: HTTP, host: "a\nb""#, "host", r#""a\nb" is not a host name"#)]
+#[case("protocol: HTTP, host: 'https://example.com'", "host", "without scheme")]
+#[case("protocol: HTTP, tls: true", "tls", "use the protocol HTTPS")]
+#[case("protocol: HTTPS, ca: /etc/ca.pem", "ca", "contains no certificate")]
+#[case("protocol: HTTP, intervall: 1s", "intervall", "did you mean `interval`?")]
+fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case] words: &str) {
+    assert_refused(&read_policy(&format!("healthCheck: {{{fields}}}")), &format!("spec.healthCheck.{field}"), words);
+}
+
+#[rstest]
+#[case("weights: {clusters: {a: 0, b: 0}}", "weights.clusters", "all weights are 0")]
+#[case("weights: {}", "weights.clusters", "all weights are 0")]
+#[case(
+    "weights: {clusters: {a: 0}}, externalTargets: [{name: a, addresses: [192.0.2.1], weight: 1}]",
+    "weights.clusters",
+    "all weights are 0"
+)]
+#[case("weights: {clusters: {a: -1}}", "weights.clusters.a", "from 0 to 1000000")]
+#[case("weights: {clusters: {a: 0.5}}", "weights.clusters.a", "whole number")]
+#[case("weights: {from: ReadyEndpoints, clusters: {a: 1}}", "weights.clusters", "cannot be combined")]
+#[case("weigths: {clusters: {a: 1}}", "weigths", "did you mean `weights`?")]
+#[case("failover: {minHealthyPercent: 101}", "failover.minHealthyPercent", "from 0 to 100")]
+#[case("failover: {tiers: [{clusters: [a]}, {clusters: []}]}", "failover.tiers[1]", "selects no pool")]
+#[case("failover: {tiers: [{regions: [us east]}]}", "failover.tiers[0].regions[0]", "not a DNS label")]
+#[case(
+    "failover: {tiers: [{clusterSelector: {matchExpressions: [{key: a, operator: In}]}}]}",
+    "failover.tiers[0].clusterSelector.matchExpressions[0].values",
+    "at least one value"
+)]
+#[case("maxAddresses: 0", "maxAddresses", "from 1 to")]
+#[case("affinity: ClientIP", "affinity", "ClientSubnet")]
+#[case("proximity: true", "proximity", "must be a map")]
+#[case("proximity: {enabled: false}", "proximity.enabled", "remove it")]
+#[case("externalTargets: [{name: vm}]", "externalTargets[0].addresses", "missing or empty")]
+#[case("externalTargets: [{name: VM, addresses: [192.0.2.1]}]", "externalTargets[0].name", "did you mean `vm`?")]
+#[case("externalTargets: [{name: vm, addresses: [vm.example]}]", "externalTargets[0].addresses[0]", "not an IP")]
+#[case(
+    "externalTargets: [{name: vm, addresses: [192.0.2.1], availabilityZone: a}]",
+    "externalTargets[0].region",
+    "is missing"
+)]
+#[case(
+    "externalTargets: [{name: vm, addresses: [192.0.2.1]}, {name: vm, addresses: [192.0.2.2]}]",
+    "externalTargets[1]",
+    "repeats spec.externalTargets[0]"
+)]
+fn an_invalid_policy_is_refused(#[case] fields: &str, #[case] field: &str, #[case] words: &str) {
+    assert_refused(&read_policy(fields), &format!("spec.{field}"), words);
+}
+
+#[rstest]
+#[case("TrafficPolicy", "targetRefs: []", "targetRefs", "missing or empty")]
+#[case("TrafficPolicy", "targetRefs: [{kind: Service, name: a}]", "targetRefs[0].kind", "ServiceDNSRecord")]
+#[case("TrafficPolicy", "targetRefs: [{kind: ServiceDNSRecord}]", "targetRefs[0].name", "is missing")]
+#[case("TrafficPolicy", "targetRefs: [&a {kind: ServiceDNSRecord, name: a}, *a]", "targetRefs[1]", "repeats")]
+#[case("Drain", "to: b", "cluster", "missing or empty")]
+#[case("Drain", "cluster: a, to: a", "to", "is the cluster that is drained")]
+#[case("Drain", "cluster: a, namespace: shop", "namespace", "did you mean `namespaces`?")]
+#[case("Drain", "cluster: a, records: [a/b/c]", "records[0]", "cannot be the name of a record")]
+#[case("Drain", "cluster: a, over: '10'", "over", "with units")]
+#[case("Drain", "cluster: a, ttl: 0", "ttl", "from 1 to")]
+fn an_invalid_spec_is_refused(#[case] kind: &str, #[case] spec: &str, #[case] field: &str, #[case] words: &str) {
+    assert_refused(&read(kind, spec), &format!("spec.{field}"), words);
+}
+
+#[test]
+fn lists_have_a_limit() {
+    let clusters = vec!["a"; 1_001].join(",");
+    let content = read_policy(&format!("failover: {{tiers: [{{clusters: [{clusters}]}}]}}"));
+    assert_refused(&content, "spec.failover.tiers[0].clusters", "at most 1000");
+}
+
+#[rstest]
+#[case("healthCheck: {protocol: TCP, port: 1, path: /a}", "spec.healthCheck.path")]
+#[case("failover: {tiers: [{clusters: [a]}, {clusters: [a]}]}", "spec.failover.tiers[1].clusters")]
+#[case("externalTargets: [{name: vm, addresses: [192.0.2.1], weight: 1}]", "spec.externalTargets[0].weight")]
+fn a_field_without_effect_is_a_warning(#[case] fields: &str, #[case] field: &str) {
+    let content = read_policy(fields);
+    let [finding] = &content.findings[..] else { panic!("{content:#?}") };
+    assert_eq!((finding.severity, finding.field.as_deref()), (Severity::Warning, Some(field)));
+    assert!(policy(&content).health_check.iter().all(|check| check.path == "/"));
+}
+
+#[test]
+fn a_drain_gets_its_defaults() {
+    let drain = |spec| extensions(&read("Drain", spec));
+    assert_eq!(drain("cluster: a"), [Extension::Drain(Arc::new(Drain::new("a".into())))]);
+    let expected = Drain {
+        to: Some("b".into()),
+        namespaces: vec!["shop".into()],
+        records: vec!["web".into(), "shop/api".into()],
+        over: Duration::ZERO,
+        ttl: 2,
+        ..Drain::new("a".into())
+    };
+    let written = "cluster: a, to: b, namespaces: [shop], records: [web, shop/api], over: 0s, ttl: 2";
+    assert_eq!(drain(written), [Extension::Drain(Arc::new(expected))]);
+}
+
+#[test]
+fn the_status_of_a_refused_policy_is_read() {
+    let status = json!({"records": [{"kind": "IngressDNSRecord", "name": "web", "activePools": ["eu"],
+        "activeTiers": {"first": 1, "last": 2}, "failedTiers": [3],
+        "recoveringTiers": [{"tier": 0, "until": "1970-01-01T00:00:01.007Z"}],
+        "addresses": [{"address": "192.0.2.1", "verdict": "Failing"}, {"address": "::1", "verdict": "Novel"}]}]});
+    let (extensions, findings) = listed("TrafficPolicy", &json!({}), &status);
+    let [Extension::PolicyStatus(status)] = &extensions[..] else { panic!("{extensions:?}") };
+    assert_eq!(findings.len(), 1);
+    let view = &status.records[0].view;
+    assert_eq!(
+        view.addresses.values().copied().collect::<Vec<_>>(),
+        [AddressVerdict::Failing, AddressVerdict::Unknown]
+    );
+    assert_eq!((view.active_tiers, &view.failed_tiers), (Some((1, 2)), &[3].into()));
+    assert_eq!((view.recovering_tiers[&0], &view.active_pools), (Timestamp(1007), &["eu".into()].into()));
+}
+
+#[test]
+fn a_drain_has_a_status_only_in_the_host_and_once_it_has_started() {
+    let (spec, time) = (json!({"cluster": "a", "ofNewerRelease": 1}), |ms| format!("1970-01-01T00:00:00.00{ms}Z"));
+    let status = json!({"phase": "LoweringTTL", "cluster": "a", "observedGeneration": 2, "percent": 0,
+        "startTime": time(1), "moveStartTime": time(2), "moveEndTime": time(3), "ttlExpiryTime": time(4),
+        "blockedNames": ["a.example"]});
+    let (found, findings) = listed("Drain", &spec, &status);
+    let [Extension::Drain(_), Extension::DrainStatus(read)] = &found[..] else { panic!("{found:?} {findings:?}") };
+    assert_eq!((read.phase, read.observed_generation, read.blocked.len()), (DrainPhase::LoweringTtl, 2, 1));
+    assert_eq!([read.start, read.move_start, read.move_end], [1, 2, 3].map(Timestamp));
+    assert_eq!((read.ttl_expiry, read.answer_expiry), (Some(Timestamp(4)), None));
+
+    let (found, findings) = listed("Drain", &spec, &json!({"conditions": [{"type": "Accepted", "status": "False"}]}));
+    assert_eq!((found.len(), findings.len()), (1, 0));
+    let in_file = host(&format!("{HEAD}kind: Drain\n{META}spec: {{cluster: a}}\nstatus: {status}\n"));
+    assert!(matches!(extensions(&in_file)[..], [Extension::Drain(_)]));
+}
+
+#[rstest]
+#[case("networking.k8s.io/v1", "defaultBackend", "{service: {name: NAME, port: {number: 80}}}")]
+#[case("extensions/v1beta1", "backend", "{serviceName: NAME, servicePort: 80}")]
+fn an_ingress_gives_its_backends(#[case] version: &str, #[case] default: &str, #[case] backend: &str) {
+    let [rest, web, api] = ["rest", "web", "api"].map(|name| backend.replace("NAME", name));
+    let text = format!(
+        "apiVersion: {version}\nkind: Ingress\nmetadata: {{name: web, labels: {{kubefed.io/managed: 'true'}}}}\n\
+         spec: {{{default}: {rest}, rules: [{{host: A.example, http: {{paths: [{{backend: {web}}}, \
+         {{backend: {api}}}, {{backend: {web}}}, {{backend: {{resource: {{name: bucket}}}}}}]}}}}]}}\n"
+    );
+    let hosts = [(String::new(), vec!["rest".into()]), ("a.example".to_owned(), vec!["api".into(), "web".into()])];
+    assert_eq!(extensions(&member(&text)), [Extension::IngressBackends(hosts.into())]);
+    assert_eq!(complaints(&member(&format!("{text}---\n{text}"))).len(), 1, "a duplicate is reported once");
+}
+
+#[test]
+fn a_node_gives_its_networks() {
+    let node = |rest: &str| extensions(&member(&format!("apiVersion: v1\nkind: Node\nmetadata: {{name: a}}\n{rest}")));
+    let found = node(
+        "spec: {podCIDR: 10.1.0.0/24, podCIDRs: [10.1.0.0/24, 'fd00::/64']}\n\
+         status: {addresses: [{type: InternalIP, address: 10.0.0.7}, {type: Hostname, address: 10.9.9.9}]}\n",
+    );
+    let networks = ["10.0.0.7/32", "10.1.0.0/24", "fd00::/64"].map(|text| text.parse().expect("a network"));
+    assert_eq!(found, [Extension::NodeNetworks(networks.into())]);
+    assert_eq!(node(""), []);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(25), ..Default::default() })]
+
+    /// Whatever is written, a check is either refused with a finding or safe to put in a request.
+    #[test]
+    fn an_accepted_check_is_safe(
+        path in "/[a-c/?%]{0,4}\\PC?|/a[\\x00-\\x20\\x7f]",
+        host in "[a-c.]{1,4}[\\x00-\\x7f]?",
+        interval in 0..3_000_u32,
+        timeout in proptest::option::of(0..3_000_u32),
+    ) {
+        let spec = json!({"targetRefs": [{"kind": "ServiceDNSRecord", "name": "web"}], "healthCheck": {
+            "protocol": "HTTPS", "path": path, "host": host, "interval": format!("{interval}ms"),
+            "timeout": timeout.map(|timeout| format!("{timeout}ms"))}});
+        let (extensions, findings) = listed("TrafficPolicy", &spec, &Value::Null);
+        prop_assert_eq!(extensions.len() + findings.len(), 1);
+        if let [Extension::TrafficPolicy(policy)] = &extensions[..] {
+            let check = policy.health_check.as_ref().expect("a check");
+            prop_assert!(!check.timeout.is_zero() && check.timeout <= check.interval);
+            let host = check.host.as_deref().expect("a host");
+            let uri: http::Uri = format!("https://{host}{}", check.path).parse().expect("a URI");
+            prop_assert_eq!(uri.host(), Some(host));
+            prop_assert_eq!(uri.path_and_query().map(http::uri::PathAndQuery::as_str), Some(&*check.path));
+        }
+    }
+}
