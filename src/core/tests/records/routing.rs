@@ -90,7 +90,7 @@ fn the_addresses_of_static_records_keep_their_order() {
     records.names.insert(name("static.example.com"), vec![two]);
     let mut federation = Federation::with(options);
     federation.observe(of(""));
-    federation.observe(vec![dns_endpoint("test", "app", &[format!("{APP} A 60 10.0.0.1 10.0.0.2")])]);
+    federation.observe(vec![dns_endpoint("test", "app", &[format!("{APP} A 60 10.0.0.1 / 10.0.0.2")])]);
     let zone = federation.engine.snapshot().authoritative(&name("example.com")).expect("the zone");
     for (owner, rotates) in [(APP, true), ("static.example.com", false)] {
         let mut asked = QueryName::new();
