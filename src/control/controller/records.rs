@@ -11,7 +11,7 @@ use mcdns_core::{
     model::{NamespacedName, RecordKey},
 };
 use mcdns_publish::PublishedCondition;
-use mcdns_runtime::{RuntimeHandle, SourceId, State};
+use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
 
 use crate::{
@@ -100,7 +100,8 @@ impl Desired for DesiredRecords {
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
         let object = object.clone();
         self.view(move |this, state| {
-            let limitations = |_: &NamespacedName| Vec::new();
+            let limitations =
+                |name: &_| policy_limitations(&this.runtime, state.engine(), !this.groups.is_empty(), name);
             object.status(state.engine(), state.findings_of(this.source), limitations, mcdns_runtime::now())
         })?
     }
