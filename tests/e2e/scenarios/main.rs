@@ -25,5 +25,6 @@ mod tokens;
 mod traces;
 mod traffic;
 mod traffic_guides;
+mod traffic_objects;
 mod versions;
 mod webhook;
