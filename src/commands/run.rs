@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, env, net::SocketAddr, sync::Arc};
 
 use anyhow::{Result, ensure};
-use mcdns_admin::webhook_metrics::collect_webhook;
+use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhook};
 use mcdns_core::{model::Kind, records::DeletionGuard};
+use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership};
 use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
 use mcdns_sources::inputs::{
-    DirectorySource, HostsSource, RecoveredObjects, ResolverSource, SkyDnsSource, StaticRecords, WebhookSource,
-    WebhookStorage, hosts_file,
+    ClientSource, DirectorySource, HostsSource, RecoveredObjects, ResolverSource, SkyDnsSource, StaticRecords,
+    WebhookSource, WebhookStorage, hosts_file,
 };
 
 use super::{
@@ -34,6 +35,7 @@ pub(super) fn run(
         let mut builder = Builder::new(settings)?;
         let progress = output.progress("reading the sources");
         let (leadership, ignored) = add_sources(&mut builder, settings).await?;
+        add_prober(&mut builder, settings)?;
         // Settings with a refused entry do not get here.
         let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
         let to: Vec<String> = destinations.iter().map(describe).collect();
@@ -101,6 +103,7 @@ async fn add_sources(
         window: guard.window.value,
     };
     components.add_source(records);
+    components.add_source(ClientSource::open(settings));
     if let Some(keys) = SkyDnsSource::open(&settings.skydns)? {
         builder.admin.releases = Some(keys.0.releases());
         components.add_source(keys);
@@ -141,6 +144,15 @@ async fn add_sources(
         builder.components.sources.push(Box::new(webhook));
     }
     Ok((leadership, ignored))
+}
+
+/// Every server probes for itself, whatever its sources are.
+fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
+    let (prober, results) = Prober::open(settings)?;
+    builder.components.subscribers.push(Box::new(prober));
+    builder.components.sources.push(Box::new(results.clone()));
+    builder.admin.metrics.add(move |families| collect_probes(&results.statistics(), families));
+    Ok(())
 }
 
 /// True if there is a default way to a host cluster, or if the state directory has a federation.

@@ -1,1 +1,246 @@
-//! Health checks of addresses.
+//! Health checks of addresses, and the exchange of their results between servers.
+//!
+//! ```text
+//!   Commit ─► one task per probe ─ Outcome ─► Tracker ─┬─► quorum ─ Change::Probes ─► runtime
+//!                                                      │     ▲
+//!                                     peers ◄─ listener┘     └─ poller ◄─ peers
+//! ```
+//!
+//! Probes have a thread of their own. The process's other workers may wait for the engine, or be busy with strangers'
+//! handshakes, and either would make healthy targets time out.
+
+mod attempt;
+mod connection;
+mod grpc;
+mod peers;
+mod quorum;
+mod statistics;
+mod table;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod tracker;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    io,
+    net::SocketAddr,
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::{check::Finding, traffic::ProbeKey};
+use mcdns_runtime::{Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber};
+use tokio::{
+    runtime::{Builder, Runtime},
+    sync::Notify,
+    task::{AbortHandle, JoinSet},
+    time::{MissedTickBehavior, interval_at},
+};
+
+use attempt::Client;
+use peers::Exchange;
+pub use statistics::{DURATION_BOUNDS, ProtocolStatistics, Statistics};
+use table::{ProbeId, Table};
+
+/// The longest time between the starts of two probes that are added together.
+const START_SPACING: Duration = Duration::from_millis(1);
+
+/// Why the prober cannot start, or cannot reread its files.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A file that a setting names is unusable.
+    #[error("probes.{key}: {} {problem}", path.display())]
+    File {
+        /// The setting.
+        key: &'static str,
+        /// Its value.
+        path: PathBuf,
+        /// What is wrong, and how to fix it.
+        problem: String,
+    },
+    /// There is nothing to verify peers with.
+    #[error("probes.ca is not set, and this system has no CA certificates to verify peers with")]
+    NoRoots,
+    /// The listener's address is unusable.
+    #[error("probes.listen: {0} cannot be opened: {1}")]
+    Listen(SocketAddr, io::Error),
+    /// The system refuses another thread.
+    #[error("the thread for probes cannot be started")]
+    Thread(#[source] io::Error),
+}
+
+/// Starts and stops the probes that the engine asks for.
+pub struct Prober {
+    shared: Arc<Shared>,
+    client: Arc<Client>,
+    /// `None` only while it is dropped.
+    thread: Option<Runtime>,
+    tasks: HashMap<ProbeId, AbortHandle>,
+    /// Until the first commit, so that the first report of a peer finds the probes that it is about.
+    exchange: Option<Exchange>,
+    exchange_tasks: JoinSet<()>,
+}
+
+/// The results of a [`Prober`], and its findings.
+#[derive(Clone)]
+pub struct ProbeSource(Arc<Shared>);
+
+/// What the tasks share.
+struct Shared {
+    table: Mutex<Table>,
+    findings: Mutex<Findings>,
+    /// There may be new results or findings.
+    changed: Notify,
+    /// SIGHUP has arrived.
+    reload: Notify,
+}
+
+#[derive(Default)]
+struct Findings {
+    by_subject: BTreeMap<String, Finding>,
+    is_changed: bool,
+}
+
+impl Prober {
+    /// Reads the files of the settings and opens the listener. Nothing is sent before the first commit.
+    pub fn open(settings: &Settings) -> Result<(Self, ProbeSource), Error> {
+        let name = settings.probes.vantage_point.value.as_deref();
+        let shared = Arc::new(Shared {
+            table: Mutex::new(Table::new(name)),
+            findings: Mutex::default(),
+            changed: Notify::new(),
+            reload: Notify::new(),
+        });
+        let exchange = Exchange::open(settings, &shared)?;
+        let thread = Builder::new_multi_thread().worker_threads(1).thread_name("probes").enable_all().build();
+        let prober = Self {
+            shared: shared.clone(),
+            client: Arc::new(Client::new(settings.traffic_options().limits, name)),
+            thread: Some(thread.map_err(Error::Thread)?),
+            tasks: HashMap::new(),
+            exchange,
+            exchange_tasks: JoinSet::new(),
+        };
+        Ok((prober, ProbeSource(shared)))
+    }
+
+    /// Starts (true) and stops (false) probes. Those that start together are spread over at most one interval.
+    fn apply(&mut self, probes: &BTreeMap<ProbeKey, bool>) {
+        let Some(thread) = &self.thread else { return };
+        let count = u32::try_from(probes.values().filter(|starts| **starts).count()).unwrap_or(u32::MAX);
+        let mut position = 0;
+        for (key, starts) in probes {
+            let id = ProbeId::of(key);
+            if *starts {
+                self.shared.update(|table| table.add(id, key));
+                let start = Instant::now() + START_SPACING.min(key.check.interval / count) * position;
+                position += 1;
+                self.tasks.entry(id).or_insert_with(|| {
+                    thread
+                        .spawn(repeat(id, key.clone(), start, self.client.clone(), self.shared.clone()))
+                        .abort_handle()
+                });
+            } else if let Some(task) = self.tasks.remove(&id) {
+                task.abort();
+                self.shared.update(|table| table.remove(id));
+            }
+        }
+        if let Some(exchange) = self.exchange.take() {
+            exchange.start(&mut self.exchange_tasks);
+        }
+    }
+}
+
+/// Probes at a fixed rate, so that timeouts do not delay the verdict.
+async fn repeat(id: ProbeId, key: ProbeKey, start: Instant, client: Arc<Client>, shared: Arc<Shared>) {
+    let target = Box::pin(client.prepare(&key)).await;
+    let mut ticks = interval_at(start.into(), key.check.interval);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        ticks.tick().await;
+        let started = Instant::now();
+        let outcome = match &target {
+            // Boxed, so that a waiting task does not hold the memory of a connection.
+            Ok(target) => Box::pin(client.probe(target)).await,
+            Err(failure) => Err(*failure),
+        };
+        shared.update(|table| table.record(id, outcome, started.elapsed(), Instant::now()));
+    }
+}
+
+impl Subscriber for Prober {
+    fn commit(&mut self, commit: &Commit, _: &State) {
+        self.apply(&commit.traffic.probes);
+    }
+}
+
+impl Drop for Prober {
+    fn drop(&mut self) {
+        if let Some(thread) = self.thread.take() {
+            thread.shutdown_background();
+        }
+    }
+}
+
+impl ProbeSource {
+    /// The source, and the subject of its findings.
+    pub const ID: SourceId = SourceId("probes");
+
+    /// Returns the current counts.
+    pub fn statistics(&self) -> Statistics {
+        lock(&self.0.table).statistics()
+    }
+}
+
+impl Source for ProbeSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            loop {
+                self.0.changed.notified().await;
+                let results = lock(&self.0.table).take_changes();
+                let mut findings = lock(&self.0.findings);
+                let is_changed = std::mem::take(&mut findings.is_changed);
+                let status = is_changed.then(|| SourceStatus::with_findings(findings.by_subject.values().cloned()));
+                let changes = Vec::from_iter((!results.is_empty()).then(|| Change::Probes(results)));
+                if !changes.is_empty() || status.is_some() {
+                    return SourceEvent::new(Self::ID, changes, status);
+                }
+            }
+        })
+    }
+
+    fn reload(&mut self, _: &Settings) -> Option<SourceEvent> {
+        self.0.reload.notify_one();
+        None
+    }
+}
+
+impl Shared {
+    /// Changes the table, and wakes the runtime if a result has changed.
+    fn update(&self, change: impl FnOnce(&mut Table)) {
+        let mut table = lock(&self.table);
+        change(&mut table);
+        if table.has_changes() {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Sets or clears the finding about a subject.
+    fn set_finding(&self, subject: &str, finding: Option<Finding>) {
+        let mut findings = lock(&self.findings);
+        if findings.by_subject.get(subject) != finding.as_ref() {
+            findings.by_subject.remove(subject);
+            findings.by_subject.extend(finding.map(|finding| (subject.to_owned(), finding)));
+            findings.is_changed = true;
+            self.changed.notify_one();
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,6 +1,6 @@
-//! The HTTP listener of the webhook and of the admin port.
+//! The HTTP listener of the webhook, the admin port and the peer exchange.
 //!
-//! Neither has authentication, so the listener refuses what a web page could make a browser send (`browser.rs`). Both
+//! The first two have no authentication, so it refuses what a web page could make a browser send (`browser.rs`). All
 //! share the process's file descriptors with DNS, so connections are few and do not last. At the limit, a new connection
 //! displaces an old one: waiting for a free slot would let idle clients lock out probes.
 
@@ -21,7 +21,7 @@ use http_body_util::BodyExt as _;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
-    io,
+    io::{self, AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
     sync::watch,
     task::{AbortHandle, JoinSet},
@@ -51,6 +51,34 @@ struct Connection {
 
 /// Serves `router` until the future is dropped. Handlers can extract [`ConnectInfo<SocketAddr>`].
 pub async fn serve(listener: TcpListener, router: Router) {
+    let plain = |stream: TcpStream| async {
+        // A dual-stack socket reports IPv4 addresses as IPv6.
+        let is_loopback = stream.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback());
+        Some((stream, is_loopback))
+    };
+    accept(listener, router, plain).await;
+}
+
+/// Like [`serve`], over the TLS streams that `handshake` makes. A certificate rules out DNS rebinding, so any Host header
+/// is accepted.
+pub async fn serve_wrapped<S, F>(listener: TcpListener, router: Router, handshake: impl Fn(TcpStream) -> F)
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    F: Future<Output = io::Result<S>> + Send + 'static,
+{
+    accept(listener, router, move |stream| {
+        let handshake = timeout(HEADER_LIMIT, handshake(stream));
+        async { Some((handshake.await.ok()?.ok()?, false)) }
+    })
+    .await;
+}
+
+/// `open` returns the stream to speak HTTP on, and whether it is open to DNS rebinding.
+async fn accept<S, F>(listener: TcpListener, router: Router, open: impl Fn(TcpStream) -> F)
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    F: Future<Output = Option<(S, bool)>> + Send + 'static,
+{
     let (mut tasks, mut connections, mut is_failing) = (JoinSet::new(), Vec::<Connection>::new(), false);
     loop {
         let (stream, peer) = match listener.accept().await {
@@ -71,7 +99,7 @@ pub async fn serve(listener: TcpListener, router: Router) {
             connections.remove(displaced(&states)).task.abort();
         }
         let (sender, waiting) = watch::channel(Some(Instant::now()));
-        let task = tasks.spawn(serve_connection(stream, peer, router.clone(), sender));
+        let task = tasks.spawn(serve_connection(open(stream), peer, router.clone(), sender));
         connections.push(Connection { peer: peer.ip(), waiting, task });
         // During a flood, each connection gets to read its request before others displace it.
         tokio::task::yield_now().await;
@@ -87,14 +115,13 @@ fn displaced(connections: &[(IpAddr, WaitingSince)]) -> usize {
     (0..connections.len()).min_by_key(rank).unwrap_or_default()
 }
 
-async fn serve_connection(
-    mut stream: TcpStream,
+async fn serve_connection<S: AsyncRead + AsyncWrite + Unpin>(
+    opening: impl Future<Output = Option<(S, bool)>>,
     peer: SocketAddr,
     router: Router,
     waiting: watch::Sender<WaitingSince>,
 ) {
-    // A dual-stack socket reports IPv4 addresses as IPv6.
-    let is_loopback = stream.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback());
+    let Some((mut stream, is_loopback)) = opening.await else { return };
     let service = service_fn(|mut request: Request<Incoming>| {
         let (router, waiting) = (router.clone(), waiting.clone());
         async move {

@@ -1,0 +1,141 @@
+//! One probe of one address.
+
+use std::{
+    collections::HashMap,
+    future::ready,
+    sync::{Arc, LazyLock, Mutex, Weak},
+};
+
+use http::{HeaderValue, Request, Uri, header, uri::Authority};
+use http_body_util::Empty;
+use mcdns_core::traffic::{ProbeKey, ProbeLimits, Protocol};
+use rustix::process::{Resource, getrlimit};
+use rustls::{ClientConfig, pki_types::ServerName};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    sync::Semaphore,
+    task::spawn_blocking,
+    time::timeout,
+};
+
+use crate::{
+    connection::{self, Failure, Outcome},
+    grpc, lock,
+    tls::{self, Trust},
+};
+
+const USER_AGENT: &str = concat!("mcdns/", env!("CARGO_PKG_VERSION"));
+
+/// What all probes share.
+pub(crate) struct Client {
+    limits: ProbeLimits,
+    user_agent: HeaderValue,
+    /// TLS configurations by what they trust and their ALPN protocol, for as long as a probe uses them.
+    configs: Mutex<HashMap<(Trust, &'static str), Weak<ClientConfig>>>,
+    /// Hanging targets must leave descriptors for DNS and the state directory. Lazy, because the server raises the limit.
+    connections: LazyLock<Semaphore>,
+}
+
+/// A probe that the limits allow, with everything that is the same for each attempt.
+pub(crate) struct Target {
+    key: ProbeKey,
+    authority: Authority,
+    tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
+}
+
+impl Client {
+    pub(crate) fn new(limits: ProbeLimits, vantage_point: Option<&str>) -> Self {
+        let named = vantage_point.and_then(|name| format!("{USER_AGENT} ({name})").try_into().ok());
+        let connections = || {
+            let files = getrlimit(Resource::Nofile).current.and_then(|files| usize::try_from(files).ok());
+            Semaphore::new((files.unwrap_or(usize::MAX) / 2).min(Semaphore::MAX_PERMITS))
+        };
+        Self {
+            limits,
+            user_agent: named.unwrap_or(HeaderValue::from_static(USER_AGENT)),
+            configs: Mutex::default(),
+            connections: LazyLock::new(connections),
+        }
+    }
+
+    /// Checks the limits and the check itself. An error is always [`Failure::Local`].
+    pub(crate) async fn prepare(&self, key: &ProbeKey) -> Result<Target, Failure> {
+        const HOST: Failure = Failure::Local("healthCheck.host is not a valid host");
+        let (check, address) = (&key.check, key.socket_address());
+        if let Some(refusal) = self.limits.refusal(address) {
+            return Err(Failure::Local(refusal));
+        }
+        let authority: Authority = check.host.clone().unwrap_or_else(|| address.to_string()).parse().or(Err(HOST))?;
+        let alpn = match check.protocol {
+            Protocol::Https => "http/1.1",
+            Protocol::Grpc if check.tls => "h2",
+            _ => return Ok(Target { key: key.clone(), authority, tls: None }),
+        };
+        let trust = match &check.ca {
+            _ if check.insecure_skip_verify => Trust::Anything,
+            Some(pem) => Trust::Pem(pem.clone()),
+            None => Trust::System,
+        };
+        let name = tls::server_name(authority.host()).ok_or(HOST)?;
+        Ok(Target { key: key.clone(), authority, tls: Some((self.config(trust, alpn).await?, name)) })
+    }
+
+    async fn config(&self, trust: Trust, alpn: &'static str) -> Result<Arc<ClientConfig>, Failure> {
+        let key = (trust, alpn);
+        if key.0 == Trust::System && !tls::has_read_system_roots() {
+            // Reading them takes long enough to delay other probes.
+            let _ = spawn_blocking(tls::system_roots).await;
+        }
+        let mut configs = lock(&self.configs);
+        if let Some(config) = configs.get(&key).and_then(Weak::upgrade) {
+            return Ok(config);
+        }
+        let config = tls::client_config(&key.0, alpn).ok_or(Failure::Local(match key.0 {
+            Trust::System => "this system has no CA certificates; give the check a CA",
+            _ => "the CA of the check contains no valid certificate",
+        }))?;
+        configs.retain(|_, config| config.strong_count() > 0);
+        configs.insert(key, Arc::downgrade(&config));
+        Ok(config)
+    }
+
+    /// Probes once, on a new connection.
+    pub(crate) async fn probe(&self, target: &Target) -> Outcome {
+        let exhausted = Failure::Local("probes use half of the limit on open files");
+        let _permit = self.connections.try_acquire().or(Err(exhausted))?;
+        let attempt = async {
+            let stream = connection::connect(target.key.socket_address()).await?;
+            match &target.tls {
+                None => self.ask(stream, target).await,
+                // Boxed, because the state of TLS is several times that of a plain probe.
+                Some((config, name)) => {
+                    Box::pin(async { self.ask(tls::connect(config, name, stream).await?, target).await }).await
+                }
+            }
+        };
+        timeout(target.key.check.timeout, attempt).await.unwrap_or(Err(Failure::TIMEOUT))
+    }
+
+    async fn ask(&self, stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Outcome {
+        let check = &target.key.check;
+        let request = Request::builder().header(header::USER_AGENT, &self.user_agent);
+        match check.protocol {
+            Protocol::Tcp => Ok(()),
+            Protocol::Grpc => {
+                let scheme = if check.tls { "https" } else { "http" };
+                let uri = Uri::builder().scheme(scheme).authority(target.authority.clone());
+                Box::pin(grpc::check(stream, request, uri, &check.service)).await
+            }
+            Protocol::Http | Protocol::Https => {
+                let request = request.uri(&check.path).header(header::HOST, target.authority.as_str());
+                let request = request.header(header::CONNECTION, "close").body(Empty::new());
+                let request = request.or(Err(Failure::Local("healthCheck.path is not a valid path")))?;
+                let status = connection::request(stream, request, |response| ready(Ok(response.status()))).await?;
+                let status = status.as_u16();
+                let is_expected =
+                    check.expected_statuses.iter().any(|(first, last)| (*first..=*last).contains(&status));
+                if is_expected { Ok(()) } else { Err(Failure::HttpStatus(status)) }
+            }
+        }
+    }
+}

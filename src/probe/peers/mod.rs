@@ -1,0 +1,98 @@
+//! The exchange of results with other servers. Each server reads from its peers; nothing can be written to one.
+
+mod credentials;
+mod listener;
+mod poller;
+
+use std::{
+    io,
+    net::{SocketAddr, TcpListener},
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_config::{ProbeSettings, Settings};
+use mcdns_core::check::{Finding, FindingCode, Severity};
+use tokio::{
+    sync::watch,
+    task::{JoinSet, spawn_blocking},
+    time::timeout,
+};
+
+use crate::{Error, Shared};
+use credentials::Credentials;
+
+/// Where a server's [`Report`](crate::table::Report) is.
+pub(crate) const PATH: &str = "/v1/probes";
+/// Time between two readings of the token and certificate files.
+const REREAD: Duration = Duration::from_secs(10);
+
+/// An exchange that has not started yet.
+pub(crate) struct Exchange {
+    settings: Arc<ProbeSettings>,
+    shared: Arc<Shared>,
+    credentials: Credentials,
+    /// The listener's address, with its socket unless a predecessor still has that.
+    listener: Option<(SocketAddr, Option<TcpListener>)>,
+}
+
+/// What the tasks of the exchange share.
+#[derive(Clone)]
+struct Context {
+    shared: Arc<Shared>,
+    credentials: watch::Receiver<Credentials>,
+}
+
+impl Exchange {
+    /// Returns `None` if there are neither peers nor a listener.
+    pub(crate) fn open(settings: &Settings, shared: &Arc<Shared>) -> Result<Option<Self>, Error> {
+        let (probes, may_take_over) = (&settings.probes, settings.server.handover.value.is_some());
+        if probes.peers.value.is_empty() && probes.listen.value.is_none() {
+            return Ok(None);
+        }
+        let credentials = Credentials::read(probes)?;
+        let bind = |address| match listener::bind(address) {
+            Ok(socket) => Ok((address, Some(socket))),
+            Err(error) if may_take_over && error.kind() == io::ErrorKind::AddrInUse => Ok((address, None)),
+            Err(error) => Err(Error::Listen(address, error)),
+        };
+        let listener = probes.listen.value.map(bind).transpose()?;
+        Ok(Some(Self { settings: Arc::new(probes.clone()), shared: shared.clone(), credentials, listener }))
+    }
+
+    #[cfg(test)]
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.listener.as_ref().and_then(|(_, socket)| socket.as_ref()?.local_addr().ok()).expect("an open listener")
+    }
+
+    pub(crate) fn start(self, tasks: &mut JoinSet<()>) {
+        let (sender, credentials) = watch::channel(self.credentials);
+        let context = Context { shared: self.shared.clone(), credentials };
+        if let Some((address, socket)) = self.listener {
+            tasks.spawn(listener::serve(address, socket, context.clone()));
+        }
+        if !self.settings.peers.value.is_empty() {
+            tasks.spawn(poller::expire(self.shared.clone()));
+        }
+        for peer in &self.settings.peers.value {
+            tasks.spawn(poller::follow(peer.clone(), context.clone()));
+        }
+        tasks.spawn(reread(self.settings, self.shared, sender));
+    }
+}
+
+/// Keeps the credentials current. If a file is unusable, the previous credentials stay.
+async fn reread(settings: Arc<ProbeSettings>, shared: Arc<Shared>, credentials: watch::Sender<Credentials>) {
+    loop {
+        let _ = timeout(REREAD, shared.reload.notified()).await;
+        let settings = settings.clone();
+        let Ok(read) = spawn_blocking(move || Credentials::read(&settings)).await else { continue };
+        let error = read.map(|read| credentials.send_replace(read)).err();
+        let help = "the previous token and certificates stay in use until this is fixed";
+        shared.set_finding("files", error.map(|error| warning(error.to_string()).help(help)));
+    }
+}
+
+fn warning(message: String) -> Finding {
+    Finding { severity: Severity::Warning, ..Finding::new(FindingCode::Unreadable, message) }
+}

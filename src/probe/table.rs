@@ -1,0 +1,326 @@
+//! All probes with this server's results and those of its peers. Nothing here does I/O or reads a clock.
+
+use std::{
+    collections::{HashMap, HashSet},
+    hash::{BuildHasher as _, RandomState},
+    num::ParseIntError,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use mcdns_core::traffic::{AddressVerdict, ProbeKey, ProbeResult};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    Statistics,
+    connection::{Failure, Outcome},
+    quorum,
+    tracker::Tracker,
+};
+
+/// A peer's result counts for this many intervals after the probe that it stems from.
+const VALID_INTERVALS: u32 = 3;
+/// Most replicas whose results are kept. The one that was heard longest ago makes room.
+const MAX_REPLICAS: usize = 64;
+
+/// Identifies a probe among servers: a digest of the address and the whole check. It cannot be turned into a probe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub(crate) struct ProbeId(u128);
+
+/// What a server tells its peers: its own results, before any quorum.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Report {
+    pub(crate) vantage_point: Arc<str>,
+    /// Random per process. It tells replicas behind one address apart, and lets a server recognise itself.
+    replica: u64,
+    results: Vec<RawResult>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RawResult {
+    probe: ProbeId,
+    healthy: bool,
+    /// An age needs no synchronised clocks.
+    age_ms: u64,
+}
+
+pub(crate) struct Table {
+    /// `None` if this server takes part in no quorum.
+    vantage_point: Option<Arc<str>>,
+    replica: u64,
+    entries: HashMap<ProbeId, Entry>,
+    /// Other servers; the last one was heard most recently.
+    replicas: Vec<Replica>,
+    /// Probes whose result the runtime does not have yet.
+    changed: HashSet<ProbeId>,
+    /// The totals and the peers; the rest is counted on demand.
+    pub(crate) totals: Statistics,
+    /// Of all probes, as of the last [`Table::review`].
+    pub(crate) shortest_interval: Option<Duration>,
+}
+
+struct Entry {
+    key: ProbeKey,
+    tracker: Tracker,
+    /// When the last attempt that reached the network ended.
+    probed_at: Option<Instant>,
+    result: Option<ProbeResult>,
+}
+
+struct Replica {
+    id: u64,
+    vantage_point: Arc<str>,
+    /// Whether each probe passes, and until when that counts.
+    results: HashMap<ProbeId, (bool, Instant)>,
+}
+
+impl Table {
+    pub(crate) fn new(vantage_point: Option<&str>) -> Self {
+        Self {
+            vantage_point: vantage_point.map(Into::into),
+            replica: RandomState::new().hash_one(()),
+            entries: HashMap::new(),
+            replicas: Vec::new(),
+            changed: HashSet::new(),
+            totals: Statistics::default(),
+            shortest_interval: None,
+        }
+    }
+
+    /// A probe that exists already reports its result again: the engine has dropped it and asked for it anew.
+    pub(crate) fn add(&mut self, id: ProbeId, key: &ProbeKey) {
+        let new = || Entry { key: key.clone(), tracker: Tracker::default(), probed_at: None, result: None };
+        if self.entries.entry(id).or_insert_with(new).result.is_some() {
+            self.changed.insert(id);
+        }
+    }
+
+    pub(crate) fn remove(&mut self, id: ProbeId) {
+        self.entries.remove(&id);
+        self.changed.remove(&id);
+    }
+
+    /// Takes the outcome of an attempt that has just ended.
+    pub(crate) fn record(&mut self, id: ProbeId, outcome: Outcome, duration: Duration, now: Instant) {
+        let Some(entry) = self.entries.get_mut(&id) else { return };
+        self.totals.protocols.entry(entry.key.check.protocol).or_default().count(outcome, duration);
+        if !matches!(outcome, Err(Failure::Local(_))) {
+            entry.probed_at = Some(now);
+        }
+        if entry.tracker.record(outcome, &entry.key.check, now)
+            && entry.decide(id, self.vantage_point.as_ref(), &self.replicas, now)
+        {
+            self.changed.insert(id);
+        }
+    }
+
+    /// Replaces the results of one replica. Those of probes that this server does not run are dropped.
+    pub(crate) fn hear(&mut self, report: Report, now: Instant) {
+        if report.replica == self.replica {
+            return;
+        }
+        let results = report.results.into_iter().filter_map(|result| {
+            let valid = self.entries.get(&result.probe)?.key.check.interval.saturating_mul(VALID_INTERVALS);
+            let until = now.checked_add(valid.checked_sub(Duration::from_millis(result.age_ms))?)?;
+            Some((result.probe, (result.healthy, until)))
+        });
+        let replica = Replica { id: report.replica, vantage_point: report.vantage_point, results: results.collect() };
+        self.replicas.retain(|other| other.id != replica.id);
+        if self.replicas.len() == MAX_REPLICAS {
+            self.replicas.remove(0);
+        }
+        self.replicas.push(replica);
+        self.review(now);
+    }
+
+    /// Decides all probes again, without the results that have expired.
+    pub(crate) fn review(&mut self, now: Instant) {
+        self.replicas.retain(|replica| replica.results.values().any(|(_, until)| now <= *until));
+        for (id, entry) in &mut self.entries {
+            if entry.decide(*id, self.vantage_point.as_ref(), &self.replicas, now) {
+                self.changed.insert(*id);
+            }
+        }
+        self.shortest_interval = self.entries.values().map(|entry| entry.key.check.interval).min();
+    }
+
+    /// Returns the results for peers. Probes without a decided verdict abstain.
+    pub(crate) fn report(&self, now: Instant) -> Report {
+        let results = self.entries.iter().filter_map(|(id, entry)| {
+            let age = now.saturating_duration_since(entry.probed_at?);
+            Some(RawResult { probe: *id, healthy: entry.passes()?, age_ms: age.as_millis().try_into().ok()? })
+        });
+        let vantage_point = self.vantage_point.clone().unwrap_or_default();
+        Report { vantage_point, replica: self.replica, results: results.collect() }
+    }
+
+    pub(crate) fn has_changes(&self) -> bool {
+        !self.changed.is_empty()
+    }
+
+    pub(crate) fn take_changes(&mut self) -> Vec<(ProbeKey, ProbeResult)> {
+        let entries = self.changed.drain().filter_map(|id| self.entries.get(&id));
+        entries.filter_map(|entry| Some((entry.key.clone(), entry.result.clone()?))).collect()
+    }
+
+    pub(crate) fn statistics(&self) -> Statistics {
+        let mut statistics = self.totals.clone();
+        for entry in self.entries.values() {
+            let verdict = entry.result.as_ref().map_or(AddressVerdict::Pending, |result| result.verdict);
+            *statistics.targets.entry(verdict).or_default() += 1;
+            statistics.held_down += u64::from(entry.tracker.is_held_down());
+        }
+        statistics
+    }
+}
+
+impl Entry {
+    /// This server's own vote, unless it abstains.
+    fn passes(&self) -> Option<bool> {
+        self.tracker.verdict().filter(|own| own.is_decided()).map(|own| own == AddressVerdict::Passing)
+    }
+
+    /// Applies the quorum. Returns true if the result has changed.
+    fn decide(&mut self, id: ProbeId, name: Option<&Arc<str>>, replicas: &[Replica], now: Instant) -> bool {
+        // Otherwise the first peer to answer would decide alone after a start.
+        let Some(own) = self.tracker.verdict() else { return false };
+        let others = replicas.iter().filter_map(|replica| {
+            let (healthy, until) = replica.results.get(&id)?;
+            (now <= *until).then_some((&replica.vantage_point, *healthy))
+        });
+        let votes = quorum::votes(others.chain(name.zip(self.passes())));
+        let verdict = quorum::decide(own, &votes);
+        let reason = match self.tracker.failure() {
+            _ if verdict == AddressVerdict::Passing => String::new(),
+            Some(failure) if verdict == own => failure.to_string(),
+            _ => "it fails from most vantage points".to_owned(),
+        };
+        let before = self.result.replace(ProbeResult { verdict, reason, votes });
+        before != self.result
+    }
+}
+
+impl ProbeId {
+    pub(crate) fn of(key: &ProbeKey) -> Self {
+        let digest = Sha256::digest(serde_json::to_vec(&(key.address, &key.check)).unwrap_or_default());
+        Self(digest.iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte)))
+    }
+}
+
+impl From<ProbeId> for String {
+    fn from(id: ProbeId) -> Self {
+        format!("{:032x}", id.0)
+    }
+}
+
+impl TryFrom<String> for ProbeId {
+    type Error = ParseIntError;
+
+    fn try_from(text: String) -> Result<Self, ParseIntError> {
+        u128::from_str_radix(&text, 16).map(Self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use AddressVerdict::{Failing, Passing, Unknown};
+    use mcdns_core::traffic::{HealthCheck, Protocol};
+    use rstest::rstest;
+
+    use super::*;
+
+    const PASS: Outcome = Ok(());
+    const FAIL: Outcome = Err(Failure::TIMEOUT);
+    const LOCAL: Outcome = Err(Failure::Local("no route"));
+
+    fn key() -> ProbeKey {
+        ProbeKey { address: [192, 0, 2, 1].into(), check: Arc::new(HealthCheck::new(Protocol::Tcp, 80)) }
+    }
+
+    fn server(name: &str, outcome: Outcome, now: Instant) -> Table {
+        let (mut table, id) = (Table::new(Some(name)), ProbeId::of(&key()));
+        table.add(id, &key());
+        (0..3).for_each(|_| table.record(id, outcome, Duration::ZERO, now));
+        table
+    }
+
+    fn changes(table: &mut Table) -> Vec<(AddressVerdict, usize)> {
+        table.take_changes().into_iter().map(|(_, result)| (result.verdict, result.votes.len())).collect()
+    }
+
+    #[rstest]
+    #[case::alone(FAIL, &[], Failing, 1)]
+    #[case::outvoted(FAIL, &[("b", PASS), ("c", PASS)], Passing, 3)]
+    #[case::outvoted_although_passing(PASS, &[("b", FAIL), ("c", FAIL)], Failing, 3)]
+    #[case::tie(FAIL, &[("b", PASS)], Failing, 2)]
+    #[case::replicas_share_a_vote(PASS, &[("b", FAIL), ("b", FAIL)], Passing, 2)]
+    #[case::any_replica_passes(FAIL, &[("a", PASS)], Passing, 1)]
+    #[case::peers_abstain(PASS, &[("b", FAIL), ("c", LOCAL)], Passing, 2)]
+    #[case::this_server_abstains(LOCAL, &[("b", FAIL)], Failing, 1)]
+    #[case::all_abstain(LOCAL, &[("b", LOCAL)], Unknown, 0)]
+    fn the_quorum_decides(
+        #[case] own: Outcome,
+        #[case] peers: &[(&str, Outcome)],
+        #[case] verdict: AddressVerdict,
+        #[case] votes: usize,
+    ) {
+        let now = Instant::now();
+        let mut table = server("a", own, now);
+        for (name, outcome) in peers {
+            table.hear(server(name, *outcome, now).report(now), now);
+        }
+        assert_eq!(changes(&mut table), [(verdict, votes)]);
+    }
+
+    #[test]
+    fn a_vote_expires_three_intervals_after_its_probe_and_is_not_passed_on() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut table = server("a", FAIL, start);
+        for name in ["b", "c"] {
+            table.hear(server(name, PASS, start).report(at(4)), at(4));
+        }
+        assert_eq!(changes(&mut table), [(Passing, 3)]);
+        assert!(!table.report(at(4)).results[0].healthy);
+        table.review(at(6));
+        assert_eq!(changes(&mut table), []);
+        table.review(at(7));
+        assert_eq!(changes(&mut table), [(Failing, 1)]);
+        assert!(table.replicas.is_empty());
+    }
+
+    #[test]
+    fn peers_neither_add_probes_nor_decide_before_this_server() {
+        let (now, mut table) = (Instant::now(), Table::new(Some("a")));
+        table.hear(server("b", FAIL, now).report(now), now);
+        assert!(table.entries.is_empty() && table.replicas.is_empty());
+        table.add(ProbeId::of(&key()), &key());
+        for _ in 0..2 * MAX_REPLICAS {
+            table.hear(server("b", FAIL, now).report(now), now);
+        }
+        assert_eq!((changes(&mut table), table.replicas.len()), (vec![], MAX_REPLICAS));
+    }
+
+    #[test]
+    fn a_server_ignores_its_own_report_and_repeats_a_result_only_on_request() {
+        let (now, id) = (Instant::now(), ProbeId::of(&key()));
+        let mut table = server("a", PASS, now);
+        table.hear(table.report(now), now);
+        (0..3).for_each(|_| table.record(id, FAIL, Duration::ZERO, now));
+        assert_eq!(changes(&mut table), [(Failing, 1)]);
+        table.record(id, FAIL, Duration::ZERO, now);
+        assert_eq!(changes(&mut table), []);
+        table.add(id, &key());
+        assert_eq!(changes(&mut table), [(Failing, 1)]);
+    }
+
+    /// Servers of different releases must agree on it.
+    #[test]
+    fn the_identifier_is_stable() {
+        assert_eq!(String::from(ProbeId::of(&key())), "50e04883ea1dac66bc0d7f982bc1e2b6");
+    }
+}

@@ -1,0 +1,184 @@
+//! This server's own verdict on one probe: thresholds, and the hold-down of flapping addresses.
+
+use std::time::{Duration, Instant};
+
+use mcdns_core::traffic::{AddressVerdict, HealthCheck};
+
+use crate::connection::{Failure, Outcome};
+
+/// An address flaps if it fails sooner than this after a recovery.
+const STABLE: Duration = Duration::from_mins(5);
+/// The first hold-down, in intervals. Each further one is twice as long.
+const FIRST_HOLD: u32 = 5;
+const LONGEST_HOLD: Duration = Duration::from_mins(5);
+const HELD_DOWN: Failure = Failure::Remote("held down after flapping");
+
+/// A state machine over the outcomes of one probe.
+#[derive(Debug, Default)]
+pub(crate) struct Tracker {
+    /// The outcome in force; `None` before the first pass or threshold.
+    settled: Option<Outcome>,
+    /// Consecutive outcomes. A local error interrupts neither passes nor failures.
+    passes: u32,
+    failures: u32,
+    local_errors: u32,
+    recovered_at: Option<Instant>,
+    flaps: u32,
+    held_until: Option<Instant>,
+}
+
+impl Tracker {
+    /// Takes the next outcome. Returns true if the verdict or its reason has changed.
+    pub(crate) fn record(&mut self, outcome: Outcome, check: &HealthCheck, now: Instant) -> bool {
+        let (before, is_failing) = (self.settled, self.verdict() == Some(AddressVerdict::Failing));
+        match outcome {
+            Err(Failure::Local(_)) => {
+                self.local_errors = self.local_errors.saturating_add(1);
+                if self.local_errors >= check.failure_threshold {
+                    (self.settled, self.passes, self.failures) = (Some(outcome), 0, 0);
+                }
+            }
+            Err(_) => {
+                (self.passes, self.failures, self.local_errors) = (0, self.failures.saturating_add(1), 0);
+                if self.failures >= check.failure_threshold {
+                    self.settled = Some(outcome);
+                    if !is_failing {
+                        self.start_hold(check.interval, now);
+                    }
+                }
+            }
+            Ok(()) => {
+                (self.passes, self.failures, self.local_errors) = (self.passes.saturating_add(1), 0, 0);
+                if !is_failing {
+                    self.settled = Some(outcome);
+                } else if self.passes >= check.success_threshold {
+                    if self.held_until.is_some_and(|until| now < until) {
+                        self.settled = Some(Err(HELD_DOWN));
+                    } else {
+                        (self.settled, self.recovered_at) = (Some(outcome), Some(now));
+                    }
+                }
+            }
+        }
+        self.settled != before
+    }
+
+    /// The hold counts from the failure, so that it does not prolong a long outage.
+    fn start_hold(&mut self, interval: Duration, now: Instant) {
+        let is_flap = self.recovered_at.take().is_some_and(|at| now < at + STABLE);
+        self.flaps = if is_flap { self.flaps.saturating_add(1) } else { 0 };
+        self.held_until = self.flaps.checked_sub(1).map(|earlier| {
+            now + interval.saturating_mul(FIRST_HOLD.saturating_mul(2_u32.saturating_pow(earlier))).min(LONGEST_HOLD)
+        });
+    }
+
+    pub(crate) fn verdict(&self) -> Option<AddressVerdict> {
+        self.settled.map(|outcome| match outcome {
+            Ok(()) => AddressVerdict::Passing,
+            Err(Failure::Local(_)) => AddressVerdict::Unknown,
+            Err(_) => AddressVerdict::Failing,
+        })
+    }
+
+    /// Why the address does not pass.
+    pub(crate) fn failure(&self) -> Option<Failure> {
+        self.settled?.err()
+    }
+
+    /// Whether the address would pass but for its hold-down.
+    pub(crate) fn is_held_down(&self) -> bool {
+        self.failure() == Some(HELD_DOWN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_core::traffic::Protocol;
+    use proptest::{prelude::*, test_runner::RngSeed};
+
+    use super::*;
+
+    /// A tracker with a clock that advances by one interval per outcome.
+    struct Run(Tracker, HealthCheck, Instant);
+
+    impl Run {
+        fn new() -> Self {
+            Self(Tracker::default(), HealthCheck::new(Protocol::Tcp, 80), Instant::now())
+        }
+
+        /// Takes `+` (pass), `-` (failure) and `?` (local error), and returns the verdicts likewise; `.` is none.
+        fn feed(&mut self, outcomes: &str) -> String {
+            let step = |outcome| {
+                self.2 += self.1.interval;
+                let outcome = match outcome {
+                    '+' => Ok(()),
+                    '-' => Err(Failure::TIMEOUT),
+                    _ => Err(Failure::Local("no route")),
+                };
+                self.0.record(outcome, &self.1, self.2);
+                match self.0.verdict() {
+                    Some(AddressVerdict::Passing) => '+',
+                    Some(AddressVerdict::Failing) => '-',
+                    Some(_) => '?',
+                    None => '.',
+                }
+            };
+            outcomes.chars().map(step).collect()
+        }
+
+        /// Fails, and returns the seconds until it passes again.
+        fn outage(&mut self) -> usize {
+            assert_eq!(self.feed("---"), "++-");
+            2 * (1..1000).find(|_| self.feed("+") == "+").expect("a recovery")
+        }
+    }
+
+    #[test]
+    fn thresholds_decide() {
+        for (outcomes, verdicts) in [
+            ("+--+---+-++", "++++++----+"),
+            ("--+", "..+"),
+            ("---++", "..--+"),
+            ("???+", "..?+"),
+            ("---??-???---", "..------???-"),
+            ("+-?-?-", "+++++-"),
+        ] {
+            assert_eq!(Run::new().feed(outcomes), verdicts, "{outcomes}");
+        }
+    }
+
+    #[test]
+    fn holds_grow_up_to_a_limit_and_end_with_stability() {
+        let mut run = Run::new();
+        run.feed("+");
+        assert_eq!([(); 8].map(|()| run.outage()), [4, 10, 20, 40, 80, 160, 300, 300]);
+        run.feed(&"+".repeat(150));
+        assert_eq!(run.outage(), 4);
+        run.feed("---++");
+        assert!(run.0.is_held_down());
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(25), ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_history_obeys_the_thresholds(history in "(\\+{1,5}|-{1,5}|\\?{1,3}){0,60}", down in 1..5_u32, up in 1..5_u32) {
+            let mut run = Run::new();
+            (run.1.failure_threshold, run.1.success_threshold) = (down, up);
+            let verdicts = format!(".{}", run.feed(&history));
+            let (failures, passes) = ("-".repeat(down as usize), "+".repeat(up as usize));
+            for (index, pair) in verdicts.as_bytes().windows(2).enumerate() {
+                let (seen, sent) = (&history[..=index], history[..=index].replace('?', ""));
+                prop_assert!(!seen.ends_with(&failures) || pair[1] == b'-', "a failure is never delayed");
+                match pair {
+                    [before, after] if before == after => {}
+                    [_, b'-'] => prop_assert!(sent.ends_with(&failures)),
+                    [b'-', b'+'] => prop_assert!(sent.ends_with(&passes)),
+                    [_, b'+'] => prop_assert!(seen.ends_with('+')),
+                    _ => prop_assert!(seen.ends_with(&"?".repeat(down as usize))),
+                }
+            }
+            prop_assert!(run.feed(&"+".repeat(150)).ends_with('+'), "no hold outlasts the limit");
+        }
+    }
+}
