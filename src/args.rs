@@ -6,7 +6,7 @@
 mod plan;
 
 use std::{
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -27,6 +27,7 @@ mod examples;
 mod members;
 mod release;
 mod skydns;
+mod traffic;
 
 use examples::{
     CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, EXPLAIN_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES,
@@ -35,6 +36,7 @@ use examples::{
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
 pub use release::Release;
 pub use skydns::SkyDns;
+pub use traffic::{Drain, DrainTarget, Simulate, Undrain};
 
 pub use plan::{Plan, PlanOutput};
 
@@ -126,12 +128,15 @@ pub enum Command {
     Check(Check),
     Lookup(Lookup),
     Explain(Explain),
+    Simulate(Simulate),
     Plan(Plan),
     Clusters(Clusters),
     Join(Join),
     Unjoin(Unjoin),
     Cordon(Cordon),
     Uncordon(Uncordon),
+    Drain(Drain),
+    Undrain(Undrain),
     Release(Release),
     Settings(Settings),
     Completions(Completions),
@@ -139,8 +144,8 @@ pub enum Command {
 
 /// Serve a built-in demo federation; needs no cluster and no root.
 ///
-/// Writes three clusters in two regions to a temporary directory, serves them, and prints commands to try. The directory
-/// is removed on exit. The demo ignores the settings file and MCDNS_… variables.
+/// Writes three clusters in two regions to a temporary directory, starts two HTTP backends on loopback, and prints
+/// commands to try. The directory is removed on exit. The demo ignores the settings file and MCDNS_… variables.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = DEMO_EXAMPLES)]
 pub struct Demo {
@@ -253,8 +258,8 @@ pub struct Check {
 /// Query every server of a name's zone, compare the answers and print them.
 ///
 /// Without --server, queries the `serve.listen` addresses in the settings file; else, with --context or --kubeconfig,
-/// the name server of the Domain; else those in the zone's NS records. Exit code 1 means that answers differ or that a
-/// server does not answer.
+/// the name server of the Domain; else those in the zone's NS records. Exit code 1 means that the servers disagree or that
+/// one does not answer. Answers that vary because of a TrafficPolicy are sampled before they are compared.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = LOOKUP_EXAMPLES)]
 pub struct Lookup {
@@ -280,6 +285,7 @@ pub struct Lookup {
 
 /// Explain the answer for a name: record, clusters, targets, and what was excluded and why.
 ///
+/// For a record with a TrafficPolicy or a drain, it shows each step and the share of each pool.
 /// With DIR, it computes from that directory; with --kubeconfig or --context (and as `kubectl mcdns`), from the live
 /// host cluster. Otherwise it queries the running server at its admin address.
 #[derive(Debug, Clone, Args)]
@@ -294,6 +300,9 @@ pub struct Explain {
     /// Show what changed, when and why, newest first; requires a running server
     #[arg(long, conflicts_with = "directory")]
     pub history: bool,
+    /// Show the answer for a client with this address
+    #[arg(long, value_name = "IP", value_parser = address, conflicts_with = "history")]
+    pub client: Option<IpAddr>,
     /// Only this RR type
     #[arg(long = "type", value_name = "TYPE", value_parser = record_type)]
     pub record_type: Option<RecordType>,
@@ -359,6 +368,7 @@ impl Arguments {
             Command::Settings(settings) => (None, &settings.server, &settings.server.listening, None),
             Command::Records(records) => (records.directory.as_ref(), &none, &nowhere, None),
             Command::Explain(explain) => (explain.directory.as_ref(), &none, &nowhere, explain.admin),
+            Command::Simulate(simulate) => (simulate.directory.as_ref(), &none, &nowhere, None),
             Command::Plan(plan) => (plan.directory.as_ref(), &none, &nowhere, plan.admin),
             _ => (None, &none, &nowhere, None),
         };
@@ -392,6 +402,7 @@ impl Arguments {
             Command::Lookup(lookup) => Some(&lookup.host),
             Command::Explain(explain) => Some(&explain.host),
             Command::Clusters(clusters) => Some(&clusters.host),
+            Command::Simulate(simulate) => Some(&simulate.host),
             _ => None,
         }
     }
@@ -420,6 +431,10 @@ fn log_format_parser() -> impl clap::builder::TypedValueParser<Value = LineForma
     use clap::builder::TypedValueParser as _;
     let words = LOG_FORMATS.map(|(word, _)| word);
     clap::builder::PossibleValuesParser::new(words).try_map(|word| parse::word(&word, &LOG_FORMATS).map_err(join))
+}
+
+fn address(text: &str) -> Result<IpAddr, String> {
+    parse::address(text).map_err(join)
 }
 
 fn socket_address(text: &str) -> Result<SocketAddr, String> {

@@ -209,6 +209,16 @@ impl Output {
         bar.enable_steady_tick(Duration::from_millis(120));
         bar
     }
+
+    /// A bar from 0 to 100 % on standard error. It is hidden unless that is a terminal.
+    pub fn progress_bar(&self) -> ProgressBar {
+        let bar = if self.is_log() { ProgressBar::hidden() } else { ProgressBar::new(100) };
+        if let Ok(style) = ProgressStyle::with_template("{bar:20} {pos:>3}% {elapsed:>3} {msg}") {
+            bar.set_style(style);
+        }
+        bar.enable_steady_tick(Duration::from_millis(500));
+        bar
+    }
 }
 
 /// An error with its causes on one line, followed by the help texts of all parts.

@@ -1,6 +1,9 @@
 //! What a client gets for a question, by the same code that answers on the wire, and the records of an answer as text.
 
-use std::{fmt, net::Ipv4Addr};
+use std::{
+    fmt,
+    net::{IpAddr, Ipv4Addr},
+};
 
 use hickory_proto::{
     op::{Message, MessageType, OpCode, Query, ResponseCode},
@@ -20,8 +23,14 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 /// The message for an answer that is not a DNS message, or has data that does not fit its type.
 pub const UNREADABLE: &str = "the answer cannot be read";
 
-/// Asks the snapshot, as a server in this condition would.
-pub fn answer(snapshot: &Snapshot, condition: Condition, name: &OwnerName, asked: RecordType) -> Answered {
+/// Asks the snapshot, as a server in this condition would. Without a `client`, the query has no location.
+pub fn answer(
+    snapshot: &Snapshot,
+    condition: Condition,
+    name: &OwnerName,
+    asked: RecordType,
+    client: Option<IpAddr>,
+) -> Answered {
     let nothing = |rcode: &str| Answered { asked, rcode: rcode.to_owned(), records: Vec::new() };
     let Ok(query_name) = rr::Name::from_labels(name.labels()) else { return nothing("FORMERR") };
     let mut message = Message::new(0, MessageType::Query, OpCode::Query);
@@ -29,13 +38,13 @@ pub fn answer(snapshot: &Snapshot, condition: Condition, name: &OwnerName, asked
     let Ok(octets) = message.to_vec() else { return nothing("FORMERR") };
     let mut responder = Responder::default();
     let policy = Policy { condition, ..Policy::default() };
-    let client = Client { address: (Ipv4Addr::LOCALHOST, 0).into(), transport: Transport::Tcp };
+    let client =
+        Client { address: (client.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), 0).into(), transport: Transport::Tcp };
     let answer = responder.respond(snapshot, &policy, &octets, &client);
     let Answer::Message(reply) = answer else { return nothing("no answer") };
     let Ok(reply) = Message::from_vec(reply.octets) else { return nothing(UNREADABLE) };
-    let records = reply.answers.iter().map(|record| Received::read(record).map(|record| record.to_string()));
-    let Ok(records) = records.collect::<Result<Vec<String>>>() else { return nothing(UNREADABLE) };
-    Answered { asked, rcode: mnemonic(reply.response_code), records }
+    let Ok(records) = Received::read_answers(&reply) else { return nothing(UNREADABLE) };
+    Answered { asked, rcode: mnemonic(reply.response_code), records: records.iter().map(ToString::to_string).collect() }
 }
 
 /// A record of an answer.
@@ -61,6 +70,17 @@ impl Received {
         let record_type = RecordType(u16::from(record.record_type()));
         let data = display_rdata(record_type, &octets(&record.data)?);
         Ok(Self { owner, ttl: record.ttl, record_type, data })
+    }
+
+    /// Converts the answer section. Addresses are sorted within their RRset, because servers rotate them.
+    pub fn read_answers(message: &Message) -> Result<Vec<Self>> {
+        let mut records = message.answers.iter().map(Self::read).collect::<Result<Vec<_>>>()?;
+        for rrset in
+            records.chunk_by_mut(|one, other| (&one.owner, one.record_type) == (&other.owner, other.record_type))
+        {
+            rrset.sort_by_cached_key(|record| record.data.parse::<IpAddr>().ok());
+        }
+        Ok(records)
     }
 }
 
@@ -134,7 +154,7 @@ mod tests {
 
     fn rcode(federation: &Federation, name: &str) -> String {
         let name = OwnerName::parse(name).expect("a name");
-        answer(&federation.1.store().load(), Condition::Ready, &name, RecordType::A).rcode
+        answer(&federation.1.store().load(), Condition::Ready, &name, RecordType::A, None).rcode
     }
 
     #[test]
@@ -177,7 +197,7 @@ mod tests {
     #[test]
     fn a_name_of_any_octets_can_be_asked_for() {
         let name = OwnerName::parse("münchen.example.com").expect("a name");
-        let rcode = |condition| answer(&Snapshot::default(), condition, &name, RecordType::A).rcode;
+        let rcode = |condition| answer(&Snapshot::default(), condition, &name, RecordType::A, None).rcode;
         assert_eq!(rcode(Condition::Ready), "REFUSED");
         assert_eq!(rcode(Condition::NotReady), "SERVFAIL");
     }

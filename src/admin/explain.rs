@@ -1,11 +1,13 @@
 //! The responses of `/explain` and `/history`.
 
+use std::{net::IpAddr, sync::Arc};
+
 use mcdns_core::{
-    answer::Snapshot,
     check::{Diagnostic, hints},
+    clients::ClientMap,
     dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata},
     model::Timestamp,
-    records::Explanation,
+    records::{Engine, Explanation, TrafficExplanation},
 };
 use mcdns_serve::Condition;
 use mcdns_state::Change;
@@ -21,6 +23,20 @@ pub struct Explained {
     /// Why.
     #[serde(flatten)]
     pub explanation: Explanation,
+    /// The steps of traffic management, if a policy or a drain applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<TrafficExplanation>,
+}
+
+/// What is to be explained.
+#[derive(Debug, Clone, Copy)]
+pub struct Question<'a> {
+    /// The name.
+    pub name: &'a OwnerName,
+    /// A and AAAA by default.
+    pub record_type: Option<RecordType>,
+    /// The client's address.
+    pub client: Option<IpAddr>,
 }
 
 /// What a client gets.
@@ -78,17 +94,18 @@ impl From<&Change> for Changed {
 /// Adds the answers to the explanation, A and AAAA unless one type is asked for, and what of the `findings` may be the
 /// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
 pub fn explained<'d>(
-    name: &OwnerName,
-    record_type: Option<RecordType>,
-    snapshot: &Snapshot,
+    Question { name, record_type, client }: Question<'_>,
+    engine: &Engine,
+    clients: &Arc<ClientMap>,
     knows_zones: bool,
     mut explanation: Explanation,
     findings: impl IntoIterator<Item = &'d Diagnostic>,
 ) -> Explained {
     explanation.hints.splice(0..0, hints(name, explanation.record.is_none(), findings));
     let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
+    let snapshot = &engine.snapshot().clone().with_clients(clients.clone());
     let is_ready = knows_zones || snapshot.zones().len() > 0;
     let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
-    let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked)).collect();
-    Explained { answers, explanation }
+    let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked, client)).collect();
+    Explained { answers, explanation, traffic: engine.explain_traffic(name, clients, client) }
 }

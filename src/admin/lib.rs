@@ -5,11 +5,13 @@
 //! | `/healthz` | 200 while the process runs |
 //! | `/readyz` | 200 while anything can be answered, 503 when nothing can; the body says what is stale or missing |
 //! | `/metrics` | Prometheus text exposition |
-//! | `/explain?name=&type=` | what `mcdns explain -o json` prints |
+//! | `/explain?name=&type=&client=` | what `mcdns explain -o json` prints |
 //! | `/history?name=` | changes of a name, newest first, as JSON |
 //! | `/findings` | what is wrong, as JSON |
 //! | `/plan?output=&to=` | what `mcdns plan` prints; as POST with `checksum=` and `force=`, has that plan applied |
 //! | `POST /cordon/CLUSTER`, `DELETE /cordon/CLUSTER` | cordons a cluster at this replica, or uncordons it |
+//! | `/drains` | all drains with their progress, as JSON |
+//! | `POST /drain/CLUSTER`, `DELETE /drain/CLUSTER` | starts or removes a [drain](drain::DrainRequest) at this replica |
 //! | `/holds` | what `mcdns release` lists, as JSON |
 //! | `POST /release/CHECKSUM` | releases a hold of any kind |
 //! | `POST /skydns/release/WORD` | confirms a deletion of SkyDNS keys that is being held back |
@@ -22,6 +24,7 @@
 //! The port has its own thread. The first three paths read only the runtime's status, so a slow update delays no probe.
 
 pub mod answer;
+pub mod drain;
 pub mod explain;
 pub mod families;
 pub mod host_metrics;
@@ -32,10 +35,16 @@ pub mod publish_metrics;
 mod release;
 mod routes;
 mod server_metrics;
+mod traffic_metrics;
 mod vitals;
 pub mod webhook_metrics;
 
-use std::{io, net::TcpListener, sync::Arc, thread};
+use std::{
+    io,
+    net::TcpListener,
+    sync::{Arc, Mutex, PoisonError},
+    thread,
+};
 
 use mcdns_runtime::{Commit, RuntimeHandle, State, Subscriber, faults};
 use mcdns_serve::Server;
@@ -44,6 +53,7 @@ use tokio::sync::oneshot;
 
 pub use families::{Buckets, Families, Family};
 pub use metrics::Metrics;
+use traffic_metrics::TrafficMetrics;
 
 /// What the admin port reads.
 pub struct Admin {
@@ -59,6 +69,7 @@ pub struct Admin {
 /// The open admin port. It counts commits, and closes when it is dropped.
 pub struct AdminServer {
     admin: Arc<Admin>,
+    traffic: Arc<Mutex<TrafficMetrics>>,
     _close: oneshot::Sender<()>,
 }
 
@@ -81,6 +92,9 @@ impl Admin {
                 publish_metrics::collect_publishers(&publishing.reports(), families);
             }
         });
+        let traffic = Arc::<Mutex<TrafficMetrics>>::default();
+        let noted = traffic.clone();
+        self.metrics.add(move |families| noted.lock().unwrap_or_else(PoisonError::into_inner).collect(families));
         listener.set_nonblocking(true)?;
         let (admin, (close, closed)) = (Arc::new(self), oneshot::channel());
         let router = routes::router(admin.clone());
@@ -97,12 +111,13 @@ impl Admin {
                 faults::note(&format!("the admin port has closed: {error}"));
             }
         })?;
-        Ok(AdminServer { admin, _close: close })
+        Ok(AdminServer { admin, traffic, _close: close })
     }
 }
 
 impl Subscriber for AdminServer {
-    fn commit(&mut self, commit: &Commit, _: &State) {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        self.traffic.lock().unwrap_or_else(PoisonError::into_inner).note(commit, state);
         for update in commit.updates.iter().filter(|_| !commit.initial) {
             self.admin.metrics.updated(commit.latency.as_secs_f64(), update.changes.len());
         }

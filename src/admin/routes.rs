@@ -1,6 +1,9 @@
 //! The routes and their handlers.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
 
 use axum::{
     Json, Router,
@@ -20,8 +23,8 @@ use mcdns_serve::Condition;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Admin,
-    explain::{Changed, explained},
+    Admin, drain,
+    explain::{Changed, Question, explained},
     plan::PlanQuery,
     release,
 };
@@ -31,12 +34,14 @@ struct NameQuery {
     name: String,
     #[serde(rename = "type")]
     record_type: Option<RecordType>,
+    client: Option<IpAddr>,
 }
 
 pub(crate) fn router(admin: Arc<Admin>) -> Router {
     let changes = Router::new()
         .route("/plan", post(apply_plan))
         .route("/cordon/{cluster}", post(cordon).delete(uncordon))
+        .route("/drain/{cluster}", post(drain::drain).delete(drain::undrain))
         .route("/release/{checksum}", post(release::release))
         .route("/skydns/release/{word}", post(release::release_keys))
         .route_layer(middleware::from_fn(require_loopback));
@@ -47,6 +52,7 @@ pub(crate) fn router(admin: Arc<Admin>) -> Router {
         .route("/explain", get(explain))
         .route("/history", get(history))
         .route("/findings", get(findings))
+        .route("/drains", get(drain::list))
         .route("/holds", get(release::list))
         .route("/plan", get(plan))
         .merge(changes)
@@ -121,9 +127,9 @@ async fn explain(State(admin): State<Arc<Admin>>, Query(query): Query<NameQuery>
     let read = move |state: &mcdns_runtime::State, name: &OwnerName| {
         let engine = state.engine();
         explained(
-            name,
-            query.record_type,
-            engine.snapshot(),
+            Question { name, record_type: query.record_type, client: query.client },
+            engine,
+            state.clients(),
             knows_zones,
             engine.explain(name),
             state.source_findings(),

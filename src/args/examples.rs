@@ -88,6 +88,8 @@ Examples:
       Compute the answer from a directory
   mcdns explain web.shop.galactic.svc.example.com
       Query the running server at 127.0.0.1:8080
+  mcdns explain web.shop.galactic.svc.example.com --client 198.51.100.7
+      Show where this client is located, and which pools it gets
   mcdns explain web.shop.galactic.svc.example.com --history --type A
       Show what changed, when and why
   mcdns explain web.shop.galactic.svc.example.com -o json --admin 127.0.0.1:9080

@@ -43,6 +43,10 @@ pub(super) fn ask_patiently(
         .map_err(|error| anyhow::anyhow!("{}", error.root_cause()))
         .with_context(no_program)?;
     let body = String::from_utf8_lossy(&body);
+    if status == 422 {
+        // The server has checked the arguments, and its message needs no introduction.
+        bail!("{}", body.trim());
+    }
     if status != 200 {
         bail!("the admin port answers {status}: {}", body.trim());
     }

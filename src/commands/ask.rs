@@ -9,7 +9,10 @@ use crate::output::Output;
 use anyhow::{Context, Result, bail, ensure};
 use hickory_proto::{
     op::{Edns, Message, MessageType, OpCode, Query},
-    rr::{DNSClass, Name, RData, RecordType},
+    rr::{
+        DNSClass, Name, RData, RecordType,
+        rdata::opt::{ClientSubnet, EdnsOption},
+    },
 };
 use mcdns_admin::answer::UNREADABLE;
 use tokio::{
@@ -29,7 +32,20 @@ const UDP_LIMIT: u16 = 1232;
 
 /// Asks one server without recursion: UDP, and TCP where the answer is truncated.
 pub(super) async fn ask(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
-    let request = request(name, record_type, false);
+    ask_for(None, server, name, record_type).await
+}
+
+/// Like [`ask`], on behalf of the /24 of a client (RFC 7871).
+pub(super) async fn ask_for(
+    client: Option<Ipv4Addr>,
+    server: SocketAddr,
+    name: &Name,
+    record_type: RecordType,
+) -> Result<Message> {
+    let mut request = request(name, record_type, false);
+    if let (Some(client), Some(edns)) = (client, &mut request.edns) {
+        edns.options_mut().insert(EdnsOption::Subnet(ClientSubnet::new(client.into(), 24, 0)));
+    }
     let answer = over_udp(server, &request).await?;
     if answer.metadata.truncation { exchange_tcp(server, &request).await } else { Ok(answer) }
 }

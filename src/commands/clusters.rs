@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use mcdns_admin::drain::DrainSummary;
 use mcdns_api::KubeFedCluster;
 use mcdns_core::{
     health::Health,
@@ -38,6 +39,8 @@ struct Row {
     /// Reason in the cordon annotation, if it gives one.
     #[serde(skip_serializing_if = "Option::is_none")]
     cordon_reason: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    drains: Vec<DrainSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     region: Option<String>,
     availability_zones: Vec<String>,
@@ -88,10 +91,11 @@ fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
             }
         }
     }
-    let nothing = (0, BTreeSet::new());
+    let (nothing, drains) = ((0, BTreeSet::new()), DrainSummary::all(engine, None));
     let row = |(name, state): (&ClusterName, &ClusterState)| {
         let (records, targets) = held.get(name).unwrap_or(&nothing);
-        row(name, state, live.get(&**name), *records, targets.len())
+        let drains = drains.iter().filter(|drain| drain.cluster == *name).cloned().collect();
+        Row { drains, ..row(name, state, live.get(&**name), *records, targets.len()) }
     };
     engine.clusters().map(row).collect()
 }
@@ -119,6 +123,7 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         message,
         cordoned: state.cordoned,
         cordon_reason: annotation.filter(|reason| !matches!(reason.as_str(), "" | "true" | "false")).cloned(),
+        drains: Vec::new(),
         region: state.locality.written_region.as_deref().map(str::to_owned),
         availability_zones: state.locality.written_availability_zones.iter().map(ToString::to_string).collect(),
         records,
@@ -138,6 +143,9 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
         (true, false) => heads.extend(["SERVER", "MESSAGE"]),
         (true, true) => heads.push("FILE"),
     }
+    // The last column, and only if needed, so that scripts find the others where they were.
+    let has_drains = rows.iter().any(|row| !row.drains.is_empty());
+    heads.extend(has_drains.then_some("DRAINS"));
     let dash = |text: Option<String>| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
     let cells = |row: &Row| {
         let health = match row.health {
@@ -165,6 +173,8 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
         } else if wide {
             cells.extend([dash(row.api_endpoint.clone()), dash(row.message.as_deref().map(one_line))]);
         }
+        let drains = row.drains.iter().map(|drain| format!("{}: {} {}%", drain.name, drain.phase, drain.percent));
+        cells.extend(has_drains.then(|| dash(Some(drains.collect::<Vec<_>>().join(", ")))));
         cells
     };
     output.table(&heads, &rows.iter().map(cells).collect::<Vec<_>>())

@@ -1,15 +1,20 @@
 //! `mcdns explain`: why a name has the answer it has, and what changed when.
 
-use std::net::SocketAddr;
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
 
 use anyhow::{Context, Result};
-use mcdns_admin::explain::{Changed, Explained, RrsetText, explained};
+use mcdns_admin::explain::{Changed, Explained, Question, RrsetText, explained};
 use mcdns_core::{
     check::OneLine,
-    dns::{OwnerName, RecordType},
+    clients::ClientMap,
     model::Timestamp,
-    records::{ClusterExplanation, RecordExplanation},
+    records::{AddressExplanation, ClusterExplanation, Engine, PoolExplanation, RecordExplanation, TrafficExplanation},
+    traffic::AddressVerdict,
 };
+use mcdns_sources::inputs::read_geoip;
 use serde::de::DeserializeOwned;
 
 use super::{Outcome, admin_port, live, load};
@@ -24,36 +29,34 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
     if arguments.history {
         return history(arguments, settings.admin.value, output);
     }
+    let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
+    let computed = |loaded: &load::Loaded, knows_zones, explanation| {
+        let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
+        explained(question, &loaded.engine, &clients, knows_zones, explanation, &loaded.diagnostics)
+    };
     let explained = match &arguments.directory {
         Some(path) => {
             let loaded = load::load(path, settings, output)?;
-            explained(
-                &arguments.name,
-                arguments.record_type,
-                loaded.engine.snapshot(),
-                false,
-                loaded.engine.explain(&arguments.name),
-                &loaded.diagnostics,
-            )
+            computed(&loaded, false, loaded.engine.explain(&arguments.name))
         }
         None if arguments.admin.is_none() && live::is_meant(&arguments.host) => {
             let (loaded, explanation) = live::explain(&arguments.host, &arguments.name, settings, output)?;
-            explained(
-                &arguments.name,
-                arguments.record_type,
-                loaded.engine.snapshot(),
-                true,
-                explanation,
-                &loaded.diagnostics,
-            )
+            computed(&loaded, true, explanation)
         }
-        None => ask(settings.admin.value, "explain", &arguments.name, arguments.record_type)?,
+        None => ask(settings.admin.value, "explain", question)?,
     };
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&explained)? + "\n"))?,
         args::Output::Text => output.print(&render(&explained, output))?,
     }
     Ok(Outcome::Fine)
+}
+
+/// Locates clients as a server with these settings would. The database is read only if there is a client to locate.
+fn client_map(engine: &Engine, settings: &Settings, client: Option<IpAddr>, output: Output) -> ClientMap {
+    let file = settings.clients.geoip_database.value.as_deref().filter(|_| client.is_some());
+    let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[*finding])).ok());
+    engine.client_map(&settings.client_options(), geoip.map(Arc::new))
 }
 
 fn render(explained: &Explained, output: Output) -> String {
@@ -78,7 +81,24 @@ fn render(explained: &Explained, output: Output) -> String {
         let table = clusters_table(record, output);
         lines.extend(table.lines().map(str::to_owned));
     }
-    for (title, texts) in [("Conflicting objects", &explanation.losers), ("Hints", &explanation.hints)] {
+    if let Some(traffic) = &explained.traffic {
+        lines.extend(heading(
+            &traffic.policy.as_ref().map_or("Traffic".to_owned(), |name| format!("TrafficPolicy {name}")),
+        ));
+        for step in &traffic.steps {
+            lines.push(format!("  {:<13} {}", OneLine(&step.step).to_string(), OneLine(&step.summary)));
+            let removed = step.removed.iter().map(|(pool, why)| format!("removed {pool}: {why}"));
+            lines.extend(removed.map(|line| format!("{:16}{}", "", output.paint(Paint::Odd, &line))));
+        }
+        lines.extend(heading("Pools"));
+        lines.extend(pools_table(traffic, output).lines().map(str::to_owned));
+    }
+    let differences = explained.traffic.as_ref().map_or(&[][..], |traffic| &traffic.differences);
+    for (title, texts) in [
+        ("Differences from the published zone", differences),
+        ("Conflicting objects", &explanation.losers),
+        ("Hints", &explanation.hints),
+    ] {
         if !texts.is_empty() {
             lines.extend(heading(title));
             lines.extend(texts.iter().map(|text| format!("  {}", OneLine(text))));
@@ -97,8 +117,51 @@ fn clusters_table(record: &RecordExplanation, output: Output) -> String {
     output.table(&["CLUSTER", "LOCALITY", "USED", "TARGETS", "WHY"], &rows)
 }
 
+/// One row for each address; the first of a pool has its share.
+fn pools_table(traffic: &TrafficExplanation, output: Output) -> String {
+    let or_dash = |text: Option<String>| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
+    let rows = |pool: &PoolExplanation| {
+        let shares = pool.shares.iter().map(|(record_type, percent)| format!("{record_type} {percent:.1}%"));
+        let mut head = vec![
+            pool.name.to_string(),
+            or_dash(pool.tier.map(|tier| tier.to_string())),
+            or_dash(pool.weight.map(|weight| weight.to_string())),
+            or_dash(Some(shares.collect::<Vec<_>>().join(" "))),
+        ];
+        let addresses = pool.addresses.iter().map(Some).chain(pool.addresses.is_empty().then_some(None));
+        let row = |address: Option<&AddressExplanation>| {
+            let mut row = std::mem::replace(&mut head, vec![String::new(); 4]);
+            row.extend(
+                [address.map(|one| one.address.to_string()), address.and_then(|one| health(one, output))].map(or_dash),
+            );
+            row
+        };
+        addresses.map(row).collect::<Vec<_>>()
+    };
+    let rows: Vec<_> = traffic.pools.iter().flat_map(rows).collect();
+    output.table(&["POOL", "TIER", "WEIGHT", "SHARE", "ADDRESS", "HEALTH"], &rows)
+}
+
+/// `failing: connection refused (ohio: failing, tokyo: passing)`; `None` without a check.
+fn health(address: &AddressExplanation, output: Output) -> Option<String> {
+    let (paint, verdict) = match address.verdict? {
+        AddressVerdict::Passing => (Paint::Good, "passing"),
+        AddressVerdict::Failing => (Paint::Bad, "failing"),
+        AddressVerdict::Pending => (Paint::Odd, "pending"),
+        AddressVerdict::Unknown => (Paint::Faint, "unknown"),
+    };
+    let reason = if address.reason.is_empty() { String::new() } else { format!(": {}", address.reason) };
+    let votes = address
+        .votes
+        .iter()
+        .map(|vote| format!("{}: {}", vote.vantage_point, if vote.healthy { "passing" } else { "failing" }));
+    let votes = if votes.len() > 1 { format!(" ({})", votes.collect::<Vec<_>>().join(", ")) } else { String::new() };
+    Some(output.paint(paint, &format!("{verdict}{reason}{votes}")))
+}
+
 fn history(arguments: &args::Explain, admin: SocketAddr, output: Output) -> Result<Outcome> {
-    let mut changes: Vec<Changed> = ask(admin, "history", &arguments.name, None)?;
+    let mut changes: Vec<Changed> =
+        ask(admin, "history", Question { name: &arguments.name, record_type: None, client: None })?;
     if let Some(wanted) = arguments.record_type {
         let only = |rrsets: &mut Vec<RrsetText>| rrsets.retain(|(record_type, ..)| *record_type == wanted);
         for change in &mut changes {
@@ -140,12 +203,12 @@ fn date(at: Timestamp) -> String {
 fn ask<T: DeserializeOwned>(
     admin: SocketAddr,
     path: &str,
-    name: &OwnerName,
-    record_type: Option<RecordType>,
+    Question { name, record_type, client }: Question<'_>,
 ) -> Result<T> {
     let help = "is `mcdns run` running? Specify its admin address with --admin ADDR:PORT, or a federation directory";
     let record_type = record_type.map(|one| format!("&type={one}")).unwrap_or_default();
+    let client = client.map(|client| format!("&client={client}")).unwrap_or_default();
     let name: String = name.to_string().bytes().map(admin_port::escape).collect();
-    let body = admin_port::ask(admin, "GET", &format!("/{path}?name={name}{record_type}"), help)?;
+    let body = admin_port::ask(admin, "GET", &format!("/{path}?name={name}{record_type}{client}"), help)?;
     serde_json::from_str(&body).context("unexpected response from the admin port; check that the mcdns versions match")
 }

@@ -2,11 +2,12 @@
 
 use std::{
     collections::BTreeMap,
-    net::SocketAddr,
+    net::{Ipv4Addr, SocketAddr},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, bail};
+use futures::future::try_join_all;
 use hickory_proto::rr::{self, Name, RData};
 use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
 use mcdns_core::dns::{OwnerName, RecordType};
@@ -18,6 +19,14 @@ use crate::{
     output::{Output, Paint},
     settings::Settings,
 };
+
+/// A record that one server sends this often and another never is a disagreement. If both chose alike, that would
+/// happen with a probability of one in 500,000.
+const SIGNIFICANT: usize = 20;
+/// Most queries per server that sample an answer.
+const MAX_SAMPLES: u8 = 250;
+/// Sampling of distant servers ends after this time, once each has answered [`SIGNIFICANT`] times.
+const SAMPLING_TIME: Duration = Duration::from_secs(5);
 
 /// What to ask, and whom.
 #[derive(Debug)]
@@ -91,7 +100,7 @@ impl Lookup {
             let mut answers: Vec<(SocketAddr, Said, Duration)> = Vec::new();
             for &server in &servers {
                 let started = Instant::now();
-                let said = ask(server, name, record_type).await;
+                let said = ask(None, server, name, record_type).await;
                 let said = said.unwrap_or_else(|error| Said {
                     status: format!("{error:#}"),
                     is_answer: false,
@@ -103,7 +112,14 @@ impl Lookup {
             for (server, said, _) in answers.iter().filter(|(_, said, _)| said.is_answer) {
                 groups.entry(said.content()).or_default().push(*server);
             }
-            if groups.len() > 1 {
+            let answering: Vec<SocketAddr> = groups.values().flatten().copied().collect();
+            let may_be_steered = matches!(record_type, RecordType::A | RecordType::AAAA)
+                && groups.keys().all(|(status, _)| *status == "NOERROR");
+            if groups.len() > 1 && may_be_steered && self.vary_alike(&answering, record_type).await {
+                output.say(&format!(
+                    "{name} {record_type}: answers vary by query or client, and do so alike on all servers"
+                ));
+            } else if groups.len() > 1 {
                 outcome = Outcome::Findings;
                 output.say(&format!("{name} {record_type}: the servers do not agree"));
                 for ((status, records), servers) in &groups {
@@ -135,6 +151,35 @@ impl Lookup {
         }
         Ok(outcome)
     }
+
+    /// Samples the answers of the servers, and returns whether they all choose from the same records.
+    async fn vary_alike(&self, servers: &[SocketAddr], record_type: RecordType) -> bool {
+        let mut counts: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        let started = Instant::now();
+        for round in 0..MAX_SAMPLES {
+            // Servers may see different source addresses, so each round names one client, from the range of RFC 2544.
+            let client = Some(Ipv4Addr::new(198, 18, round, 0));
+            let answers = try_join_all(servers.iter().map(|server| ask(client, *server, &self.name, record_type)));
+            let Ok(answers) = answers.await else { return false };
+            if answers.iter().any(|said| said.status != "NOERROR") {
+                return false;
+            }
+            for (index, said) in answers.into_iter().enumerate() {
+                for Received { owner, record_type, data, .. } in said.records {
+                    counts.entry((owner, record_type, data)).or_insert_with(|| vec![0; servers.len()])[index] += 1;
+                }
+            }
+            let is_one_sided =
+                |counts: &Vec<usize>| counts.contains(&0) && counts.iter().any(|count| *count >= SIGNIFICANT);
+            if counts.values().any(is_one_sided) {
+                return false;
+            }
+            if usize::from(round) >= SIGNIFICANT && started.elapsed() > SAMPLING_TIME {
+                break;
+            }
+        }
+        true
+    }
 }
 
 /// The data of the first server that answered, as `dig +short` prints it.
@@ -159,15 +204,9 @@ fn rows_of(output: Output, server: SocketAddr, asked: RecordType, said: &Said, t
 }
 
 /// Asks one server: UDP, and TCP where the answer is truncated.
-async fn ask(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Said> {
-    let answer = ask::ask(server, name, rr::RecordType::from(record_type.0)).await?;
-    let records = answer
-        .answers
-        .iter()
-        .map(Received::read)
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(anyhow::Error::from_boxed)
-        .context(UNREADABLE)?;
+async fn ask(client: Option<Ipv4Addr>, server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Said> {
+    let answer = ask::ask_for(client, server, name, rr::RecordType::from(record_type.0)).await?;
+    let records = Received::read_answers(&answer).map_err(anyhow::Error::from_boxed).context(UNREADABLE)?;
     Ok(Said { status: mnemonic(answer.response_code), is_answer: true, records })
 }
 

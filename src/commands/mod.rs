@@ -8,6 +8,7 @@ mod cordon;
 mod daemon;
 mod delegation;
 mod demo;
+mod drain;
 mod explain;
 mod host;
 mod kube_clients;
@@ -21,6 +22,7 @@ mod records;
 mod release;
 mod run;
 mod serve;
+mod simulate;
 
 use std::{collections::BTreeMap, io, process::ExitCode};
 
@@ -148,12 +150,15 @@ fn with_settings(arguments: &Arguments, settings: &Settings, output: Output) -> 
         Command::Check(check) => check::check(check, settings, output),
         Command::Lookup(lookup) => lookup::lookup(lookup, arguments, settings, output),
         Command::Explain(explain) => explain::explain(explain, settings, output),
+        Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),
         Command::Plan(plan) => plan::plan(plan, settings, output),
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
         Command::Join(join) => members::join(join, settings, output),
         Command::Unjoin(unjoin) => members::unjoin(unjoin, settings, output),
         Command::Cordon(cordon) => cordon::cordon(cordon, settings, output),
         Command::Uncordon(uncordon) => cordon::uncordon(uncordon, settings, output),
+        Command::Drain(drain) => drain::drain(drain, settings, output),
+        Command::Undrain(undrain) => drain::undrain(&undrain.target, settings, output),
         Command::Release(release) => release::release(release, settings, output),
         Command::Settings(_) => {
             output.print(&settings.describe())?;

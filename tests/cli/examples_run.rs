@@ -8,7 +8,8 @@ use std::path::Path;
 
 use crate::program::{Program, repository, run};
 
-const COMMANDS: [&str; 8] = ["run", "serve", "records", "check", "lookup", "explain", "settings", "completions"];
+const COMMANDS: [&str; 9] =
+    ["run", "serve", "records", "check", "lookup", "explain", "simulate", "settings", "completions"];
 
 #[test]
 fn examples_over_files_of_the_repository_end_with_0() {

@@ -3,8 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    EmptyLevels, claims::Claimant, compose::Winner, compute::Wanted, engine::Engine, record_state::RecordState,
+    EmptyLevels,
+    claims::Claimant,
+    compose::Winner,
+    compute::Wanted,
+    engine::Engine,
+    record_state::RecordState,
     status::RecordCondition,
+    traffic::{Coverage, Evaluation},
 };
 use crate::{
     answer::{AuthoritativeZone, Negative, Outcome, QueryName},
@@ -245,12 +251,25 @@ impl Engine {
         let origin = self.record_object(&key).and_then(|object| object.origin.clone());
         let mut conditions = self.record_status(&key).map_or_else(Vec::new, |status| status.conditions);
         conditions.extend(self.held_conditions(&key));
-        let contributions =
-            self.context().compute(&key, true).map_or_else(Vec::new, |computed| computed.chosen.contributions);
-        let clusters: Vec<ClusterExplanation> =
-            contributions.iter().map(|one| self.explain_cluster(one, &role, &key)).collect();
+        let computed = self.context().compute(&key, true).unwrap_or_default();
+        let (traffic, coverage) = (computed.traffic.as_deref(), role.coverage(name));
+        let clusters: Vec<ClusterExplanation> = computed
+            .chosen
+            .contributions
+            .iter()
+            .map(|one| self.explain_cluster(one, &coverage, &key, traffic))
+            .collect();
         let state = self.records.get(&key);
+        // This server's answers take precedence over the zone's content.
+        let steered = traffic.filter(|_| self.snapshot().steering().get(name).is_some());
         let holds = match state.and_then(|state| state.wanted(name)) {
+            _ if let Some(traffic) = steered => {
+                let located = traffic.pools.iter().filter(|pool| coverage.includes(pool)).count();
+                match traffic.answering(&coverage).len() {
+                    0 => "empty, falls back by CNAME to the level above".to_owned(),
+                    used => format!("addresses of {used} of {located} pools"),
+                }
+            }
             Some(Wanted::Addresses(_)) => {
                 let used = clusters.iter().filter(|one| one.used).count();
                 format!("addresses of {used} of {} clusters", clusters.len())
@@ -284,25 +303,44 @@ impl Engine {
         }
     }
 
+    /// Returns the record that answers a name, the name at which it does so, and which of its pools belong there.
+    pub(super) fn traffic_subject(&self, name: &OwnerName) -> Option<(RecordKey, OwnerName, Coverage)> {
+        let published = self.published();
+        if published.is_reserved(name) || self.cut_over(name).is_some() {
+            return None;
+        }
+        let name = if published.winner(name).is_some() { name.clone() } else { self.wildcard_over(name)? };
+        let key = published.winner(&name)?.claimant().key();
+        let role = self.role(&name, &key);
+        let name = if role == Role::Prefix { self.records.get(&key)?.global.clone()? } else { name };
+        let coverage = role.coverage(&name);
+        Some((key, name, coverage))
+    }
+
     /// Returns the template of a record whose names have levels.
     fn name_template(&self, key: &RecordKey) -> Option<NameTemplate<'_>> {
         self.model.workload(key)?.claim()?.names.template()
     }
 
     /// Explains one cluster, which gives its addresses only to the levels that it is in.
-    fn explain_cluster(&self, one: &Contribution, role: &Role, key: &RecordKey) -> ClusterExplanation {
+    fn explain_cluster(
+        &self,
+        one: &Contribution,
+        coverage: &Coverage,
+        key: &RecordKey,
+        traffic: Option<&Evaluation>,
+    ) -> ClusterExplanation {
         let locality = self.clusters.states.get(&one.cluster).map(|state| &state.locality);
         let region = locality.and_then(|locality| locality.region.as_deref());
-        let here = match role {
-            Role::Global | Role::Prefix | Role::Host => true,
-            Role::Region(label) => region == Some(label),
-            Role::AvailabilityZone(label, in_region) => {
-                region == Some(in_region)
-                    && locality
-                        .is_some_and(|locality| locality.availability_zones.iter().any(|other| **other == **label))
+        let here = match coverage {
+            Coverage::Global | Coverage::Host(_) => true,
+            Coverage::Level { region: label, availability_zone, .. } => {
+                let has = |label| locality.is_some_and(|locality| locality.availability_zones.contains(label));
+                region == Some(label) && availability_zone.as_ref().is_none_or(has)
             }
         };
         let elsewhere = one.choice.is_used() && !here;
+        let mut used = one.choice.is_used() && here;
         let mut reason = one.choice.to_string();
         let workload = self.model.workload(key);
         if one.choice == Choice::Absent
@@ -313,6 +351,19 @@ impl Engine {
         }
         if elsewhere {
             reason = format!("{reason}, but it is not at this level");
+        }
+        if let Some(traffic) = traffic.filter(|_| here)
+            && let Some(index) = traffic.pools.iter().position(|pool| pool.name == one.cluster)
+        {
+            let removal = traffic.removal(index, coverage).map(|(_, why)| why);
+            reason = match &removal {
+                None if !used => format!("{reason}, but it passes its health check"),
+                Some(why) if *why != one.choice.to_string() => {
+                    format!("{reason}{} {why}", if used { ", but" } else { ";" })
+                }
+                _ => reason,
+            };
+            used = removal.is_none();
         }
         for problem in &one.problems {
             reason = format!("{reason}; {problem}");
@@ -331,7 +382,7 @@ impl Engine {
                 let zones: Vec<&str> = locality.availability_zones.iter().map(AsRef::as_ref).collect();
                 format!("{}/{}", region.unwrap_or("-"), if zones.is_empty() { "-".to_owned() } else { zones.join(",") })
             }),
-            used: one.choice.is_used() && here,
+            used,
             targets: if one.choice == Choice::NotPlaced { Vec::new() } else { targets },
             reason,
         }
@@ -419,6 +470,23 @@ fn record_hints(key: &RecordKey, state: &RecordState) -> Vec<String> {
     let levels = state.global.iter().map(|global| format!("{key} defines {global} and its levels"));
     let hosts = state.names_with_addresses().filter(|_| state.global.is_none());
     causes.chain(levels).chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
+}
+
+impl Role {
+    /// Returns which pools belong at `name`, which has this role. Explanations do not follow a level's `above`.
+    fn coverage(&self, name: &OwnerName) -> Coverage {
+        let level = |region: &str, label: Option<&str>| Coverage::Level {
+            region: region.into(),
+            availability_zone: label.map(Box::from),
+            above: name.clone(),
+        };
+        match self {
+            Self::Global | Self::Prefix => Coverage::Global,
+            Self::Host => Coverage::Host(name.to_string()),
+            Self::Region(region) => level(region, None),
+            Self::AvailabilityZone(label, region) => level(region, Some(label)),
+        }
+    }
 }
 
 impl std::fmt::Display for Role {

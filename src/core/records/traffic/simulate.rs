@@ -1,1 +1,308 @@
-//! What the loss of a cluster or a region would do.
+//! What a failure or a drain would do, computed by a second engine with the same objects.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use super::{Evaluation, names::Coverage};
+use crate::{
+    check::{OneLine, suggestion},
+    dns::OwnerName,
+    health::Health,
+    model::{
+        ClusterFact, ClusterName, Condition, ConditionStatus, ExtensionKind, Fact, HostWord, Kind, Object, ObjectKey,
+        Observation, RecordKey, Scope, level_label,
+    },
+    records::{
+        EmptyLevels, Engine,
+        compute::{Computed, Wanted},
+    },
+    steering::{Choice, TargetProblem},
+    traffic::{AddressVerdict, Decision, Drain, Eligibility, Location, Pool, ProbeResult},
+};
+
+/// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
+#[derive(Debug)]
+pub struct Simulator(Engine);
+
+/// The result of a simulation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Simulation {
+    /// The clusters and external targets that fail or are drained.
+    pub pools: BTreeSet<ClusterName>,
+    /// The affected names, by record.
+    pub names: Vec<SimulatedName>,
+    /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
+    pub unresolved_hosts: BTreeSet<Arc<str>>,
+}
+
+/// What happens to one name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SimulatedName {
+    /// The name.
+    pub name: OwnerName,
+    /// `Kind namespace/name` of its record.
+    pub record: String,
+    /// The pools that answer now, after following CNAMEs.
+    pub before: BTreeSet<ClusterName>,
+    /// The pools that would answer.
+    pub after: BTreeSet<ClusterName>,
+    /// What that means for clients.
+    pub outcome: SimulatedOutcome,
+}
+
+/// What a change means for the clients of a name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum SimulatedOutcome {
+    /// Other pools take the traffic.
+    Moved,
+    /// The failed or drained pool stays in the answers.
+    Kept,
+    /// The answer is empty, or has only addresses that are down.
+    NoHealthyTarget,
+}
+
+/// A cluster or region that the federation does not have.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("there is no {kind} {}\n  help: {}", OneLine(.name), OneLine(.help))]
+pub struct UnknownLocation {
+    kind: &'static str,
+    name: String,
+    help: String,
+}
+
+/// The pools in the answers at a name, each with whether it is healthy.
+type Answers = BTreeMap<ClusterName, bool>;
+
+impl Engine {
+    /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
+    pub fn simulator(&self) -> Simulator {
+        let mut copy = Self::new(self.options.clone()).with_traffic_options(self.traffic.options.clone());
+        copy.model = self.model.clone();
+        copy.clusters.last_localities = self.clusters.last_localities.clone();
+        copy.preset_cordons(self.asked_cordons().clone());
+        copy.remember_traffic(self.traffic_memory());
+        for kind in [ExtensionKind::TrafficPolicy, ExtensionKind::Drain] {
+            for (name, _) in self.model.extensions_in_host(kind) {
+                copy.traffic.note_changed(&kind.host_key(&name.namespace, &name.name));
+            }
+        }
+        Simulator(copy)
+    }
+}
+
+impl Simulator {
+    /// Fails clusters, external targets and whole regions: the clusters are unready, and all their addresses fail
+    /// their checks. Other addresses pass, except those of clusters that are down already.
+    pub fn fail(mut self, clusters: &[String], regions: &[String]) -> Result<Simulation, UnknownLocation> {
+        self.observe(&[]);
+        let pools: Vec<(Pool, bool)> = self.evaluations().flat_map(|(_, _, one)| self.with_health(one)).collect();
+        let failed = self.select(&pools, clusters, regions)?;
+        let addresses = |is_wanted: &dyn Fn(&Pool, bool) -> bool| -> BTreeSet<IpAddr> {
+            pools
+                .iter()
+                .filter(|(pool, is_up)| is_wanted(pool, *is_up))
+                .flat_map(|(pool, _)| pool.addresses())
+                .collect()
+        };
+        self.set_failing(&addresses(&|_, is_up| !is_up));
+        let before = self.answers();
+
+        let unready = self.0.clusters().filter(|(name, _)| failed.contains(*name)).map(|(name, state)| {
+            let ready = Some(Condition { status: ConditionStatus::False, since: None, reason: None });
+            let fact = Fact::Cluster(ClusterFact { ready, ..state.fact().clone() });
+            let namespace = self.0.options.system_namespace.clone();
+            Observation {
+                key: ObjectKey { scope: Scope::Host, kind: Kind::Cluster, namespace, name: name.clone() },
+                object: Some(Arc::new(Object { fact, ..Object::clone(&state.object) })),
+            }
+        });
+        let unready: Vec<_> = unready.collect();
+        self.observe(&unready);
+        self.set_failing(&addresses(&|pool, is_up| !is_up || failed.contains(&pool.name)));
+        let is_lost = |after: &Answers| !after.iter().any(|(pool, is_healthy)| *is_healthy && !failed.contains(pool));
+        Ok(self.compare(&before, &failed, |_| true, is_lost))
+    }
+
+    /// Completes a drain. It replaces any drain of the same name.
+    pub fn drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
+        let key = ExtensionKind::Drain.host_key(&self.0.options.system_namespace, name);
+        self.0.model.apply(&Observation { key, object: None });
+        self.observe(&[]);
+        self.0.request_drain(name, None, None);
+        let before = self.answers();
+        self.0.request_drain(name, Some(drain.clone()), None);
+        self.compare(&before, &[drain.cluster.clone()].into(), |record| drain.covers(record), Answers::is_empty)
+    }
+
+    /// Applies observations as if no host had reported them, so that local cordons stay.
+    fn observe(&mut self, observations: &[Observation]) {
+        self.0.observe_with(observations, &HostWord::default(), None);
+    }
+
+    /// Gives every probe a result, which takes precedence over what a leader has published.
+    fn set_failing(&mut self, failing: &BTreeSet<IpAddr>) {
+        let verdict =
+            |address| if failing.contains(address) { AddressVerdict::Failing } else { AddressVerdict::Passing };
+        let results = self.0.probes().map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.address))));
+        let results = results.collect();
+        self.0.observe_probes(results, None);
+    }
+
+    /// Returns the pools of a record, each with whether it is up. Only a check vouches for an unready cluster.
+    fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
+        let Evaluation { pools, view, .. } = evaluation;
+        pools.into_iter().map(move |pool| {
+            let is_ready = self.0.clusters.states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
+            let passes = pool.addresses().into_iter().any(|address| view.verdict(address) == AddressVerdict::Passing);
+            (pool, is_ready || passes)
+        })
+    }
+
+    /// Returns the clusters and external targets with these names or in these regions.
+    fn select(
+        &self,
+        pools: &[(Pool, bool)],
+        names: &[String],
+        regions: &[String],
+    ) -> Result<BTreeSet<ClusterName>, UnknownLocation> {
+        let clusters = self.0.clusters().map(|(name, state)| (name, state.locality.region.as_deref()));
+        let pools = pools.iter().map(|(pool, _)| (&pool.name, pool.location.region.as_deref()));
+        let known: BTreeSet<(&ClusterName, Option<&str>)> = clusters.chain(pools).collect();
+        let unknown = |kind, name: &str, known: BTreeSet<&str>| UnknownLocation {
+            kind,
+            name: name.to_owned(),
+            help: suggestion(name, known, &format!("{kind}s")),
+        };
+        let mut selected = BTreeSet::new();
+        for name in names {
+            let all = || known.iter().map(|(name, _)| *name);
+            let found = all().find(|other| other.as_ref() == name.as_str());
+            selected.insert(found.ok_or_else(|| unknown("cluster", name, all().map(|one| &**one).collect()))?.clone());
+        }
+        for region in regions {
+            let label = level_label(region);
+            let inside = known.iter().filter(|(_, other)| other.is_some() && *other == label.as_deref());
+            if inside.clone().next().is_none() {
+                return Err(unknown("region", region, known.iter().filter_map(|(_, region)| *region).collect()));
+            }
+            selected.extend(inside.map(|(name, _)| ClusterName::clone(name)));
+        }
+        Ok(selected)
+    }
+
+    /// Computes every record. One without a policy or a drain gets the evaluation of an empty policy.
+    fn evaluations(&self) -> impl Iterator<Item = (&RecordKey, Computed, Evaluation)> {
+        self.0.records.keys().filter_map(|key| {
+            let mut computed = self.0.context().compute(key, false)?;
+            let evaluation = computed.traffic.take().map_or_else(|| self.unmanaged(&computed), |managed| *managed);
+            Some((key, computed, evaluation))
+        })
+    }
+
+    fn unmanaged(&self, computed: &Computed) -> Evaluation {
+        let pools = computed.chosen.contributions.iter().filter_map(|contribution| {
+            let locality = &self.0.clusters.states.get(&contribution.cluster)?.locality;
+            Some(Pool {
+                name: contribution.cluster.clone(),
+                is_external: false,
+                location: Location {
+                    cluster: contribution.cluster.clone(),
+                    region: locality.region.clone(),
+                    availability_zones: locality.availability_zones.clone(),
+                },
+                targets: self.0.context().cluster_targets(contribution).collect(),
+                eligibility: Eligibility { choice: contribution.choice, is_expired: false },
+                tier: 0,
+                weight: 1,
+            })
+        });
+        let mut evaluation = Evaluation { pools: pools.collect(), ..Evaluation::default() };
+        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.view, &[])));
+        evaluation
+    }
+
+    /// Returns this server's answers at every name that a record holds and has a pool for.
+    fn answers(&self) -> BTreeMap<(RecordKey, OwnerName), Answers> {
+        let (published, mut all) = (self.0.published(), BTreeMap::new());
+        for (key, computed, evaluation) in self.evaluations() {
+            let mut names = self.0.context().coverage(&evaluation, &computed);
+            let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Prefix(_)));
+            names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
+            let is_own = |name: &OwnerName| {
+                published.winner(name).is_some_and(|winner| winner.claimant().key() == *key)
+                    && !published.is_reserved(name)
+            };
+            for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
+                all.insert((key.clone(), name.clone()), self.answers_at(&evaluation, &names, coverage));
+            }
+        }
+        all
+    }
+
+    fn answers_at(&self, evaluation: &Evaluation, names: &BTreeMap<OwnerName, Coverage>, at: &Coverage) -> Answers {
+        let mut answers = Answers::new();
+        for (_, decision) in &evaluation.stages {
+            answers.extend(evaluation.pools_at(decision, at).into_iter().map(|(index, _)| {
+                let pool = &evaluation.pools[index];
+                let passes = |address: &IpAddr| evaluation.view.verdict(*address) == AddressVerdict::Passing;
+                let is_up = pool.eligibility.choice == Choice::Ready || pool.addresses().iter().any(passes);
+                (pool.name.clone(), is_up && !decision.failed_open)
+            }));
+        }
+        match at {
+            Coverage::Level { above, .. }
+                if answers.is_empty() && self.0.options.empty_levels == EmptyLevels::Climb =>
+            {
+                names.get(above).map_or(answers, |above| self.answers_at(evaluation, names, above))
+            }
+            _ => answers,
+        }
+    }
+
+    /// Lists the names of `is_covered` records whose pools have changed, or still include one of `pools`.
+    fn compare(
+        &self,
+        before: &BTreeMap<(RecordKey, OwnerName), Answers>,
+        pools: &BTreeSet<ClusterName>,
+        is_covered: impl Fn(&RecordKey) -> bool,
+        is_lost: impl Fn(&Answers) -> bool,
+    ) -> Simulation {
+        let (mut all, mut names) = (self.answers(), Vec::new());
+        for (key, before) in before.iter().filter(|((record, _), before)| !before.is_empty() && is_covered(record)) {
+            let after = all.remove(key).unwrap_or_default();
+            let is_kept = after.keys().any(|pool| pools.contains(pool));
+            let outcome = match (is_lost(&after), is_kept) {
+                (_, false) if after == *before => continue,
+                (true, _) => SimulatedOutcome::NoHealthyTarget,
+                (_, true) => SimulatedOutcome::Kept,
+                _ => SimulatedOutcome::Moved,
+            };
+            let (before, after) = (before.keys().cloned().collect(), after.into_keys().collect());
+            names.push(SimulatedName { name: key.1.clone(), record: key.0.to_string(), before, after, outcome });
+        }
+        names.sort_by_cached_key(|one| (one.record.clone(), one.name.label_count()));
+        let covered = self.evaluations().filter(|(key, ..)| is_covered(key));
+        let contributions = covered.flat_map(|(_, computed, _)| computed.chosen.contributions);
+        let affected = contributions.filter(|one| pools.contains(&one.cluster));
+        let unresolved = affected.flat_map(|one| one.problems).filter_map(|problem| match problem {
+            TargetProblem::Unresolved(host) => Some(host),
+            _ => None,
+        });
+        Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect() }
+    }
+}
+
+impl Simulation {
+    /// Counts the names with an outcome.
+    pub fn count(&self, outcome: SimulatedOutcome) -> usize {
+        self.names.iter().filter(|name| name.outcome == outcome).count()
+    }
+}

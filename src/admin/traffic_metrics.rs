@@ -1,0 +1,69 @@
+//! Metrics of traffic policies and drains.
+
+use std::collections::BTreeMap;
+
+use mcdns_core::{
+    records::{TrafficCounts, TrafficEventKind},
+    traffic::DrainPhase,
+};
+use mcdns_runtime::{Commit, State, now};
+
+use crate::{
+    Families,
+    drain::{DrainSummary, NOT_STARTED},
+};
+
+const TRANSITIONS: [(TrafficEventKind, &str); 4] = [
+    (TrafficEventKind::Failover, "failover"),
+    (TrafficEventKind::Failback, "failback"),
+    (TrafficEventKind::FailOpen, "fail_open"),
+    (TrafficEventKind::Recovered, "recovered"),
+];
+const PHASES: [DrainPhase; 6] = [
+    DrainPhase::LoweringTtl,
+    DrainPhase::Moving,
+    DrainPhase::Paused,
+    DrainPhase::Blocked,
+    DrainPhase::Waiting,
+    DrainPhase::Drained,
+];
+
+/// What the commits so far have said, so that a scrape need not wait for the engine.
+#[derive(Debug, Default)]
+pub(crate) struct TrafficMetrics {
+    transitions: BTreeMap<TrafficEventKind, u64>,
+    counts: TrafficCounts,
+    drain_phases: Vec<String>,
+}
+
+impl TrafficMetrics {
+    pub(crate) fn note(&mut self, commit: &Commit, state: &State) {
+        for event in commit.traffic.events.values() {
+            *self.transitions.entry(event.kind).or_default() += 1;
+        }
+        if commit.review {
+            self.counts = state.engine().traffic_counts();
+            let drains = DrainSummary::all(state.engine(), Some(now()));
+            self.drain_phases = drains.into_iter().map(|drain| drain.phase).collect();
+        }
+    }
+
+    pub(crate) fn collect(&self, families: &mut Families) {
+        let TrafficCounts { policies, healthy, targets_failing, failed_over, failed_open, .. } = self.counts;
+        families.gauge("mcdns_traffic_policies", "TrafficPolicies in force").value(&[], policies);
+        families
+            .gauge("mcdns_traffic_records", "Records with a TrafficPolicy, by their state at this server")
+            .value(&[("state", "healthy")], healthy)
+            .value(&[("state", "targets_failing")], targets_failing)
+            .value(&[("state", "failed_over")], failed_over)
+            .value(&[("state", "failed_open")], failed_open);
+        let mut transitions = families.counter("mcdns_traffic_transitions_total", "Changes of a record's active tiers");
+        for (kind, label) in TRANSITIONS {
+            transitions.value(&[("kind", label)], self.transitions.get(&kind).copied().unwrap_or_default());
+        }
+        let mut drains = families.gauge("mcdns_drains", "Drains, by phase");
+        for phase in [NOT_STARTED].into_iter().chain(PHASES.map(DrainPhase::as_str)) {
+            drains.value(&[("phase", phase)], self.drain_phases.iter().filter(|other| *other == phase).count() as u64);
+        }
+    }
+}

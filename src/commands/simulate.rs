@@ -1,0 +1,73 @@
+//! `mcdns simulate`, and the table that it shares with `drain --dry-run`.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use mcdns_core::{
+    check::OneLine,
+    model::ClusterName,
+    records::{SimulatedName, SimulatedOutcome, Simulation},
+};
+
+use super::{Outcome, live, load};
+use crate::{
+    args::{self, Simulate},
+    output::{Output, Paint, plural},
+    settings::Settings,
+};
+
+/// Prints what a failure would do.
+pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output) -> Result<Outcome> {
+    let loaded = match &arguments.directory {
+        Some(path) => load::load(path, settings, output)?,
+        None => live::load(&arguments.host, settings, output)?,
+    };
+    // An object that cannot be read is missing from the simulation.
+    if Outcome::of(&loaded.findings) == Outcome::Findings {
+        output.say("warning: the federation has errors, which may affect the result; `mcdns records` lists them");
+    }
+    let simulation = loaded.engine.simulator().fail(&arguments.fail_cluster, &arguments.fail_region)?;
+    print(&simulation, "without", arguments.output, output)?;
+    let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0 && simulation.unresolved_hosts.is_empty();
+    Ok(if is_safe { Outcome::Fine } else { Outcome::Findings })
+}
+
+/// Prints the affected names, and a summary that begins with `cause` and the pools.
+pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, output: Output) -> Result<()> {
+    let row = |one: &SimulatedName| {
+        let result = match one.outcome {
+            SimulatedOutcome::Moved => output.paint(Paint::Good, "moves"),
+            SimulatedOutcome::Kept => {
+                output.paint(Paint::Odd, &format!("keeps {}", list(&(&one.after & &simulation.pools))))
+            }
+            _ => output.paint(Paint::Bad, "no healthy target"),
+        };
+        vec![one.name.to_string(), list(&one.before), list(&one.after), result]
+    };
+    let rows: Vec<_> = simulation.names.iter().map(row).collect();
+    match format {
+        args::Output::Json => output.print(&(serde_json::to_string_pretty(simulation)? + "\n"))?,
+        args::Output::Text if rows.is_empty() => {}
+        args::Output::Text => output.print(&output.table(&["NAME", "BEFORE", "AFTER", "RESULT"], &rows))?,
+    }
+    let mut summary = vec![format!("{} would move", plural(simulation.count(SimulatedOutcome::Moved), "name"))];
+    for (outcome, what) in
+        [(SimulatedOutcome::Kept, "would not"), (SimulatedOutcome::NoHealthyTarget, "would have no healthy target")]
+    {
+        summary
+            .extend(Some(simulation.count(outcome)).filter(|count| *count > 0).map(|count| format!("{count} {what}")));
+    }
+    output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary.join(", ")));
+    if !simulation.unresolved_hosts.is_empty() {
+        output.say(&format!(
+            "warning: the result is incomplete, because these load balancers do not resolve: {}\n  \
+             help: run the command where they resolve, or give their addresses with --hosts FILE",
+            OneLine(&list(&simulation.unresolved_hosts))
+        ));
+    }
+    Ok(())
+}
+
+fn list(names: &BTreeSet<ClusterName>) -> String {
+    if names.is_empty() { "-".to_owned() } else { names.iter().cloned().collect::<Vec<_>>().join(",") }
+}
