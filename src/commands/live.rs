@@ -17,7 +17,7 @@ use kube::Client;
 use mcdns_api::KubeFedCluster;
 use mcdns_control::{holds, join::Failure};
 use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode},
+    check::{Diagnostic, Finding, FindingCode, Severity},
     dns::OwnerName,
     health::Health,
     model::{
@@ -28,7 +28,10 @@ use mcdns_core::{
     steering::Choice,
 };
 use mcdns_runtime::now;
-use mcdns_sources::objects;
+use mcdns_sources::{
+    kubernetes::member_objects,
+    objects::{self, ResourceType},
+};
 use serde_json::Value;
 
 use super::{
@@ -106,7 +109,7 @@ fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
     let Read { observations, mut diagnostics, holds, .. } = read;
     let (options, more) = options(host, settings);
     diagnostics.extend(more.into_iter().map(Diagnostic::from));
-    let mut engine = Engine::new(options);
+    let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
     engine.observe(&observations, Some(now()));
     adopt(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
@@ -141,7 +144,7 @@ pub(super) fn emptied_by_cordon(
     let read = small_runtime()?.block_on(read);
     progress.finish_and_clear();
     let read = read.context("listing the records took too long")??;
-    let mut engine = Engine::new(options(host, settings).0);
+    let mut engine = Engine::new(options(host, settings).0).with_traffic_options(settings.traffic_options());
     engine.observe(&read.observations, Some(now()));
     adopt(&mut engine, read.holds);
     // Load balancers may not resolve on this machine, and it only matters that each has some address.
@@ -161,7 +164,7 @@ pub(super) fn clusters(
 ) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
     let Read { observations, diagnostics, clusters, .. } = read(host, settings, None, output)?;
     let (options, _) = options(host, settings);
-    let mut engine = Engine::new(options);
+    let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
     engine.observe(&observations, Some(now()));
     let findings: Vec<Finding> = diagnostics.into_iter().map(Finding::from).collect();
     output.findings(&findings);
@@ -209,18 +212,40 @@ fn read(host: &Host, settings: &Settings, only: Option<Kind>, output: Output) ->
 /// Lists the host objects of all kinds, or of `only` one.
 async fn read_host(host: &Host, settings: &Settings, only: Option<Kind>) -> Result<Read> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+    let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
+    let mut read = list_resources(&client, &namespace, only).await?;
+    if only.is_none() {
+        match holds::read(client, &namespace, settings).await {
+            Ok(holds) => read.holds = holds,
+            Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
+        }
+    }
+    Ok(read)
+}
+
+async fn list_resources(client: &Client, namespace: &str, only: Option<Kind>) -> Result<Read> {
     let mut resources: Vec<_> =
         objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.kind == kind)).collect();
     // Clusters come first, so that an access error names them.
     resources.sort_by_key(|row| row.kind != Kind::Cluster);
-    let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
     let mut objects = Vec::new();
+    let (mut observations, mut diagnostics) = (Vec::new(), Vec::new());
     let mut known = 0;
     for resource in resources {
-        let Some(path) = resource.listing_path(&namespace) else { continue };
-        let found = list(&client, &path, resource.api_versions[0], resource.kind.as_str()).await?;
+        let Some(path) = resource.listing_path(namespace) else { continue };
+        let found = list(client, &path, resource, &mut diagnostics).await?;
         known += usize::from(found.is_some());
-        objects.extend(found.into_iter().flatten());
+        for object in found.into_iter().flatten() {
+            if resource.is_traffic() {
+                // Unlike a file, the host has a current status and may have the fields of a newer release.
+                let (more, findings) =
+                    objects::read_listed(&object.to_string(), resource).map_err(anyhow::Error::msg)?;
+                observations.extend(more);
+                diagnostics.extend(findings);
+            } else {
+                objects.push(object);
+            }
+        }
     }
     if known == 0 {
         bail!(
@@ -229,12 +254,8 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<Kind>) -> Resu
         );
     }
     let mut read = read_objects(&objects)?;
-    if only.is_none() {
-        match holds::read(client, &namespace, settings).await {
-            Ok(holds) => read.holds = holds,
-            Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
-        }
-    }
+    read.observations.extend(observations);
+    read.diagnostics.extend(diagnostics);
     Ok(read)
 }
 
@@ -262,9 +283,9 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     let mut conditions = BTreeMap::new();
     for (kind, name) in [(RecordKind::Service, "ServiceDNSRecord"), (RecordKind::Ingress, "IngressDNSRecord")] {
         for record in of_kind(name) {
-            observations.extend(told(record));
             let text = |field: &str| record["metadata"][field].as_str().unwrap_or_default();
             let key = RecordKey { kind, name: NamespacedName::new(text("namespace"), text("name")) };
+            observations.extend(member_objects(&record.to_string(), &key.object_key()));
             conditions.extend(written_conditions(record).map(|written| (key.to_string(), written)));
         }
     }
@@ -274,14 +295,27 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     Ok(Read { observations, diagnostics, clusters, conditions, holds: SharedHolds::default() })
 }
 
-/// All objects of a kind, page by page; none if the host does not know it.
-async fn list(client: &Client, path: &str, api_version: &str, kind: &str) -> Result<Option<Vec<Value>>> {
+/// All objects of a kind, page by page; none if the host does not know it. Policies and drains that may not be listed are
+/// left out with a note.
+async fn list(
+    client: &Client,
+    path: &str,
+    resource: &ResourceType,
+    notes: &mut Vec<Diagnostic>,
+) -> Result<Option<Vec<Value>>> {
+    let (api_version, kind) = (resource.api_versions[0], resource.kind_name());
     let mut objects = Vec::new();
     let mut from = String::new();
     loop {
         let request = Request::get(format!("{path}?limit={PAGE}{from}")).body(Vec::new())?;
         let mut page: Value = match client.request(request).await {
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
+            Err(kube::Error::Api(status)) if status.code == 403 && resource.is_traffic() => {
+                let message = format!("the host does not let you list {kind} objects, so any that exist are left out");
+                let note = Finding::new(FindingCode::Unreadable, message).help("bind a ClusterRole that may list them");
+                notes.push(Finding { severity: Severity::Info, ..note }.into());
+                return Ok(None);
+            }
             Err(kube::Error::Api(status)) if status.code == 403 => bail!(
                 "the host does not let you list all {kind} objects: {}\n  help: bind a ClusterRole that may list them",
                 status.message
@@ -321,27 +355,6 @@ fn written_conditions(record: &Value) -> Option<Vec<String>> {
     Some(written.iter().map(shown).collect())
 }
 
-/// Observations of members, reconstructed from the status of a record.
-fn told(record: &Value) -> Vec<Observation> {
-    let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(Arc::<str>::from);
-    let (Some(namespace), Some(name)) = (text(&record["metadata"]["namespace"]), text(&record["metadata"]["name"]))
-    else {
-        return Vec::new();
-    };
-    let mut observations = Vec::new();
-    for entry in record["status"]["dns"].as_array().into_iter().flatten() {
-        let Some(cluster): Option<ClusterName> = text(&entry["cluster"]) else { continue };
-        let items = entry["loadBalancer"]["ingress"].as_array().into_iter().flatten();
-        let items = items.map(|item| LoadBalancerItem { ip: text(&item["ip"]), hostname: text(&item["hostname"]) });
-        let items: Vec<LoadBalancerItem> = items.collect();
-        if items.is_empty() {
-            continue;
-        }
-        observations.extend(backends(record["kind"] == "IngressDNSRecord", &cluster, &namespace, &name, items));
-    }
-    observations
-}
-
 /// The objects in a member that give a record these load balancers.
 fn backends(
     is_ingress: bool,
@@ -366,7 +379,42 @@ fn observed(key: ObjectKey, fact: Fact) -> Observation {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+    use support::api_server::{ApiServer, Fault};
+
     use super::*;
+
+    #[tokio::test]
+    async fn a_host_gives_policies_with_their_status_and_pools_without_traffic() {
+        let (host, options) = (ApiServer::host(), Options::default());
+        let (dns, system) = ("multiclusterdns.kubefed.io/v1alpha1", options.system_namespace.to_string());
+        let in_system = |name: &str| json!({"name": name, "namespace": system});
+        let pool = |cluster: &str, ip: &str| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}});
+        let (us, eu, web) =
+            (pool("us", "192.0.2.1"), pool("eu", "192.0.2.2"), json!({"name": "web", "namespace": "a"}));
+        host.put(json!({"apiVersion": dns, "kind": "Domain", "metadata": in_system("d"), "domain": "example.com"}));
+        for name in ["us", "eu"] {
+            host.put(json!({"apiVersion": "core.kubefed.io/v1beta1", "kind": "KubeFedCluster",
+                "metadata": in_system(name), "status": {"conditions": [{"type": "Ready", "status": "True"}]}}));
+        }
+        host.put(json!({"apiVersion": dns, "kind": "ServiceDNSRecord", "metadata": web, "spec": {"domainRef": "d"},
+            "status": {"dns": [us], "pools": [us, eu]}}));
+        host.put(json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy", "metadata": web,
+            "spec": {"targetRefs": [{"kind": "ServiceDNSRecord", "name": "web"}], "ofNewerRelease": 1,
+                "healthCheck": {"protocol": "HTTP"}, "failover": {"tiers": [{"clusters": ["eu"]}]}},
+            "status": {"records": [{"kind": "ServiceDNSRecord", "name": "web", "addresses": [
+                {"address": "192.0.2.1", "verdict": "Passing"}, {"address": "192.0.2.2", "verdict": "Failing"}]}]}}));
+        host.fail("/drains", Fault::Status(403));
+
+        let read = list_resources(&host.client(), &system, None).await.expect("a readable host");
+        let [note] = &read.diagnostics[..] else { panic!("{:?}", read.diagnostics) };
+        assert!(note.severity == Severity::Info && note.message.contains("list Drain objects"), "{note:?}");
+        let mut engine = Engine::new(options);
+        engine.observe(&read.observations, None);
+        let report = engine.policy_report(&NamespacedName::new("a", "web")).expect("a policy");
+        let view = &report.status.records[0].view;
+        assert_eq!((view.addresses.len(), &view.active_pools), (2, &["us".into()].into()));
+    }
 
     #[test]
     fn the_closest_domain_names_the_server_to_ask() {
