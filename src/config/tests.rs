@@ -343,7 +343,7 @@ fn each_fault_names_its_place_and_what_would_be_right() {
             "version: 1\nserve: [1]\n",
             "settings.yaml:2:8: error[refused-setting]: serve: is a list\n  \
              help: write a mapping with some of the keys advertise, listen, nsid, version, identity, cookies, rateLimit, \
-             queryLog, dnstap, user, handover, workers, keys, transfer, zones",
+             queryLog, dnstap, user, handover, workers, rotateAddresses, keys, transfer, zones",
         ),
         (
             "version: 1\nstateDir: {a: b}\n",
