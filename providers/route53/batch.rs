@@ -15,9 +15,13 @@ use mcdns_core::{
     dns::OwnerName,
     plan::{Change, Group, Ownership, RecordSet, Standing},
 };
-use mcdns_publish::ownership::TxtRegistry;
+use mcdns_publish::ownership::{MarkStep, TxtRegistry};
 
-use crate::wire::{encode, size};
+use crate::{
+    checks::MANAGED_CHECK,
+    nested::unfold,
+    wire::{encode, size},
+};
 
 /// The limits of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,6 +64,8 @@ pub(crate) struct Known<'a> {
     pub spelled: &'a Spelled,
     /// Records of others at the name.
     pub others: &'a [(RecordSet, Ownership)],
+    /// The IDs of managed health checks, by description.
+    pub checks: &'a BTreeMap<String, String>,
 }
 
 impl Size {
@@ -99,7 +105,9 @@ impl Part {
         limits: Limits,
     ) -> Result<Self, String> {
         let (before, after) = (change.before(), change.after());
-        let step = registry.step(apex, before, after).map_err(|why| why.0)?;
+        let unfolded = |group: Option<&Group>| group.map(unfold).transpose().map(Option::unwrap_or_default);
+        let (old_groups, new_groups) = (unfolded(before.map(|before| &before.group))?, unfolded(after)?);
+        let step = mark_step(registry, apex, before, &new_groups)?;
         let mut gone: Vec<(&OwnerName, &RecordSet)> = Vec::new();
         let mut new: Vec<(&OwnerName, &RecordSet)> = Vec::new();
         for mark in &step.write {
@@ -116,12 +124,11 @@ impl Part {
             after: standing(change, known, step.keep.iter().chain(&step.write).cloned().collect()),
             size: Size::default(),
         };
-        let (before, after) = (before.map(|before| &before.group), after);
         // Replace everything, so that all of it is compared; if that is too large, only what differs.
         for whole in [true, false] {
             let (mut gone, mut new) = (gone.clone(), new.clone());
-            sets(before, after, whole, &mut gone, &mut new);
-            part.fill(&gone, &new, known.spelled)?;
+            sets(&old_groups, &new_groups, whole, &mut gone, &mut new);
+            part.fill(&gone, &new, known)?;
             if part.size.fits(limits) {
                 return Ok(part);
             }
@@ -140,11 +147,17 @@ impl Part {
         &mut self,
         gone: &[(&OwnerName, &RecordSet)],
         new: &[(&OwnerName, &RecordSet)],
-        spelled: &Spelled,
+        known: &Known<'_>,
     ) -> Result<(), String> {
+        let encode = |owner: &OwnerName, set: &RecordSet| {
+            let mut raw = encode(owner, set)?;
+            let managed = set.properties.get(MANAGED_CHECK).and_then(|description| known.checks.get(description));
+            raw.health_check_id = managed.cloned().or(raw.health_check_id);
+            Ok::<_, String>(raw)
+        };
         (self.changes, self.places, self.size) = (Vec::new(), Vec::new(), Size::default());
         for (owner, set) in gone {
-            let raw = match spelled.get(&((*owner).clone(), (*set).clone())) {
+            let raw = match known.spelled.get(&((*owner).clone(), (*set).clone())) {
                 Some(raw) => raw.clone(),
                 None => encode(owner, set)?,
             };
@@ -201,10 +214,29 @@ pub(crate) fn replacement(set: &ResourceRecordSet) -> Vec<RawChange> {
     [ChangeAction::Delete, ChangeAction::Create].into_iter().filter_map(|action| change(action).ok()).collect()
 }
 
-/// The sets of the name itself.
+/// The changes to the marks of a name and of its helpers. `after` is unfolded.
+fn mark_step(
+    registry: &TxtRegistry,
+    apex: &OwnerName,
+    before: Option<&Standing>,
+    after: &[Group],
+) -> Result<MarkStep, String> {
+    let mut step = registry.step(apex, before, after.last()).map_err(|why| why.0)?;
+    for helper in after.iter().rev().skip(1) {
+        let left = Standing { marks: step.remove, ..Standing::new(helper.clone(), Ownership::Ours) };
+        let more = registry.step(apex, Some(&left), Some(helper)).map_err(|why| why.0)?;
+        step.write.extend(more.write);
+        step.keep.extend(more.keep);
+        step.remove = more.remove;
+    }
+    Ok(step)
+}
+
+/// The sets of the name and of its helpers, which are unfolded. An alias is deleted before its target, and created after
+/// it.
 fn sets<'a>(
-    before: Option<&'a Group>,
-    after: Option<&'a Group>,
+    before: &'a [Group],
+    after: &'a [Group],
     whole: bool,
     gone: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
     new: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
@@ -213,15 +245,13 @@ fn sets<'a>(
     if before == after {
         return;
     }
-    let stays = |set: &RecordSet, other: Option<&Group>| {
-        !whole && other.is_some_and(|other| other.sets().iter().any(|known| known == set))
+    let is_flat = before.len() <= 1 && after.len() <= 1;
+    let differing = |group: &'a Group, other: &'a [Group]| {
+        let stays = move |set| !whole && is_flat && other.iter().any(|other| other.sets().contains(set));
+        group.sets().iter().filter(move |set| !stays(*set)).map(|set| (group.owner(), set))
     };
-    if let Some(group) = before {
-        gone.extend(group.sets().iter().filter(|set| !stays(set, after)).map(|set| (group.owner(), set)));
-    }
-    if let Some(group) = after {
-        new.extend(group.sets().iter().filter(|set| !stays(set, before)).map(|set| (group.owner(), set)));
-    }
+    gone.extend(before.iter().rev().flat_map(|group| differing(group, after)));
+    new.extend(after.iter().flat_map(|group| differing(group, before)));
 }
 
 /// What the name holds after the change.

@@ -25,7 +25,13 @@ fn standing(group: Group) -> Standing {
 
 fn part(change: &Change, limits: Limits) -> Result<Part, String> {
     let spelled = Spelled::new();
-    Part::new(&registry(), &name("example.com"), change, &Known { spelled: &spelled, others: &[] }, limits)
+    Part::new(
+        &registry(),
+        &name("example.com"),
+        change,
+        &Known { spelled: &spelled, others: &[], checks: &BTreeMap::new() },
+        limits,
+    )
 }
 
 /// `DELETE A www.example.com. 192.0.2.1`.
@@ -126,7 +132,7 @@ fn a_deletion_says_what_stands_there_in_its_own_spelling() {
     raw.resource_records.as_mut().expect("records")[0].value = "Other.Example.NET".to_owned();
     let spelled = Spelled::from([((name("c.example.com"), set.clone()), raw)]);
     let before = standing(Group::new(name("c.example.com"), [set]));
-    let known = Known { spelled: &spelled, others: &[] };
+    let known = Known { spelled: &spelled, others: &[], checks: &BTreeMap::new() };
     let change = Change::Delete { before, reason: String::new() };
     let part = Part::new(&registry(), &name("example.com"), &change, &known, LIMITS).expect("a part");
     assert_eq!(lines(&part)[1], "DELETE CNAME c.example.com. Other.Example.NET");

@@ -45,17 +45,17 @@ use crate::{
 /// Number of attempts for a call that is throttled or meets a busy zone.
 const ATTEMPTS: u32 = 6;
 /// Number of attempts for a reading that gets no answer.
-const READ_ATTEMPTS: u32 = 3;
+pub(crate) const READ_ATTEMPTS: u32 = 3;
 /// Delays between attempts, before jitter. Only [`ATTEMPTS`] limits them.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(400), max: Duration::MAX };
 /// Hosted zones on a page (API reference, `ListHostedZones`, "`MaxItems`").
 const ZONES_ON_A_PAGE: i32 = 100;
 /// Record sets on a page (API reference, `ListResourceRecordSets`, "`MaxItems`").
 const SETS_ON_A_PAGE: i32 = 300;
-/// Hosted zones per request for tags (API reference, `ListTagsForResources`).
-const TAGGED_AT_ONCE: usize = 10;
+/// Resources per request for tags (API reference, `ListTagsForResources`).
+pub(crate) const TAGGED_AT_ONCE: usize = 10;
 /// Number of pages after which a list counts as endless: 30 million record sets.
-const MOST_PAGES: usize = 100_000;
+pub(crate) const MOST_PAGES: usize = 100_000;
 
 /// Accounts in use.
 static ACCOUNTS: LazyLock<Mutex<BTreeMap<Access, Weak<Account>>>> = LazyLock::new(Mutex::default);
@@ -299,7 +299,12 @@ impl Account {
         }
     }
 
-    async fn call<T, E, F>(&self, urgency: Urgency, silent: u32, request: impl Fn(Client) -> F) -> Result<T, Trouble>
+    pub(crate) async fn call<T, E, F>(
+        &self,
+        urgency: Urgency,
+        silent: u32,
+        request: impl Fn(Client) -> F,
+    ) -> Result<T, Trouble>
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
@@ -368,7 +373,7 @@ fn hosted_zone(raw: &RawZone) -> Option<HostedZone> {
 
 /// Refuses a truncated list. The SDK accepts a truncated document as if it were complete; the element `MaxItems` comes
 /// last in a list and is always present.
-fn whole(max_items: i32) -> Result<(), Trouble> {
+pub(crate) fn whole(max_items: i32) -> Result<(), Trouble> {
     if max_items > 0 { Ok(()) } else { Err(Trouble::Garbage("the list is incomplete".to_owned())) }
 }
 

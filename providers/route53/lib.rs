@@ -8,6 +8,7 @@
 //!
 //! * `wire`: record sets between our form and that of the API, pure.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
+//! * `policy`, `nested`, `checks`: traffic policies as nested record sets, their helper names and their health checks.
 //! * `batch`, `verdict`, `forbidden`: what goes into a request, and what follows when it is refused or not allowed.
 //! * `access`, `proxy`, `client`, `limiter`, `trouble`: accounts, calls, their rate, and errors.
 //! * `zones`, `reading`: the hosted zone to use, and its content.
@@ -21,14 +22,17 @@
 //!   depend on names, unless nothing of ours may be written any more.
 //! * All calls of an account are counted by one limiter, and changes of one hosted zone are made one after the other.
 //!
-//! Health checks, hosted zones and traffic policies are used if they exist, but never created.
+//! Hosted zones and Route 53's own traffic policies are never created.
 
 mod access;
 mod alias;
 mod batch;
+mod checks;
 mod client;
 mod forbidden;
 mod limiter;
+mod nested;
+mod policy;
 mod proxy;
 mod reading;
 mod routing;
@@ -55,7 +59,7 @@ use mcdns_core::{
     plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName},
 };
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
+    ApplyReport, Batch, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
     Unpublishable, ZoneStore,
     ownership::{TxtRegistry, ownable_types},
 };
@@ -63,6 +67,7 @@ use tracing::warn;
 
 use self::{
     batch::{Known, Limits, Part, Spelled, changes},
+    checks::{Checks, Descriptions},
     client::{Account, Start},
     forbidden::Forbidden,
     reading::Reading,
@@ -86,12 +91,17 @@ const MAX_FULL: usize = 32;
 /// The publisher.
 struct Route53 {
     name: String,
+    manager: ManagerId,
     capabilities: Capabilities,
     settings: Settings,
     limits: Limits,
     registry: TxtRegistry,
     account: Arc<Account>,
     seen: Mutex<BTreeMap<OwnerName, Seen>>,
+    /// Managed health checks by apex. Lock it after `seen`.
+    checks: Mutex<BTreeMap<OwnerName, Checks>>,
+    /// Held while checks are listed, created or deleted, so that a listing undoes no newer knowledge.
+    checking: tokio::sync::Mutex<()>,
     /// Ids of the hosted zones chosen for apexes that match both a public and a private one.
     settled: Mutex<BTreeMap<OwnerName, String>>,
     /// True once the missing permission to follow changes has been logged.
@@ -137,12 +147,15 @@ pub fn publisher(
     let name = name.to_owned();
     Ok(Arc::new(Route53 {
         name,
+        manager: manager.clone(),
         capabilities,
         settings,
         limits,
         registry,
         account,
         seen: Mutex::default(),
+        checks: Mutex::default(),
+        checking: tokio::sync::Mutex::default(),
         settled: Mutex::default(),
         told: AtomicBool::default(),
     }))
@@ -162,15 +175,17 @@ impl Publisher for Route53 {
     }
 
     fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
-        let seen = self.seen();
-        let seen = seen.get(&name.wanted.apex);
+        let apex = &name.wanted.apex;
         if let Some(SkipReason::Unpublishable(why)) =
-            seen.and_then(|seen| seen.delegation.as_ref()).map(SkipReason::occluded)
+            self.seen().get(apex).and_then(|seen| seen.delegation.as_ref()).map(SkipReason::occluded)
         {
             return Err(Unpublishable(why));
         }
-        let zone = seen.and_then(|seen| seen.zone.as_ref());
-        Translator { settings: &self.settings, registry: &self.registry, limits: self.limits, zone }.translate(name)
+        self.with_translator(apex, |translator| translator.translate(name))
+    }
+
+    fn limitations(&self, name: &RoutedName) -> Vec<String> {
+        self.with_translator(&name.wanted.apex, |translator| translator.native(name).limitations.into_iter().collect())
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
@@ -208,7 +223,8 @@ impl Publisher for Route53 {
                 Ok(sets) => sets,
                 Err(trouble) => return Err(self.failed(trouble, apex).await),
             };
-            let Reading { current, spelled, others } = reading::understand(&self.registry, apex, &sets);
+            let reading = self.understand(apex, &zone.id, &sets).await;
+            let Reading { current, spelled, others } = reading.map_err(|trouble| trouble.for_loop(apex))?;
             let samples = reading::samples(&current, &sets);
             let mut seen = self.seen();
             let seen = seen.entry(apex.clone()).or_default();
@@ -227,7 +243,8 @@ impl Publisher for Route53 {
     ) -> BoxFuture<'a, Result<ReadName, PublishError>> {
         Box::pin(async move {
             let zone = self.zone(apex, Duration::MAX).await?;
-            let read = reading::name(&self.account, &zone.id, &self.registry, apex, owner).await;
+            let read =
+                reading::name(&self.account, &zone.id, &self.registry, apex, owner, &self.descriptions(apex)).await;
             let mut reading = match read {
                 Ok(Some(reading)) => reading,
                 Ok(None) => return Ok(ReadName::Costly),
@@ -256,9 +273,24 @@ impl Publisher for Route53 {
     fn verify<'a>(&'a self, apex: &'a OwnerName, receipt: &'a str) -> BoxFuture<'a, Result<(), PublishError>> {
         Box::pin(self.wait_in_sync(apex, receipt))
     }
+
+    fn maintain<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        current: &'a CurrentZone,
+        leadership: &'a dyn Leadership,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(self.maintain_checks(apex, current, leadership))
+    }
 }
 
 impl Route53 {
+    fn with_translator<T>(&self, apex: &OwnerName, translate: impl FnOnce(Translator<'_>) -> T) -> T {
+        let (seen, checks) = (self.seen(), self.checks());
+        let (zone, checks) = (seen.get(apex).and_then(|seen| seen.zone.as_ref()), checks.get(apex));
+        translate(Translator { settings: &self.settings, registry: &self.registry, limits: self.limits, zone, checks })
+    }
+
     /// The hosted zone for an apex, from a list that is not older than `age`; if the list lacks it, it is requested
     /// again.
     async fn zone(&self, apex: &OwnerName, age: Duration) -> Result<HostedZone, PublishError> {
@@ -308,7 +340,10 @@ impl Route53 {
     /// True if the first page of records at or below the apex has some of ours, with their ownership records.
     async fn has_ours(&self, apex: &OwnerName, zone: &HostedZone) -> Result<bool, PublishError> {
         match self.account.page(&zone.id, Some(&Start::name(apex)), None).await {
-            Ok(page) => Ok(reading::understand(&self.registry, apex, &page.sets).current.ours().next().is_some()),
+            Ok(page) => {
+                let reading = reading::understand(&self.registry, apex, &page.sets, &Descriptions::default());
+                Ok(reading.current.ours().next().is_some())
+            }
             // Without permission to read it, we have not written there either.
             Err(Trouble::Forbidden(_)) => Ok(false),
             Err(trouble) => Err(trouble.for_loop(apex)),
@@ -341,9 +376,12 @@ impl Route53 {
             return Err(PublishError::NotLeader);
         }
         let zone = self.zone(&batch.apex, Duration::MAX).await?;
-        let mut report = ApplyReport::default();
+        let mut report = ApplyReport { outcomes: self.create_checks(batch).await, receipt: None };
         let mut parts = Vec::new();
         for change in &batch.changes {
+            if report.outcomes.contains_key(change.owner()) {
+                continue;
+            }
             match self.part(&batch.apex, change) {
                 Ok(part) => parts.push(part),
                 Err(words) => {
@@ -388,6 +426,7 @@ impl Route53 {
                 Err(trouble) => {
                     let error = self.failed(trouble, &batch.apex).await;
                     if report.outcomes.is_empty() && forbidden.is_empty() {
+                        self.release_checks(batch, None);
                         return Err(error);
                     }
                     if error.leaves_doubt() {
@@ -401,6 +440,7 @@ impl Route53 {
                 }
             }
         }
+        self.release_checks(batch, report.receipt.as_ref());
         let (outcomes, suspects) = forbidden.end();
         report.outcomes.extend(outcomes);
         match suspects {
@@ -425,12 +465,11 @@ impl Route53 {
 
     fn part(&self, apex: &OwnerName, change: &Change) -> Result<Part, String> {
         let seen = self.seen();
-        let (spelled, others) = (Spelled::new(), Vec::new());
-        let known = match seen.get(apex) {
-            Some(seen) => {
-                Known { spelled: &seen.spelled, others: seen.others.get(change.owner()).map_or(&others, |all| all) }
-            }
-            None => Known { spelled: &spelled, others: &others },
+        let (seen, checks, nothing) = (seen.get(apex), self.checks(), (Spelled::new(), BTreeMap::new()));
+        let known = Known {
+            spelled: seen.map_or(&nothing.0, |seen| &seen.spelled),
+            others: seen.and_then(|seen| seen.others.get(change.owner())).map_or(&[], Vec::as_slice),
+            checks: checks.get(apex).map_or(&nothing.1, Checks::ids),
         };
         Part::new(&self.registry, apex, change, &known, self.limits)
     }

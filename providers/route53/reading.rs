@@ -5,14 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use aws_sdk_route53::types::{ResourceRecordSet, RrType};
 use mcdns_core::{
     dns::OwnerName,
-    plan::{CurrentZone, Ownership, RecordSet},
+    plan::{Content, CurrentZone, Ownership, RecordSet},
 };
 use mcdns_publish::ownership::TxtRegistry;
 use tracing::warn;
 
 use crate::{
     batch::Spelled,
+    checks::Descriptions,
     client::{Account, Start},
+    nested,
     trouble::Trouble,
     wire::{decode, encode, name_text, parse_name, same_spelling},
 };
@@ -34,7 +36,12 @@ pub(crate) struct Reading {
 }
 
 /// Interprets record sets; `apex` is that of our zone, which may be below that of the hosted zone.
-pub(crate) fn understand(registry: &TxtRegistry, apex: &OwnerName, raw: &[ResourceRecordSet]) -> Reading {
+pub(crate) fn understand(
+    registry: &TxtRegistry,
+    apex: &OwnerName,
+    raw: &[ResourceRecordSet],
+    checks: &Descriptions,
+) -> Reading {
     let mut reading = Reading::default();
     let mut sets = Vec::new();
     let mut unreadable = BTreeMap::new();
@@ -51,8 +58,10 @@ pub(crate) fn understand(registry: &TxtRegistry, apex: &OwnerName, raw: &[Resour
             continue;
         }
         match decode(raw) {
-            Ok(set) => {
-                if !encode(&owner, &set).is_ok_and(|ours| same_spelling(&ours, raw)) {
+            Ok(mut set) => {
+                let is_our_spelling = encode(&owner, &set).is_ok_and(|ours| same_spelling(&ours, raw));
+                checks.describe(&mut set);
+                if !is_our_spelling {
                     reading.spelled.insert((owner.clone(), set.clone()), raw.clone());
                 }
                 sets.push((owner, set));
@@ -67,6 +76,7 @@ pub(crate) fn understand(registry: &TxtRegistry, apex: &OwnerName, raw: &[Resour
     current.unreadable = unreadable;
     current.names.retain(|name, _| name.is_at_or_below(apex));
     current.unreadable.retain(|name, _| name.is_at_or_below(apex));
+    nested::fold(&mut current, apex);
     for (name, standing) in &current.names {
         let others = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
         let others: Vec<_> = others.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
@@ -94,24 +104,30 @@ pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<R
 
 /// Reads one name with its ownership records: one call if they sort after it, as ours do.
 /// None if only the whole zone can tell its owner: its name looks like that of an ownership record, or has one with an
-/// unknown prefix or suffix.
+/// unknown prefix or suffix. Also none if it has helper names.
 pub(crate) async fn name(
     account: &Account,
     zone: &str,
     registry: &TxtRegistry,
     apex: &OwnerName,
     owner: &OwnerName,
+    checks: &Descriptions,
 ) -> Result<Option<Reading>, Trouble> {
     let mut near = Near { account, zone, found: BTreeMap::new(), asked: BTreeSet::new(), ranges: Vec::new() };
     near.look(owner).await?;
     let sets: Vec<RecordSet> = near.of(owner).filter_map(|raw| decode(raw).ok()).collect();
+    let aliased =
+        sets.iter().filter_map(|set| if let Content::Alias(target) = &set.content { Some(target) } else { None });
+    if aliased.chain(near.found.keys()).any(|name| nested::user(name).is_some_and(|(user, _)| user == *owner)) {
+        return Ok(None);
+    }
     let places = registry.mark_places(apex, owner, &sets);
     let mut places_now = registry.written_places(apex, owner);
     places_now.extend(places.written);
     for place in &places_now {
         near.look(place).await?;
     }
-    let reading = understand(registry, apex, &near.all());
+    let reading = understand(registry, apex, &near.all(), checks);
     let clear = reading.current.names.get(owner).is_none_or(|standing| {
         standing.ownership == Ownership::Ours && standing.beside.is_empty() && standing.legacy.is_none()
     });
@@ -126,7 +142,7 @@ pub(crate) async fn name(
     if places.others.iter().any(is_record) {
         return Ok(None);
     }
-    let reading = understand(registry, apex, &near.all());
+    let reading = understand(registry, apex, &near.all(), checks);
     let unowned = reading.current.names.get(owner).is_some_and(|standing| {
         standing.ownership != Ownership::Ours
             && standing.all_sets().any(|(_, ownership)| *ownership == Ownership::Unowned)

@@ -73,6 +73,8 @@ pub(crate) struct Settings {
     /// Health check of each cluster, for sets that have an identifier.
     #[serde(deserialize_with = "texts")]
     pub health_checks: BTreeMap<String, String>,
+    /// Create and delete the health checks of traffic policies.
+    pub managed_health_checks: bool,
     /// Most records of a request.
     pub batch_records: usize,
     /// Most characters of a request.
@@ -97,7 +99,7 @@ pub(crate) enum ZoneType {
 }
 
 /// Help texts by key: what to write.
-pub const HELP: [(&str, &str); 19] = [
+pub const HELP: [(&str, &str); 20] = [
     ("endpoint", "a URL, such as http://127.0.0.1:4566"),
     ("stsEndpoint", "a URL, such as https://sts.eu-central-1.amazonaws.com"),
     ("region", "a region, such as us-east-1 or cn-northwest-1"),
@@ -113,6 +115,7 @@ pub const HELP: [(&str, &str); 19] = [
     ("preferCname", "true or false"),
     ("aliasZones", "a mapping of suffixes to hosted zones, such as {elb.mars-1.amazonaws.com: Z0123}"),
     ("healthChecks", "a mapping of clusters to ids of health checks"),
+    ("managedHealthChecks", "true or false"),
     ("batchRecords", "a number from 8 to 1000"),
     ("batchCharacters", "a number from 4096 to 32000"),
     ("requestsPerSecond", "a number of at least 1"),
@@ -137,6 +140,7 @@ impl Default for Settings {
             prefer_cname: false,
             alias_zones: BTreeMap::new(),
             health_checks: BTreeMap::new(),
+            managed_health_checks: false,
             batch_records: BATCH_RECORDS,
             batch_characters: BATCH_CHARACTERS,
             requests_per_second: REQUESTS_PER_SECOND,
@@ -295,7 +299,7 @@ mod tests {
             (settings.batch_records, settings.batch_characters, settings.requests_per_second),
             (1000, 32_000, 5)
         );
-        assert!(settings.evaluate_target_health && !settings.prefer_cname);
+        assert!(settings.evaluate_target_health && !settings.prefer_cname && !settings.managed_health_checks);
         assert_eq!(settings.zone_type, ZoneType::Any);
     }
 
@@ -306,7 +310,7 @@ mod tests {
             "profile": "dns", "credentialsFile": "/etc/aws", "assumeRole": "arn:aws:iam::1:role/dns", "externalId": 1234,
             "zoneType": "private", "zoneIds": ["/hostedzone/Z1", "Z2"], "zoneTags": {"team": "dns", "v": 2},
             "zonesCache": "30m", "evaluateTargetHealth": false, "preferCname": true,
-            "aliasZones": {"elb.mars-1.amazonaws.com": "Z9"}, "healthChecks": {"c1": "b6c1"},
+            "aliasZones": {"elb.mars-1.amazonaws.com": "Z9"}, "healthChecks": {"c1": "b6c1"}, "managedHealthChecks": true,
             "batchRecords": 100, "batchCharacters": 8000, "requestsPerSecond": 2,
             "ownership": {"prefix": "txt.", "formerOwners": ["default"]}
         });

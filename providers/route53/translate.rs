@@ -27,6 +27,8 @@ use mcdns_publish::{RoutedName, Translation, Unpublishable, ownership::TxtRegist
 use crate::{
     alias::{is_cloudfront, zone_of},
     batch::{Limits, Size},
+    checks::Checks,
+    nested,
     settings::Settings,
     wire::{EVALUATE, HEALTH_CHECK, TARGET_ZONE, WEIGHT, encode},
     zones::HostedZone,
@@ -51,6 +53,8 @@ pub(crate) struct Translator<'a> {
     pub limits: Limits,
     /// None until the zone has been read.
     pub zone: Option<&'a HostedZone>,
+    /// None until the zone has been read.
+    pub checks: Option<&'a Checks>,
 }
 
 impl Translator<'_> {
@@ -61,8 +65,11 @@ impl Translator<'_> {
     /// Route 53 cannot hold it, or could not replace it in one request.
     pub(crate) fn translate(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
         let (wanted, mut ignored) = (name.unrouted(), Vec::new());
+        if nested::user(&wanted.owner).is_some() {
+            return refused("names that start with _mcdns- and a number are reserved for nested routing".to_owned());
+        }
         let mut sets = self.routed(name, &mut ignored)?;
-        let instead = self.addresses(&wanted, sets.is_empty());
+        let instead = self.native(name).sets.or_else(|| self.addresses(&wanted, sets.is_empty()));
         let kept =
             wanted.rrsets.iter().filter(|one| instead.is_none() || type_family(one.record_type) != RecordType::A);
         sets.extend(kept.map(RecordSet::of_rrset));
@@ -74,12 +81,15 @@ impl Translator<'_> {
         Ok(Translation { group, ignored })
     }
 
-    fn check_size(&self, apex: &OwnerName, group: &Group) -> Result<(), Unpublishable> {
+    /// Refuses a group that one request could not replace.
+    pub(crate) fn check_size(&self, apex: &OwnerName, group: &Group) -> Result<(), Unpublishable> {
+        let groups = nested::unfold(group).map_err(Unpublishable)?;
         // A record without room for its ownership record is never written.
-        let marks = self.registry.marks(apex, group)?;
-        let marks = marks.iter().map(|mark| (&mark.owner, &mark.set));
+        let marks = groups.iter().map(|group| self.registry.marks(apex, group)).collect::<Result<Vec<_>, _>>()?;
+        let marks = marks.iter().flatten().map(|mark| (&mark.owner, &mark.set));
+        let sets = groups.iter().flat_map(|group| group.sets().iter().map(|set| (group.owner(), set)));
         let mut size = Vec::new();
-        for (owner, set) in group.sets().iter().map(|set| (group.owner(), set)).chain(marks) {
+        for (owner, set) in sets.chain(marks) {
             let raw = encode(owner, set).map_err(Unpublishable)?;
             let records = raw.resource_records();
             if records.len() > MAX_RECORDS {
@@ -178,7 +188,7 @@ fn hosts_with(wanted: &WantedName, record_type: RecordType) -> BTreeSet<OwnerNam
     targets.filter_map(|one| host_name(&one.target)).collect()
 }
 
-fn host_name(target: &Target) -> Option<OwnerName> {
+pub(crate) fn host_name(target: &Target) -> Option<OwnerName> {
     match target {
         Target::HostName(host) => OwnerName::parse(host).ok(),
         Target::Address(_) => None,
@@ -192,16 +202,17 @@ fn hosts(wanted: &WantedName) -> Option<BTreeSet<(String, OwnerName)>> {
         let target = rdata_target(RecordType::CNAME, cname.data().first()?)?;
         return Some([(String::new(), target)].into());
     }
-    if wanted.targets.is_empty() || !wanted.rrsets.iter().any(|rrset| is_address(rrset.record_type)) {
-        return None;
-    }
-    // An address without a target would be lost.
-    let known: BTreeSet<IpAddr> = wanted.targets.iter().flat_map(|one| one.addresses.iter().copied()).collect();
-    let rrsets = wanted.rrsets.iter().filter(|rrset| is_address(rrset.record_type));
-    if !rrsets.flat_map(Rrset::data).all(|data| address(data).is_some_and(|address| known.contains(&address))) {
+    if !has_only_targets(wanted) {
         return None;
     }
     wanted.targets.iter().map(|one| Some((one.cluster.to_string(), host_name(&one.target)?))).collect()
+}
+
+/// True if the name has addresses, and all are those of its targets. Others would be lost if the targets replaced them.
+pub(crate) fn has_only_targets(wanted: &WantedName) -> bool {
+    let known: BTreeSet<IpAddr> = wanted.targets.iter().flat_map(|one| one.addresses.iter().copied()).collect();
+    let mut data = wanted.rrsets.iter().filter(|rrset| is_address(rrset.record_type)).flat_map(Rrset::data).peekable();
+    data.peek().is_some() && data.all(|data| address(data).is_some_and(|address| known.contains(&address)))
 }
 
 /// The cluster's name; with the host name behind it where the cluster has several.

@@ -57,7 +57,7 @@ fn group(
     wanted: &WantedName,
     limits: Limits,
 ) -> Result<Group, Unpublishable> {
-    Ok(Translator { settings, registry, limits, zone: None }.translate(&wanted.clone().into())?.group)
+    Ok(Translator { settings, registry, limits, zone: None, checks: None }.translate(&wanted.clone().into())?.group)
 }
 
 /// `A [identifier] weight value`, sorted.

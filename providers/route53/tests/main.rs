@@ -3,6 +3,8 @@
 mod battery;
 mod calls;
 mod common;
+mod health_checks;
+mod policies;
 mod records;
 mod refusals;
 mod routing;

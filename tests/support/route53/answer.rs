@@ -201,16 +201,19 @@ fn signed(asked: &Asked) -> Result<(), Refusal> {
 fn authorized(inner: &Inner, action: &str, identity: &str, asked: &Asked) -> Result<(), Refusal> {
     let Some(policy) = &inner.policy else { return Ok(()) };
     let zone = |id: &str| format!("arn:aws:route53:::hostedzone/{id}");
+    let check = |id: &str| format!("arn:aws:route53:::healthcheck/{id}");
     let last = asked.path.last().map_or("", String::as_str);
+    let resource = |id: &str| if last == "healthcheck" { check(id) } else { zone(id) };
     let changes = if action == "ChangeResourceRecordSets" { batch::parse(&asked.body)? } else { Vec::new() };
     let resources = match action {
         "GetHostedZone" | "ListTagsForResource" => vec![zone(last)],
         "ListResourceRecordSets" | "ChangeResourceRecordSets" => vec![zone(&asked.path[2])],
+        "DeleteHealthCheck" | "ChangeTagsForResource" => vec![check(last)],
         "GetChange" => vec![format!("arn:aws:route53:::change/{last}")],
         "ListTagsForResources" => {
             let root = Element::parse(&asked.body).unwrap_or_default();
             root.child("ResourceIds")
-                .map_or_else(Vec::new, |ids| ids.children.iter().map(|id| zone(&id.text)).collect())
+                .map_or_else(Vec::new, |ids| ids.children.iter().map(|id| resource(&id.text)).collect())
         }
         _ => vec!["*".to_owned()],
     };
@@ -242,7 +245,11 @@ fn action(asked: &Asked) -> &'static str {
         (&Method::POST, ["2013-04-01", "hostedzone", _, "rrset"]) => "ChangeResourceRecordSets",
         (&Method::GET, ["2013-04-01", "change", _]) => "GetChange",
         (&Method::GET, ["2013-04-01", "tags", "hostedzone", _]) => "ListTagsForResource",
-        (&Method::POST, ["2013-04-01", "tags", "hostedzone"]) => "ListTagsForResources",
+        (&Method::POST, ["2013-04-01", "tags", "hostedzone" | "healthcheck"]) => "ListTagsForResources",
+        (&Method::POST, ["2013-04-01", "tags", "healthcheck", _]) => "ChangeTagsForResource",
+        (&Method::GET, ["2013-04-01", "healthcheck"]) => "ListHealthChecks",
+        (&Method::POST, ["2013-04-01", "healthcheck"]) => "CreateHealthCheck",
+        (&Method::DELETE, ["2013-04-01", "healthcheck", _]) => "DeleteHealthCheck",
         _ => "Unknown",
     }
 }
@@ -271,10 +278,22 @@ fn dispatch(inner: &mut Inner, action: &str, asked: &Asked) -> Result<String, Re
         }
         "ListTagsForResource" => {
             let mut writer = Writer::new("ListTagsForResourceResponse", NAMESPACE);
-            write_tags(&mut writer, zone(inner, id)?);
+            write_tags(&mut writer, "hostedzone", id, &zone(inner, id)?.tags);
             Ok(writer.finish())
         }
-        "ListTagsForResources" => list_tags(inner, &asked.body),
+        "ListTagsForResources" => list_tags(inner, id, &asked.body),
+        "ChangeTagsForResource" => inner.health_checks.tag(id, &asked.body),
+        "ListHealthChecks" => Ok(inner.health_checks.list(asked.query.get("marker"))),
+        "CreateHealthCheck" => {
+            let number = inner.number();
+            inner.health_checks.create(number, &asked.body)
+        }
+        "DeleteHealthCheck" => {
+            if inner.zones.values().flat_map(Zone::sets).any(|set| set.health_check.as_deref() == Some(id)) {
+                inner.deleted_in_use.push(id.to_owned());
+            }
+            inner.health_checks.delete(id)
+        }
         _ => Err(Refusal::new(404, "UnknownOperationException", format!("{} /{}", asked.method, asked.path.join("/")))),
     }
 }
@@ -398,7 +417,7 @@ fn change(inner: &mut Inner, zone_id: &str, body: &str) -> Result<String, Refusa
     if let Some(problem) = changes.iter().find_map(|change| inner.refused.get(&change.set.name)) {
         return Err(Refusal::invalid_batch(std::slice::from_ref(problem)));
     }
-    let (quota, checks) = (inner.quota, inner.health_checks.clone());
+    let (quota, checks) = (inner.quota, inner.health_checks.by_id.keys().cloned().collect());
     let zone = inner.zones.get_mut(zone_id).ok_or_else(|| Refusal::no_zone(zone_id))?;
     zone.apply(&changes, quota, &checks).map_err(|problems| Refusal::invalid_batch(&problems))?;
     inner.batches.entry(zone_id.to_owned()).or_default().push(changes);
@@ -413,7 +432,7 @@ fn change(inner: &mut Inner, zone_id: &str, body: &str) -> Result<String, Refusa
     Ok(writer.finish())
 }
 
-fn list_tags(inner: &Inner, body: &str) -> Result<String, Refusal> {
+fn list_tags(inner: &Inner, kind: &str, body: &str) -> Result<String, Refusal> {
     let root = Element::parse(body).filter(|root| root.name == "ListTagsForResourcesRequest");
     let ids = root.as_ref().and_then(|root| root.child("ResourceIds")).map_or(&[][..], |ids| &ids.children);
     if ids.is_empty() || ids.len() > RESOURCES_PER_CALL {
@@ -425,9 +444,11 @@ fn list_tags(inner: &Inner, body: &str) -> Result<String, Refusal> {
         };
         return Err(Refusal::validation(&format!("[{}]", told.join(", ")), "resourceIds", &constraint));
     }
-    let zones: Vec<&Zone> = ids.iter().map(|id| zone(inner, &id.text)).collect::<Result<_, _>>()?;
+    let tags =
+        |id: &str| if kind == "healthcheck" { inner.health_checks.tags(id) } else { Ok(zone(inner, id)?.tags.clone()) };
+    let tagged: Vec<_> = ids.iter().map(|id| Ok((&id.text, tags(&id.text)?))).collect::<Result<_, Refusal>>()?;
     let mut writer = Writer::new("ListTagsForResourcesResponse", NAMESPACE);
-    writer.element("ResourceTagSets", |sets| zones.iter().for_each(|zone| write_tags(sets, zone)));
+    writer.element("ResourceTagSets", |sets| tagged.iter().for_each(|(id, tags)| write_tags(sets, kind, id, tags)));
     Ok(writer.finish())
 }
 
@@ -441,12 +462,12 @@ fn write_zone(writer: &mut Writer, zone: &Zone) {
     });
 }
 
-fn write_tags(writer: &mut Writer, zone: &Zone) {
+fn write_tags(writer: &mut Writer, kind: &str, id: &str, all: &[(String, String)]) {
     writer.element("ResourceTagSet", |set| {
-        set.leaf("ResourceType", "hostedzone");
-        set.leaf("ResourceId", &zone.id);
+        set.leaf("ResourceType", kind);
+        set.leaf("ResourceId", id);
         set.element("Tags", |tags| {
-            for (key, value) in &zone.tags {
+            for (key, value) in all {
                 tags.element("Tag", |tag| {
                     tag.leaf("Key", key);
                     tag.leaf("Value", value);

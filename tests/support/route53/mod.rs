@@ -18,6 +18,8 @@
 //!   UPSERT that says the same in other words (`2001:0db8::1`) leaves the old words.
 //! * Changes are [PENDING](Route53::set_pending) for a while, a zone is [busy](Route53::set_busy) for a while, an account
 //!   has so many [requests a second](Route53::set_rate).
+//! * Health checks have a quota, need public addresses, and use up their caller reference. [`Query`] gives the answers that
+//!   routed sets, aliases and health checks lead to.
 //! * Requests are signed for `route53` in its region, `us-east-1` as a rule; that the signature itself is right is not checked.
 //!
 //! The same socket is an STS, so that assumed roles and web identities can be tried: see [`Route53::allow_role`].
@@ -29,17 +31,19 @@
 mod alias;
 mod answer;
 mod batch;
+mod health;
 mod name;
 mod policy;
 mod rdata;
 mod record;
 mod refusal;
+mod resolve;
 mod sts;
 mod xml;
 mod zone;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     net::{Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread::{self, JoinHandle},
@@ -50,9 +54,11 @@ use tokio::{net::TcpListener, runtime, sync::oneshot};
 
 pub use self::{
     batch::{Action, Change},
+    health::HealthCheck,
     record::{AliasTarget, RecordSet, Routing},
+    resolve::Query,
 };
-use self::{name::Name, policy::Policy, zone::Zone};
+use self::{health::HealthChecks, name::Name, policy::Policy, zone::Zone};
 
 /// Sets that a zone may have unless Amazon raises it (Route 53 Developer Guide, "Quotas").
 const QUOTA: usize = 10_000;
@@ -124,7 +130,9 @@ struct Inner {
     /// Until when a zone takes no changes.
     busy: BTreeMap<String, Instant>,
     batches: BTreeMap<String, Vec<Vec<Change>>>,
-    health_checks: BTreeSet<String>,
+    health_checks: HealthChecks,
+    /// IDs of health checks that were deleted while a set used them.
+    deleted_in_use: Vec<String>,
     /// Problems of names, by name as the API returns it.
     refused: BTreeMap<String, String>,
     /// External IDs of roles by ARN.
@@ -239,7 +247,29 @@ impl Route53 {
 
     /// Makes a health check that sets may name.
     pub fn add_health_check(&self, id: &str) {
-        self.lock().health_checks.insert(id.to_owned());
+        let config = [("Type".to_owned(), "TCP".to_owned())].into();
+        let check = HealthCheck { reference: id.to_owned(), config, tags: BTreeMap::new() };
+        self.lock().health_checks.by_id.insert(id.to_owned(), check);
+    }
+
+    /// All health checks by ID.
+    pub fn health_checks(&self) -> BTreeMap<String, HealthCheck> {
+        self.lock().health_checks.by_id.clone()
+    }
+
+    /// Changes health checks as somebody else would: not counted and not checked.
+    pub fn edit_health_checks(&self, edit: impl FnOnce(&mut BTreeMap<String, HealthCheck>)) {
+        edit(&mut self.lock().health_checks.by_id);
+    }
+
+    /// How many health checks the account may have: 200 unless set.
+    pub fn set_health_check_quota(&self, quota: usize) {
+        self.lock().health_checks.quota = quota;
+    }
+
+    /// IDs of health checks that were deleted while a set used them, which the service allows.
+    pub fn deleted_in_use(&self) -> Vec<String> {
+        self.lock().deleted_in_use.clone()
     }
 
     /// Has STS hand out sessions of a role; with an external ID, to those who know it.
@@ -352,7 +382,8 @@ impl Inner {
             changes: BTreeMap::new(),
             busy: BTreeMap::new(),
             batches: BTreeMap::new(),
-            health_checks: BTreeSet::new(),
+            health_checks: HealthChecks::new(),
+            deleted_in_use: Vec::new(),
             refused: BTreeMap::new(),
             roles: BTreeMap::new(),
             sessions: BTreeMap::new(),

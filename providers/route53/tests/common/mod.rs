@@ -2,12 +2,14 @@
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
+pub(crate) mod federation;
+
 use std::{io::Write as _, sync::Arc};
 
 use mcdns_core::{
     dns::{OwnerName, RecordType, parse_rdata_text},
     model::Timestamp,
-    plan::{Content, GuardOptions, ManagerId, PlanOptions, RecordSet, WantedName},
+    plan::{Content, GuardOptions, ManagerId, PlanOptions, RecordSet, WantedName, to_text},
 };
 use mcdns_publish::{Neighbour, PublishedZone, Publisher, Scope, Step, WantedSource, battery::Wishes};
 use serde_json::{Value, json};
@@ -161,6 +163,20 @@ impl Writer {
         let plan = self.zone.preview(wishes, self.now).await.expect("a plan");
         assert!(plan.changes.is_empty(), "after apply, there is still {:?}", plan.changes);
         step
+    }
+
+    /// Publishes a federation and maintains its health checks, until nothing is left to do.
+    pub(crate) async fn settle(&mut self, federation: &federation::Federation) {
+        let source = federation.source();
+        let mut step = self.step(&source, Scope::Zone).await;
+        if step.error.is_none() && !step.again.is_empty() {
+            step = self.step(&source, Scope::Names(step.again)).await;
+        }
+        assert!(step.error.is_none() && step.again.is_empty(), "{step:?}");
+        assert!(self.zone.quarantine().is_empty(), "{:?}", self.zone.quarantine());
+        while self.zone.maintain().await {}
+        let plan = self.zone.preview(&source, self.now).await.expect("a plan");
+        assert!(plan.is_empty() && plan.skipped.is_empty(), "{}", to_text(&[plan]));
     }
 
     /// Brings these names there.

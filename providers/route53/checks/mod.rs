@@ -1,0 +1,378 @@
+//! The health checks that mcdns creates, tags and deletes.
+//!
+//! ```text
+//!   read: list the zone's checks ─► apply: create the missing ones, then change the sets ─► maintain: delete, tag
+//! ```
+//!
+//! Invariants:
+//! * A check is ours if its caller reference starts with the hash of manager, hosted zone and apex. The reference is
+//!   written by the call that creates the check, so no crash can leave a check that the next listing does not
+//!   recognise. Tags are for people, and decide nothing.
+//! * A reference ends in a random part, because that of a deleted check cannot be used again.
+//! * A check is deleted only if no set of the hosted zone uses it, and the change that released it is in force.
+
+mod calls;
+mod config;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    hash::{BuildHasher as _, RandomState},
+    sync::{MutexGuard, PoisonError},
+    time::{Duration, SystemTime},
+};
+
+use aws_sdk_route53::types::{HealthCheck, ResourceRecordSet};
+use mcdns_core::{
+    dns::OwnerName,
+    plan::{Change, CurrentZone, Group, RecordSet},
+};
+use mcdns_publish::{Batch, Leadership, Outcome, PublishError};
+use sha2::{Digest, Sha256};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+pub(crate) use self::config::{of_address, of_host};
+use crate::{
+    Route53,
+    client::TAGGED_AT_ONCE,
+    reading::{self, Reading},
+    trouble::Trouble,
+    wire::HEALTH_CHECK,
+};
+
+/// The property with the description of a set's managed check.
+pub(crate) const MANAGED_CHECK: &str = "mcdns/health-check";
+/// Starts the identifier of a set with a managed check, so that such sets are recognised after the setting is turned off.
+pub(crate) const CHECKED: &str = "checked/";
+const MANAGER_TAG: &str = "mcdns.io/manager";
+/// How long a refusal to create checks stands. Each new attempt may create and delete the checks that fit the quota.
+const REFUSAL_LIFETIME: Duration = Duration::from_mins(30);
+/// Most deletions between two steps of the loop, which waits for them.
+const DELETED_AT_ONCE: usize = 10;
+
+/// The managed checks of one zone.
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
+    /// The ID of the hosted zone that they were listed for.
+    hosted_zone: String,
+    /// The IDs of all that exist.
+    existing: BTreeSet<String>,
+    /// The ID to use for each description. Two leaders may have created the same check; the other one becomes unused.
+    ids: BTreeMap<String, String>,
+    tagged: BTreeSet<String>,
+    /// IDs in sets that the loop knows by ID or not at all, as of the last reading.
+    pinned: BTreeSet<String>,
+    /// Why checks cannot be listed.
+    unlisted: Option<String>,
+    /// When and why one description, or any (`None`), could not be created.
+    refusals: BTreeMap<Option<String>, (Instant, String)>,
+    /// The last change that took a check out of use.
+    released_by: Option<String>,
+    /// A creation got no answer, so a check may exist that is not known.
+    is_incomplete: bool,
+    needs_maintenance: bool,
+}
+
+/// The description of each managed check, by ID.
+#[derive(Debug, Default)]
+pub(crate) struct Descriptions(BTreeMap<String, String>);
+
+impl Descriptions {
+    /// Replaces the ID of a set's managed check by its description. A DNSEndpoint that names such a check keeps the ID.
+    pub(crate) fn describe(&self, set: &mut RecordSet) {
+        let is_checked = set.identifier.as_ref().is_some_and(|identifier| identifier.starts_with(CHECKED));
+        let id = set.properties.get(HEALTH_CHECK).filter(|_| is_checked);
+        if let Some(description) = id.and_then(|id| self.0.get(id)) {
+            set.properties.remove(HEALTH_CHECK);
+            set.properties.insert(MANAGED_CHECK.to_owned(), description.clone());
+        }
+    }
+}
+
+impl Checks {
+    /// The ID for each description.
+    pub(crate) fn ids(&self) -> &BTreeMap<String, String> {
+        &self.ids
+    }
+
+    /// Why the checks of a group cannot be had now, if so.
+    pub(crate) fn obstacle(&self, group: &Group) -> Option<String> {
+        descriptions(group).find_map(|description| {
+            let refusals = [None, Some(description.clone())].into_iter().filter_map(|key| self.refusals.get(&key));
+            let mut refusals = refusals.filter(|(at, _)| at.elapsed() < REFUSAL_LIFETIME);
+            let refusal = refusals.next().filter(|_| !self.ids.contains_key(description));
+            self.unlisted.as_ref().or(refusal.map(|(_, why)| why)).cloned()
+        })
+    }
+
+    /// Notes the checks in use by sets that the loop does not know as ours, or knows with an ID.
+    fn pin(&mut self, sets: &[ResourceRecordSet], zone: &CurrentZone, known: &Descriptions) {
+        let ours =
+            zone.ours().filter_map(|name| zone.names.get(name)).flat_map(|standing| descriptions(&standing.group));
+        let mut uses: BTreeMap<&String, usize> = BTreeMap::new();
+        for description in ours {
+            *uses.entry(description).or_default() += 1;
+        }
+        let ids = sets.iter().filter_map(ResourceRecordSet::health_check_id).filter(|id| {
+            let left = known.0.get(*id).and_then(|description| uses.get_mut(description)).filter(|left| **left > 0);
+            left.map(|left| *left -= 1).is_none()
+        });
+        self.pinned = ids.map(str::to_owned).collect();
+    }
+
+    /// Takes over a listing of our checks. A description keeps its ID while that exists.
+    fn replace(&mut self, mut listed: Vec<HealthCheck>) {
+        let in_use: BTreeSet<String> = std::mem::take(&mut self.ids).into_values().collect();
+        listed.sort_by_key(|check| (in_use.contains(&check.id), check.id.clone()));
+        let described = |check: &HealthCheck| Some((config::describe(check.health_check_config()?)?, check.id.clone()));
+        self.ids = listed.iter().filter_map(described).collect();
+        self.existing = listed.into_iter().map(|check| check.id).collect();
+        self.tagged.retain(|id| self.existing.contains(id));
+        self.refusals.retain(|_, (at, _)| at.elapsed() < REFUSAL_LIFETIME);
+        (self.unlisted, self.is_incomplete, self.needs_maintenance) = (None, false, true);
+    }
+
+    fn unused(&self, zone: &CurrentZone) -> Vec<String> {
+        let groups = zone.names.values().map(|standing| &standing.group);
+        let used: BTreeSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
+        self.existing.iter().filter(|id| !used.contains(id) && !self.pinned.contains(*id)).cloned().collect()
+    }
+}
+
+impl Route53 {
+    pub(crate) fn checks(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Checks>> {
+        self.checks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn with_checks<T>(&self, apex: &OwnerName, change: impl FnOnce(&mut Checks) -> T) -> T {
+        change(self.checks().entry(apex.clone()).or_default())
+    }
+
+    /// The descriptions of a zone's checks, as far as they are known.
+    pub(crate) fn descriptions(&self, apex: &OwnerName) -> Descriptions {
+        self.with_checks(apex, |checks| {
+            Descriptions(checks.ids.iter().map(|(text, id)| (id.clone(), text.clone())).collect())
+        })
+    }
+
+    /// Interprets the sets of a zone together with its checks. Without managed checks, now or left over, this makes no
+    /// call.
+    pub(crate) async fn understand(
+        &self,
+        apex: &OwnerName,
+        hosted_zone: &str,
+        sets: &[ResourceRecordSet],
+    ) -> Result<Reading, Trouble> {
+        let is_checked = |set: &ResourceRecordSet| set.set_identifier().is_some_and(|one| one.starts_with(CHECKED));
+        let has_some = self.with_checks(apex, |checks| !checks.existing.is_empty());
+        if !(self.settings.managed_health_checks || has_some || sets.iter().any(is_checked)) {
+            return Ok(reading::understand(&self.registry, apex, sets, &Descriptions::default()));
+        }
+        let _turn = self.checking.lock().await;
+        self.with_checks(apex, |checks| hosted_zone.clone_into(&mut checks.hosted_zone));
+        match self.list_checks(apex).await {
+            Err(Trouble::Forbidden(words)) => {
+                let why = format!("health checks cannot be listed: {words}");
+                self.with_checks(apex, |checks| checks.unlisted = Some(why));
+            }
+            other => other?,
+        }
+        let known = self.descriptions(apex);
+        let reading = reading::understand(&self.registry, apex, sets, &known);
+        self.with_checks(apex, |checks| checks.pin(sets, &reading.current, &known));
+        Ok(reading)
+    }
+
+    async fn list_checks(&self, apex: &OwnerName) -> Result<(), Trouble> {
+        let mut listed = self.account.health_checks().await?;
+        self.with_checks(apex, |checks| {
+            let managers = self.settings.ownership.former_owners.iter().map(String::as_str);
+            let managers = managers.chain([self.manager.as_str()]);
+            let prefixes: Vec<String> = managers.map(|one| reference_prefix(one, &checks.hosted_zone, apex)).collect();
+            listed.retain(|check| prefixes.iter().any(|prefix| check.caller_reference.starts_with(prefix)));
+            checks.replace(listed);
+        });
+        Ok(())
+    }
+
+    /// Creates the checks that a batch needs, and returns the outcome of each change that has to do without.
+    pub(crate) async fn create_checks(&self, batch: &Batch) -> BTreeMap<OwnerName, Outcome> {
+        let (mut outcomes, mut failure) = (BTreeMap::new(), None);
+        for group in batch.changes.iter().filter_map(Change::after) {
+            let mut obstacle = None;
+            for description in descriptions(group) {
+                if self.with_checks(&batch.apex, |checks| checks.ids.contains_key(description)) {
+                    continue;
+                }
+                let refusal = || self.with_checks(&batch.apex, |checks| checks.obstacle(group));
+                if failure.is_none() && refusal().is_none() {
+                    failure = self.create_check(batch, description).await.err();
+                }
+                // After a refusal, the loop plans the name again, and the translation does without checks.
+                obstacle = failure.clone().map(Outcome::Left).or_else(|| refusal().map(Outcome::Unknown));
+                if obstacle.is_some() {
+                    break;
+                }
+            }
+            outcomes.extend(obstacle.map(|outcome| (group.owner().clone(), outcome)));
+        }
+        outcomes
+    }
+
+    /// Creates a check, or notes why Route 53 refuses to.
+    async fn create_check(&self, batch: &Batch, description: &String) -> Result<(), PublishError> {
+        let (apex, _turn) = (&batch.apex, self.checking.lock().await);
+        if self.with_checks(apex, |checks| checks.is_incomplete) {
+            self.list_checks(apex).await.map_err(|trouble| trouble.for_loop(apex))?;
+        }
+        if self.with_checks(apex, |checks| checks.ids.contains_key(description)) {
+            return Ok(());
+        }
+        if !batch.leadership.holds() {
+            return Err(PublishError::NotLeader);
+        }
+        let prefix = self.with_checks(apex, |checks| {
+            (checks.is_incomplete, checks.needs_maintenance) = (true, true);
+            reference_prefix(self.manager.as_str(), &checks.hosted_zone, apex)
+        });
+        let reference = format!("{prefix}{:016x}", RandomState::new().hash_one(SystemTime::now()));
+        let created = match config::parse(description) {
+            Some(config) => self.account.create_health_check(&reference, &config).await,
+            None => Err(Trouble::Refused(vec![format!("`{description}` is incomplete")])),
+        };
+        let (refused, words) = match created {
+            Ok(id) => {
+                info!(publisher = self.name, zone = %apex, id, check = description, "health check created");
+                self.with_checks(apex, |checks| {
+                    checks.is_incomplete = false;
+                    checks.existing.insert(id.clone());
+                    checks.ids.insert(description.clone(), id);
+                });
+                return Ok(());
+            }
+            Err(Trouble::Forbidden(words)) => (None, words),
+            Err(Trouble::Refused(texts)) => {
+                let words = texts.join("; ");
+                ((!words.contains("TooManyHealthChecks")).then(|| description.clone()), words)
+            }
+            Err(trouble) => return Err(trouble.for_loop(apex)),
+        };
+        warn!(publisher = self.name, zone = %apex, check = description, words, "health check not created");
+        let why = format!("a health check cannot be created: {words}");
+        self.with_checks(apex, |checks| checks.refusals.insert(refused, (Instant::now(), why)));
+        Ok(())
+    }
+
+    /// Notes that a batch may have taken checks out of use.
+    pub(crate) fn release_checks(&self, batch: &Batch, receipt: Option<&String>) {
+        let releases = |change: &Change| {
+            let kept: BTreeSet<&String> = change.after().into_iter().flat_map(descriptions).collect();
+            change.before().is_some_and(|before| descriptions(&before.group).any(|one| !kept.contains(one)))
+        };
+        if batch.changes.iter().any(releases) {
+            self.with_checks(&batch.apex, |checks| {
+                checks.needs_maintenance = true;
+                checks.released_by = receipt.cloned().or(checks.released_by.take());
+            });
+        }
+    }
+
+    /// Deletes unused checks and tags the others. After an error, the next reading of the zone starts it again.
+    pub(crate) async fn maintain_checks(
+        &self,
+        apex: &OwnerName,
+        zone: &CurrentZone,
+        leadership: &dyn Leadership,
+    ) -> bool {
+        if !self.checks().get(apex).is_some_and(|checks| checks.needs_maintenance) {
+            return false;
+        }
+        let _turn = self.checking.lock().await;
+        let progress = self.maintain_some(apex, zone, leadership).await.unwrap_or_else(|trouble| {
+            let error = trouble.for_loop(apex);
+            warn!(publisher = self.name, zone = %apex, %error, "cannot delete or tag health checks");
+            Progress::Done
+        });
+        self.with_checks(apex, |checks| checks.needs_maintenance = progress != Progress::Done);
+        progress == Progress::More
+    }
+
+    async fn maintain_some(
+        &self,
+        apex: &OwnerName,
+        zone: &CurrentZone,
+        leadership: &dyn Leadership,
+    ) -> Result<Progress, Trouble> {
+        if self.with_checks(apex, |checks| checks.is_incomplete) {
+            self.list_checks(apex).await?;
+        }
+        if let Some(change) = self.with_checks(apex, |checks| checks.released_by.clone()) {
+            // As for records, a change that cannot be followed counts as in force.
+            if self.account.in_sync(&change).await == Ok(false) {
+                return Ok(Progress::Waiting);
+            }
+            self.with_checks(apex, |checks| checks.released_by = None);
+        }
+        let unused = self.with_checks(apex, |checks| checks.unused(zone));
+        for id in unused.iter().take(DELETED_AT_ONCE) {
+            if !leadership.holds() {
+                return Ok(Progress::Done);
+            }
+            // Without an answer the check may be gone, so nothing may use it before the next listing.
+            self.with_checks(apex, |checks| {
+                checks.ids.retain(|_, other| other != id);
+                checks.existing.remove(id);
+                checks.is_incomplete = true;
+            });
+            self.account.delete_health_check(id).await?;
+            self.with_checks(apex, |checks| checks.is_incomplete = false);
+            info!(publisher = self.name, zone = %apex, id, "health check deleted");
+        }
+        if !unused.is_empty() {
+            return Ok(Progress::More);
+        }
+        let untagged: BTreeMap<String, String> = self.with_checks(apex, |checks| {
+            let untagged = checks.ids.iter().filter(|(_, id)| !checks.tagged.contains(*id));
+            untagged.take(TAGGED_AT_ONCE).map(|(description, id)| (id.clone(), description.clone())).collect()
+        });
+        if untagged.is_empty() {
+            return Ok(Progress::Done);
+        }
+        let ids: Vec<String> = untagged.keys().cloned().collect();
+        let tagged = self.account.health_checks_with_tag(&ids, MANAGER_TAG).await?;
+        for (id, description) in untagged {
+            if !leadership.holds() {
+                return Ok(Progress::Done);
+            }
+            if !tagged.contains(&id) {
+                // A tag's value is short, and cannot hold every character of a path.
+                let words = description.split(' ').take(2).collect::<Vec<_>>().join(" ");
+                let (name, apex) = (format!("mcdns {words:.200}"), apex.to_string());
+                let tags = [("Name", &*name), (MANAGER_TAG, self.manager.as_str()), ("mcdns.io/zone", &*apex)];
+                self.account.tag_health_check(&id, &tags).await?;
+            }
+            self.with_checks(apex, |checks| checks.tagged.insert(id));
+        }
+        Ok(Progress::More)
+    }
+}
+
+/// What is left after a round of maintenance.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Done,
+    /// The next round can start at once.
+    More,
+    /// A change is not in force yet.
+    Waiting,
+}
+
+fn descriptions(group: &Group) -> impl Iterator<Item = &String> {
+    group.sets().iter().filter_map(|set| set.properties.get(MANAGED_CHECK))
+}
+
+/// The start of the caller references of a zone's checks. With the random part, they have 55 of 64 possible characters.
+fn reference_prefix(manager: &str, hosted_zone: &str, apex: &OwnerName) -> String {
+    let digest = Sha256::digest(format!("{manager} {hosted_zone} {apex}"));
+    format!("mcdns-{:032x}-", digest[..16].iter().fold(0, |hash, octet| hash << 8 | u128::from(*octet)))
+}

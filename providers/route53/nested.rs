@@ -1,0 +1,108 @@
+//! Helper names, which hold the inner levels of nested routing.
+//!
+//! ```text
+//!            www  A  PRIMARY    ALIAS _mcdns-1.www          Group of www: [primary], [secondary],
+//!            www  A  SECONDARY  52.0.2.1              ◄─►                 [1/a], [1/b] with mcdns/at=_mcdns-1
+//!   _mcdns-1.www  A  weight 80  52.0.0.1
+//!   _mcdns-1.www  A  weight 20  52.0.1.1
+//! ```
+//!
+//! For the loop, the sets of a helper are sets of the name that uses it. So they are planned, guarded and replaced with
+//! that name, in one request, and none is left behind. In Route 53, each has an ownership record like any other set.
+//! A helper refers only to helpers with lower numbers.
+
+use std::collections::BTreeMap;
+
+use mcdns_core::{
+    dns::OwnerName,
+    plan::{CurrentZone, Group, Ownership, RecordSet, Standing},
+};
+
+/// The property with the first label of the helper that holds a set.
+const AT: &str = "mcdns/at";
+const PREFIX: &str = "_mcdns-";
+/// Stands in for `*`, which is a wildcard only as the first label.
+const WILDCARD: &[u8] = b"_wildcard";
+
+/// The name of a helper.
+pub(crate) fn helper(owner: &OwnerName, number: u32) -> Result<OwnerName, String> {
+    let base = match owner.parent().filter(|_| owner.is_wildcard()) {
+        Some(parent) => parent.child(WILDCARD),
+        None => Ok(owner.clone()),
+    };
+    let name = base.and_then(|base| base.child(format!("{PREFIX}{number}").as_bytes()));
+    name.map_err(|_| "the name is too long to have helper names below it".to_owned())
+}
+
+/// The name that a helper belongs to, and its number; none for any other name.
+pub(crate) fn user(name: &OwnerName) -> Option<(OwnerName, u32)> {
+    let number = number(std::str::from_utf8(name.labels().next()?).ok()?)?;
+    let base = name.parent()?;
+    let owner = if base.labels().next() == Some(WILDCARD) { base.parent()?.child(b"*").ok()? } else { base };
+    Some((owner, number))
+}
+
+fn number(label: &str) -> Option<u32> {
+    label.strip_prefix(PREFIX)?.parse().ok().filter(|number| label == format!("{PREFIX}{number}"))
+}
+
+/// A set of a helper, as a set of the name that uses it.
+pub(crate) fn fold_set(number: u32, mut set: RecordSet) -> RecordSet {
+    set.identifier = Some(format!("{number}/{}", set.identifier.unwrap_or_default()));
+    set.properties.insert(AT.to_owned(), format!("{PREFIX}{number}"));
+    set
+}
+
+/// The names that a group stands for, in the order of their creation: its helpers, then the name itself.
+pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
+    let (mut helpers, mut own) = (BTreeMap::<u32, Vec<RecordSet>>::new(), Vec::new());
+    for mut set in group.sets().iter().cloned() {
+        let Some(number) = set.properties.remove(AT).and_then(|label| number(&label)) else {
+            own.push(set);
+            continue;
+        };
+        let identifier = set.identifier.as_deref().and_then(|folded| Some(folded.split_once('/')?.1));
+        set.identifier = identifier.filter(|identifier| !identifier.is_empty()).map(str::to_owned);
+        helpers.entry(number).or_default().push(set);
+    }
+    let helpers = helpers.into_iter().map(|(number, sets)| Ok(Group::new(helper(group.owner(), number)?, sets)));
+    helpers.chain([Ok(Group::new(group.owner().clone(), own))]).collect()
+}
+
+/// Moves our helpers, with their ownership records, into the names that they belong to.
+pub(crate) fn fold(zone: &mut CurrentZone, apex: &OwnerName) {
+    let helpers = zone.ours().filter_map(|name| Some((name.clone(), user(name)?)));
+    let helpers: Vec<_> = helpers.filter(|(_, (owner, _))| owner.is_at_or_below(apex)).collect();
+    for (name, (owner, number)) in helpers {
+        let Some(helper) = zone.names.remove(&name).filter(|_| !zone.unreadable.contains_key(&owner)) else { continue };
+        let mut standing = match zone.names.remove(&owner) {
+            Some(standing) if standing.ownership == Ownership::Ours => standing,
+            Some(standing) => standing.of_mark_alone(),
+            None => Standing::new(Group::new(owner.clone(), []), Ownership::Ours),
+        };
+        let folded = helper.group.sets().iter().map(|set| fold_set(number, set.clone()));
+        standing.group = Group::new(owner.clone(), standing.group.sets().iter().cloned().chain(folded));
+        standing.marks.extend(helper.marks);
+        let orphan = helper.group.is_empty().then(|| format!("an ownership record of {name} is left over"));
+        standing.legacy = standing.legacy.or(helper.legacy).or(orphan);
+        zone.names.insert(owner, standing);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_helper_leads_back_to_its_name() {
+        let name = |text: &str| OwnerName::parse(text).expect("a name");
+        for (owner, expected) in [("a.test", "_mcdns-12.a.test"), ("*.a.test", "_mcdns-12._wildcard.a.test")] {
+            assert_eq!(helper(&name(owner), 12), Ok(name(expected)));
+            assert_eq!(user(&name(expected)), Some((name(owner), 12)));
+        }
+        for other in ["_mcdns-01.a.test", "_mcdns-x.a.test", "_owner-a._mcdns-1.a.test"] {
+            assert_eq!(user(&name(other)), None);
+        }
+        assert!(helper(&name(&["a".repeat(61).as_str(); 4].join(".")), 1).is_err());
+    }
+}

@@ -1,0 +1,367 @@
+//! Translates a TrafficPolicy into nested record sets.
+//!
+//! ```text
+//!   failover by rank ─► latency by region ─► weighted by pool ─► the pool's addresses or load balancers
+//! ```
+//!
+//! A level with one branch is left out. If Route 53 cannot express a step, mcdns's static result stands in for that
+//! step, and the other steps stay native: a canary must not get half of the traffic because a quota is used up.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use aws_sdk_route53::types::ResourceRecordSetRegion;
+use mcdns_core::{
+    check::shorten,
+    dns::{OwnerName, RecordType},
+    plan::{ClusterTarget, Content, Group, RecordSet, WantedName, type_family},
+    records::{NamePolicy, RoutedPool},
+    traffic::{Affinity, HealthCheck},
+};
+use mcdns_publish::RoutedName;
+
+use crate::{
+    checks::{self, CHECKED, MANAGED_CHECK},
+    nested,
+    translate::{MAX_IDENTIFIER, MAX_SETS, Translator, has_only_targets, host_name},
+    wire::{EVALUATE, FAILOVER, HEALTH_CHECK, MULTI_VALUE, REGION, TARGET_ZONE, WEIGHT},
+};
+
+/// The largest weight (API reference, `ResourceRecordSet`).
+const MAX_WEIGHT: u64 = 255;
+const NEEDS_MCDNS: &str = "mcdns publishes its own choice, so failover needs mcdns to be running";
+
+/// A policy in the form of Route 53.
+#[derive(Default)]
+pub(crate) struct Native {
+    /// The address sets with those of their helpers; none if the static result is published.
+    pub sets: Option<Vec<RecordSet>>,
+    /// What is left out, as `FIELD: what happens instead`.
+    pub limitations: BTreeSet<String>,
+}
+
+/// The answers of one address family, or a part of them.
+enum Node {
+    Leaf(RecordSet),
+    Choice(Vec<Branch>),
+}
+
+struct Branch {
+    identifier: String,
+    /// The routing property and its value.
+    routing: (&'static str, String),
+    node: Node,
+}
+
+/// Builds the sets for one list of pools.
+struct Builder<'a> {
+    translator: &'a Translator<'a>,
+    wanted: &'a WantedName,
+    policy: &'a NamePolicy,
+    /// The check that Route 53 is to run.
+    check: Option<&'a HealthCheck>,
+    record_type: RecordType,
+    /// Whether the sets say more than the static result.
+    is_routed: bool,
+    limitations: BTreeSet<String>,
+}
+
+impl Translator<'_> {
+    /// Translates the policy of a name, as far as Route 53 can express it.
+    pub(crate) fn native(&self, name: &RoutedName) -> Native {
+        let mut native = Native::default();
+        let Some(policy) = name.policy.as_deref() else { return native };
+        let spec = &policy.spec;
+        if name.routed.iter().any(|set| type_family(set.record_type) == RecordType::A)
+            || !has_only_targets(&name.wanted)
+        {
+            native.limitations.extend(spec.static_limitation());
+            return native;
+        }
+        let has_tiers = !policy.is_level && !spec.failover.tiers.is_empty();
+        let (has_delay, has_minimum) =
+            (has_tiers && !spec.failover.failback_delay.is_zero(), has_tiers && spec.failover.min_healthy_percent > 0);
+        let unsupported = [
+            (has_delay, "spec.failover.failbackDelay", NEEDS_MCDNS),
+            (has_minimum, "spec.failover.minHealthyPercent", NEEDS_MCDNS),
+            (
+                spec.affinity != Affinity::None,
+                "spec.affinity",
+                "no pool is picked, and weights only remove pools of weight 0",
+            ),
+            (spec.max_addresses.is_some(), "spec.maxAddresses", "answers are not shortened"),
+        ];
+        let unsupported = unsupported.into_iter().filter(|(is_set, ..)| *is_set);
+        native.limitations.extend(unsupported.map(|(_, field, instead)| format!("{field}: {instead}")));
+
+        let may_fail_over = !(policy.is_level || has_delay || has_minimum);
+        let check = policy.check.as_deref().filter(|_| may_fail_over && self.settings.managed_health_checks);
+        let follows_load_balancers = may_fail_over
+            && policy.healthy.iter().any(|pool| pool.rank != policy.healthy[0].rank)
+            && policy.healthy.iter().all(|pool| self.reports_health(pool));
+        let attempts = [
+            check.map(|check| (&policy.candidates, Some(check), "spec.healthCheck", NEEDS_MCDNS)),
+            follows_load_balancers.then_some((&policy.healthy, None, "spec.failover", NEEDS_MCDNS)),
+            Some((&policy.active, None, "spec.weights and spec.proximity", "plain records list all active pools")),
+        ];
+        for (pools, check, field, instead) in attempts.into_iter().flatten() {
+            let (wanted, record_type, limitations) = (&name.wanted, RecordType::A, BTreeSet::new());
+            let mut builder =
+                Builder { translator: self, wanted, policy, check, record_type, is_routed: false, limitations };
+            match builder.sets(pools) {
+                Ok(sets) => {
+                    native.sets = sets;
+                    native.limitations.extend(builder.limitations);
+                    break;
+                }
+                Err(why) => _ = native.limitations.insert(format!("{field}: {why}; {instead}")),
+            }
+        }
+        native
+    }
+
+    /// An alias for each target; none unless all are load balancers that Route 53 knows.
+    fn aliases<'p>(&self, pool: &'p RoutedPool) -> Option<Vec<(&'p ClusterTarget, RecordSet)>> {
+        let alias = |target: &'p ClusterTarget| {
+            let host = host_name(&target.target).filter(|_| !self.settings.prefer_cname)?;
+            Some((target, self.alias(&host, self.alias_zone(&host)?)))
+        };
+        pool.targets.iter().map(alias).collect()
+    }
+
+    /// Whether Route 53 knows the pool's health without a health check.
+    fn reports_health(&self, pool: &RoutedPool) -> bool {
+        let evaluates = |set: &RecordSet| set.properties.get(EVALUATE).is_some_and(|value| value == "true");
+        self.aliases(pool).is_some_and(|aliases| aliases.iter().all(|(_, set)| evaluates(set)))
+    }
+}
+
+impl Builder<'_> {
+    /// The sets of both families; none if the static result says the same.
+    fn sets(&mut self, pools: &[RoutedPool]) -> Result<Option<Vec<RecordSet>>, String> {
+        let mut ranks: BTreeMap<usize, Vec<&RoutedPool>> = BTreeMap::new();
+        for pool in pools {
+            ranks.entry(pool.rank).or_default().push(pool);
+        }
+        let ranks: Vec<_> = ranks.into_values().collect();
+        let mut roots = Vec::new();
+        for record_type in [RecordType::A, RecordType::AAAA] {
+            self.record_type = record_type;
+            roots.extend(self.failover(&ranks)?.map(|root| (record_type, root)));
+        }
+        self.is_routed |= self.check.is_some() || ranks.len() > 1;
+        if !self.is_routed || roots.iter().all(|(_, root)| matches!(root, Node::Leaf(_))) {
+            return Ok(None);
+        }
+        let mut sets = Vec::new();
+        for (record_type, root) in roots {
+            self.record_type = record_type;
+            let own = self.emit(root, true, &mut 0, &mut sets)?;
+            sets.extend(own);
+        }
+        let group = Group::new(self.wanted.owner.clone(), sets.iter().cloned());
+        if let Some(why) = self.translator.checks.and_then(|checks| checks.obstacle(&group)) {
+            return Err(why);
+        }
+        self.translator.check_size(&self.wanted.apex, &group).map_err(|why| why.0)?;
+        Ok(Some(sets))
+    }
+
+    /// The first rank, backed by the others. A family that the first rank lacks is not published, because a dual-stack
+    /// standby would get all of its traffic.
+    fn failover(&mut self, ranks: &[Vec<&RoutedPool>]) -> Result<Option<Node>, String> {
+        let Some((first, others)) = ranks.split_first() else { return Ok(None) };
+        let Some(primary) = self.nearest(first)? else { return Ok(None) };
+        if others.is_empty() {
+            return Ok(Some(primary));
+        }
+        let Some(secondary) = self.failover(others)? else {
+            return Err(format!(
+                "a standby has no {} address, so Route 53 would keep the failed one",
+                self.record_type
+            ));
+        };
+        let branch =
+            |role: &str, node| Branch { identifier: role.to_lowercase(), routing: (FAILOVER, role.to_owned()), node };
+        Ok(Some(Node::Choice(vec![branch("PRIMARY", primary), branch("SECONDARY", secondary)])))
+    }
+
+    /// The pools of one rank; none if they lack the family.
+    fn nearest(&mut self, pools: &[&RoutedPool]) -> Result<Option<Node>, String> {
+        let mut pools = pools.to_vec();
+        pools.retain(|pool| pool.targets.iter().any(|target| self.addresses(target).next().is_some()));
+        if pools.is_empty() {
+            return Ok(None);
+        }
+        let mut regions: BTreeMap<Option<&str>, Vec<&RoutedPool>> = BTreeMap::new();
+        for pool in &pools {
+            for region in &pool.regions {
+                regions.entry(region.as_deref()).or_default().push(pool);
+            }
+        }
+        if !self.policy.spec.proximity || self.policy.is_level || regions.len() == 1 || pools.len() == 1 {
+            return self.weighted(&pools).map(Some);
+        }
+        let is_of_aws =
+            |region: Option<&str>| region.is_some_and(|one| ResourceRecordSetRegion::values().contains(&one));
+        if let Some((_, outside)) = regions.iter().find(|(region, _)| !is_of_aws(**region)) {
+            let pool = shorten(&outside[0].name);
+            self.limitations.insert(format!("spec.proximity: {pool} is not in an AWS region; all regions answer"));
+            return self.weighted(&pools).map(Some);
+        }
+        self.is_routed = true;
+        let branches = regions.into_iter().map(|(region, pools)| {
+            let region = region.unwrap_or_default().to_owned();
+            Ok(Branch { identifier: region.clone(), routing: (REGION, region), node: self.weighted(&pools)? })
+        });
+        Ok(Some(choice(branches.collect::<Result<_, String>>()?)))
+    }
+
+    /// Pools that are equally near. Without weights they answer together, unless one is an alias.
+    fn weighted(&mut self, pools: &[&RoutedPool]) -> Result<Node, String> {
+        let has_weights = self.policy.spec.weights.is_some() && self.policy.spec.affinity == Affinity::None;
+        if !has_weights && pools.iter().all(|pool| self.translator.aliases(pool).is_none()) {
+            return self.resolved(pools);
+        }
+        self.is_routed |= has_weights && pools.len() > 1;
+        let weights = scaled(&pools.iter().map(|pool| if has_weights { pool.weight } else { 1 }).collect::<Vec<_>>());
+        let branches = pools.iter().zip(weights).map(|(pool, weight)| {
+            Ok(Branch {
+                identifier: pool.name.to_string(),
+                routing: (WEIGHT, weight.to_string()),
+                node: self.pool(pool)?,
+            })
+        });
+        branches.collect::<Result<_, String>>().map(choice)
+    }
+
+    fn pool(&self, pool: &RoutedPool) -> Result<Node, String> {
+        let Some(aliases) = self.translator.aliases(pool) else { return self.resolved(&[pool]) };
+        let mut branches = Vec::new();
+        for (target, alias) in aliases.into_iter().filter(|(target, _)| self.addresses(target).next().is_some()) {
+            let mut set = RecordSet { record_type: self.record_type, ..alias };
+            let Content::Alias(host) = set.content.clone() else { continue };
+            if let Some(check) = self.check {
+                set.properties.insert(MANAGED_CHECK.to_owned(), checks::of_host(check, &host, &target.addresses)?);
+            } else if let Some(id) = self.translator.settings.health_checks.get(&*pool.name) {
+                set.properties.insert(HEALTH_CHECK.to_owned(), id.clone());
+            }
+            branches.push(Branch {
+                identifier: host.to_string(),
+                routing: (WEIGHT, "1".to_owned()),
+                node: Node::Leaf(set),
+            });
+        }
+        Ok(choice(branches))
+    }
+
+    /// The addresses of these pools. With a check, each is a set of its own, so that it fails alone.
+    fn resolved(&self, pools: &[&RoutedPool]) -> Result<Node, String> {
+        let targets = pools.iter().flat_map(|pool| &pool.targets);
+        let addresses: BTreeSet<IpAddr> = targets.flat_map(|target| self.addresses(target)).collect();
+        let data = |address: &IpAddr| match address {
+            IpAddr::V4(address) => Box::from(address.octets()),
+            IpAddr::V6(address) => Box::from(address.octets()),
+        };
+        let Some(check) = self.check else {
+            return Ok(Node::Leaf(RecordSet::data(self.record_type, self.wanted.ttl, addresses.iter().map(data))));
+        };
+        let branches = addresses.iter().map(|address| {
+            let mut set = RecordSet::data(self.record_type, self.wanted.ttl, [data(address)]);
+            set.properties.insert(MANAGED_CHECK.to_owned(), checks::of_address(check, *address)?);
+            Ok(Branch { identifier: address.to_string(), routing: (MULTI_VALUE, String::new()), node: Node::Leaf(set) })
+        });
+        branches.collect::<Result<_, String>>().map(choice)
+    }
+
+    fn addresses<'t>(&self, target: &'t ClusterTarget) -> impl Iterator<Item = IpAddr> + use<'t> {
+        let is_ipv4 = self.record_type == RecordType::A;
+        target.addresses.iter().copied().filter(move |address| address.is_ipv4() == is_ipv4)
+    }
+
+    /// Returns the sets of a node's name, and adds those of the helpers below it to `nested`.
+    fn emit(
+        &self,
+        node: Node,
+        is_root: bool,
+        helpers: &mut u32,
+        nested: &mut Vec<RecordSet>,
+    ) -> Result<Vec<RecordSet>, String> {
+        let branches = match node {
+            Node::Choice(branches) => branches,
+            // A check has no effect on a simple set.
+            Node::Leaf(mut set) => {
+                set.properties.retain(|name, _| name != MANAGED_CHECK && name != HEALTH_CHECK);
+                return Ok(vec![set]);
+            }
+        };
+        if branches.len() > MAX_SETS {
+            return Err(format!("it needs {} sets at one name, but at most {MAX_SETS} are possible", branches.len()));
+        }
+        let mut sets = Vec::new();
+        for Branch { mut identifier, routing, node } in branches {
+            let mut set = match node {
+                Node::Leaf(set) => set,
+                inner @ Node::Choice(_) => {
+                    let inner = self.emit(inner, false, helpers, nested)?;
+                    *helpers += 1;
+                    nested.extend(inner.into_iter().map(|set| nested::fold_set(*helpers, set)));
+                    self.alias_to(nested::helper(&self.wanted.owner, *helpers)?)?
+                }
+            };
+            if set.properties.contains_key(MANAGED_CHECK) {
+                identifier.insert_str(0, CHECKED);
+            }
+            if identifier.len() > MAX_IDENTIFIER {
+                return Err(format!("`{}` is too long for a set identifier", shorten(&identifier)));
+            }
+            // AWS documents aliases to weighted sets, but not to multivalue sets.
+            let (property, value) =
+                if routing.0 == MULTI_VALUE && !is_root { (WEIGHT, "1".to_owned()) } else { routing };
+            set.properties.insert(property.to_owned(), value);
+            sets.push(RecordSet { identifier: Some(identifier), ..set });
+        }
+        Ok(sets)
+    }
+
+    /// An alias that is healthy while a set of the helper is.
+    fn alias_to(&self, helper: OwnerName) -> Result<RecordSet, String> {
+        let zone = self.translator.zone.ok_or("the hosted zone has not been read")?;
+        let properties = [(TARGET_ZONE.to_owned(), zone.id.clone()), (EVALUATE.to_owned(), "true".to_owned())].into();
+        Ok(RecordSet {
+            record_type: self.record_type,
+            identifier: None,
+            ttl: None,
+            content: Content::Alias(helper),
+            properties,
+        })
+    }
+}
+
+/// A choice among branches, or the only one.
+fn choice(branches: Vec<Branch>) -> Node {
+    match <[Branch; 1]>::try_from(branches) {
+        Ok([only]) => only.node,
+        Err(branches) => Node::Choice(branches),
+    }
+}
+
+/// Fits weights into Route 53's range. Those that fit stay as they are, and none becomes 0.
+fn scaled(weights: &[u32]) -> Vec<u64> {
+    let largest = weights.iter().copied().map(u64::from).fold(MAX_WEIGHT, u64::max);
+    weights.iter().map(|weight| ((u64::from(*weight) * MAX_WEIGHT + largest / 2) / largest).max(1)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn weights_are_scaled_only_if_they_do_not_fit() {
+        assert_eq!(scaled(&[80, 20, 255]), [80, 20, 255]);
+        assert_eq!(scaled(&[1000, 500, 1]), [255, 128, 1]);
+        assert_eq!(scaled(&[u32::MAX, 1]), [255, 1]);
+    }
+}

@@ -1,0 +1,374 @@
+//! Traffic policies as native record sets, from a real engine to the answers that Route 53 would give.
+
+use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
+
+use mcdns_core::{
+    model::Timestamp,
+    plan::{GuardOptions, PlanOptions},
+    records::EmptyLevels,
+    traffic::{Affinity, Drain, DrainPhase, HealthCheck, Protocol, TrafficPolicy, Weights},
+};
+use mcdns_publish::{Destination, Leadership, Limitation, PublishedZone, Publishing, Scope, Timing};
+use rstest::rstest;
+use serde_json::{Value, json};
+use support::route53::{Action, Fault, Query, RecordSet};
+use tokio::sync::watch;
+
+use crate::common::{
+    APEX, Place, Writer,
+    federation::{Federation, GLOBAL, OHIO_LB, TOKYO_LB, policy},
+    manager, name,
+};
+
+pub(crate) const THREE: &str = "a us-east-2 52.0.0.1; b us-east-2 52.0.0.2; c eu-west-1 52.0.0.3";
+
+pub(crate) fn managed() -> Value {
+    json!({"managedHealthChecks": true})
+}
+
+impl Place {
+    /// The answers at a name with their percentages, while Route 53 sees these addresses and load balancers fail.
+    pub(crate) fn answers(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
+        let is_down = |target: &String| down.split(' ').any(|one| one == target);
+        let checks = self.service.health_checks().into_iter();
+        let failing = checks.filter(|(_, check)| check.config.values().any(is_down)).map(|(id, _)| id);
+        let failing: Vec<String> = failing.chain(down.split(' ').map(|host| format!("{host}."))).collect();
+        let answers = Query { kind, region, failing: &failing }.answers(&self.service.records(&self.zone), owner);
+        let line =
+            |(answer, share): (&String, &f64)| format!("{} {:.0}%", answer.replace("52.0.0.", ""), share * 100.0);
+        answers.iter().map(line).collect::<Vec<_>>().join(", ")
+    }
+
+    pub(crate) fn global(&self, down: &str) -> String {
+        self.answers(GLOBAL, "A", "eu-west-1", down)
+    }
+
+    /// Asserts that the names had an address after every batch since they first had one.
+    pub(crate) fn assert_no_gap(&self, names: &[&str]) {
+        let (mut sets, mut answered): (Vec<RecordSet>, _) = (Vec::new(), BTreeMap::new());
+        for batch in self.service.batches(&self.zone) {
+            for change in &batch {
+                match change.action {
+                    Action::Delete => sets.retain(|set| *set != change.set),
+                    _ => sets.push(change.set.clone()),
+                }
+            }
+            for owner in names {
+                let answers = Query { kind: "A", region: "", failing: &[] }.answers(&sets, owner);
+                let was_answered = answered.insert(owner, !answers.contains_key(""));
+                assert!(answered[owner] || was_answered != Some(true), "{owner} is empty after {batch:#?}");
+            }
+            let mut helpers = sets.iter().filter_map(|set| Some((set, set.alias.as_ref()?)));
+            let exists = |kind: &str, name: &str| sets.iter().any(|set| set.name == name && set.kind == kind);
+            let dangling = helpers.find(|(set, alias)| alias.zone_id == self.zone && !exists(&set.kind, &alias.name));
+            assert_eq!(dangling, None);
+        }
+        assert!(names.iter().all(|owner| answered[owner]), "{answered:?}");
+        assert_eq!(self.service.deleted_in_use(), Vec::<String>::new());
+    }
+}
+
+pub(crate) fn limitations(writer: &Writer) -> String {
+    writer.zone.limitations().all().iter().map(Limitation::summary).collect::<Vec<_>>().join("\n")
+}
+
+/// Publishes a policy in a new zone; a second process must find nothing to change.
+async fn published(federation: &Federation, policy: TrafficPolicy, section: &Value) -> (Place, Writer) {
+    let place = Place::new();
+    let mut writer = place.writer(section);
+    federation.set_policy(Some(policy));
+    writer.settle(federation).await;
+    let plan = place.writer(section).zone.preview(&federation.source(), Timestamp(0)).await.expect("a plan");
+    assert_eq!((plan.changes, plan.skipped), (vec![], vec![]));
+    (place, writer)
+}
+
+#[rstest]
+#[case::weighted("weights=a:80+b:20", &[("", "1 80%, 2 20%")])]
+#[case::scaled("weights=a:100000+b:50000+c:1", &[("", "1 66%, 2 33%, 3 0%")])]
+#[case::latency("near", &[("", "3 100%")])]
+#[case::checks_alone("check", &[("", "1 2 3 100%"), ("52.0.0.2", "1 3 100%")])]
+#[case::tiers_without_a_check("tiers=c", &[("", "3 100%")])]
+#[case::three_tiers(
+    "check tiers=c/a",
+    &[("", "3 100%"), ("52.0.0.3", "1 100%"), ("52.0.0.3 52.0.0.1", "2 100%"), ("52.0.0.1 52.0.0.2 52.0.0.3", "3 100%")]
+)]
+#[case::weighted_tier(
+    "check tiers=a+b weights=a:3+b:1+c:1",
+    &[("", "1 75%, 2 25%"), ("52.0.0.1", "2 100%"), ("52.0.0.1 52.0.0.2", "3 100%")]
+)]
+#[case::weighted_region("check near weights=a:3+b:1+c:1", &[("", "3 100%"), ("52.0.0.3", "1 75%, 2 25%")])]
+#[case::weight_0_before_proximity("check near weights=a:1+b:1", &[("", "1 50%, 2 50%"), ("52.0.0.1 52.0.0.2", "3 100%")])]
+#[tokio::test]
+async fn each_policy_converges(#[case] words: &str, #[case] expected: &[(&str, &str)]) {
+    let (place, writer) = published(&Federation::service(THREE), policy(words), &managed()).await;
+    for (down, answers) in expected {
+        assert_eq!(place.global(down), *answers, "while {down} is down: {:#?}", place.lines());
+    }
+    assert_eq!(limitations(&writer), "");
+}
+
+#[tokio::test]
+async fn levels_have_weights_but_no_tiers() {
+    let words = "check tiers=c weights=a:3+b:1+c:1";
+    let (place, _) = published(&Federation::service(THREE), policy(words), &managed()).await;
+    assert_eq!(place.answers("web.shop.fed.svc.us-east-2.example.com.", "A", "", ""), "1 75%, 2 25%");
+}
+
+#[tokio::test]
+async fn failing_pools_stay_published_only_with_managed_checks() {
+    for (section, expected) in [(managed(), "1 100%"), (json!({}), "2 3 100%")] {
+        let federation = Federation::service(THREE);
+        let (place, mut writer) = published(&federation, policy("check tiers=a"), &section).await;
+        federation.fail(&["52.0.0.1"]);
+        writer.settle(&federation).await;
+        assert_eq!(place.global(""), expected);
+        assert_eq!(place.calls("ListHealthChecks") > 0, section == managed());
+    }
+}
+
+#[tokio::test]
+async fn load_balancers_fail_over_without_health_checks() {
+    let federation =
+        Federation::ingress(&[APEX, "*.example.com"], &format!("a us-east-2 {OHIO_LB}; b ap-northeast-1 {TOKYO_LB}"));
+    let (place, writer) = published(&federation, policy("check tiers=a"), &managed()).await;
+    for owner in ["example.com.", "\\052.example.com."] {
+        assert_eq!(place.answers(owner, "A", "", ""), format!("{OHIO_LB}. 100%"));
+        assert_eq!(place.answers(owner, "A", "", OHIO_LB), format!("{TOKYO_LB}. 100%"));
+        assert_eq!(place.answers(owner, "AAAA", "", ""), " 100%", "the dual-stack standby gets no IPv6 traffic");
+    }
+    assert!(limitations(&writer).contains("cannot send another host"), "{}", limitations(&writer));
+    assert_eq!(place.service.health_checks().len(), 0);
+}
+
+#[tokio::test]
+async fn both_families_mix_addresses_and_load_balancers() {
+    let clusters =
+        format!("a us-east-2 52.0.0.1 52.0.0.2 2600:1f14::1; b us-east-2 {OHIO_LB}; c ap-northeast-1 {TOKYO_LB}");
+    let words = "check tiers=a+b weights=a:1+b:1+c:1";
+    let (place, _) = published(&Federation::service(&clusters), policy(words), &managed()).await;
+    assert_eq!(place.global(""), format!("1 25%, 2 25%, {OHIO_LB}. 50%"));
+    assert_eq!(place.global(&format!("52.0.0.1 52.0.0.2 {OHIO_LB}")), format!("{TOKYO_LB}. 100%"));
+    assert_eq!(place.answers(GLOBAL, "AAAA", "", ""), "2600:1f14::1 100%");
+    assert_eq!(place.answers(GLOBAL, "AAAA", "", "2600:1f14::1"), format!("{TOKYO_LB}. 100%"));
+    assert_eq!(place.service.health_checks().len(), 5);
+}
+
+fn checked(change: impl FnOnce(&mut HealthCheck)) -> impl FnOnce(&mut TrafficPolicy) {
+    |policy| change(Arc::make_mut(policy.health_check.as_mut().expect("a check")))
+}
+
+#[rstest]
+#[case::grpc(THREE, checked(|check| check.protocol = Protocol::Grpc), "no gRPC", "1 75%, 2 25%", false)]
+#[case::statuses(THREE, checked(|check| check.expected_statuses = vec![(200, 200)]), "expectedStatuses", "1 75%, 2 25%", false)]
+#[case::delay(THREE, |policy: &mut TrafficPolicy| policy.failover.failback_delay = Duration::from_secs(9), "failbackDelay", "1 75%, 2 25%", false)]
+#[case::minimum(THREE, |policy: &mut TrafficPolicy| policy.failover.min_healthy_percent = 50, "minHealthyPercent", "1 75%, 2 25%", false)]
+#[case::affinity(THREE, |policy: &mut TrafficPolicy| policy.affinity = Affinity::ClientSubnet, "spec.affinity", "1 50%, 2 50%", true)]
+#[case::max_addresses(THREE, |policy: &mut TrafficPolicy| policy.max_addresses = NonZeroU16::new(1), "maxAddresses", "1 75%, 2 25%", true)]
+#[case::private("a r 52.0.0.1; b r 52.0.0.2; c r 10.0.0.3", |_: &mut TrafficPolicy| {}, "10.0.0.3 is not one", "1 75%, 2 25%", false)]
+#[case::families("a r 52.0.0.1 2600::1; b r 52.0.0.2; c r 52.0.0.3", |_: &mut TrafficPolicy| {}, "no AAAA", "1 75%, 2 25%", false)]
+#[case::outside_aws("a berlin 52.0.0.1; b eu-west-1 52.0.0.2; c r 52.0.0.3", |policy: &mut TrafficPolicy| policy.proximity = true, "a is not in an AWS region", "1 75%, 2 25%", true)]
+#[tokio::test]
+async fn what_route_53_lacks_is_static_and_reported(
+    #[case] clusters: &str,
+    #[case] change: impl FnOnce(&mut TrafficPolicy),
+    #[case] limitation: &str,
+    #[case] answers: &str,
+    #[case] has_checks: bool,
+) {
+    let mut policy = policy("check tiers=a+b weights=a:3+b:1+c:1");
+    change(&mut policy);
+    let (place, writer) = published(&Federation::service(clusters), policy, &managed()).await;
+    assert_eq!(place.global(""), answers);
+    assert_eq!(!place.service.health_checks().is_empty(), has_checks);
+    let reported = limitations(&writer);
+    assert!(reported.starts_with("publisher aws cannot express spec.") && reported.contains(limitation), "{reported}");
+}
+
+#[tokio::test]
+async fn more_than_100_weighted_sets_become_plain_records() {
+    let clusters: Vec<String> = (0..101).map(|index| format!("c{index} r 52.0.0.{index}")).collect();
+    let federation = Federation::ingress(&["www.example.com"], &clusters.join(";"));
+    let (place, writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
+    assert_eq!(place.lines().len(), 1);
+    assert!(limitations(&writer).contains("101 sets"), "{}", limitations(&writer));
+}
+
+#[tokio::test]
+async fn small_changes_of_ready_endpoints_are_skipped() {
+    let federation = Federation::service("a r 52.0.0.1; b r 52.0.0.2");
+    federation.set_ready("a", 20);
+    federation.set_ready("b", 20);
+    let policy = TrafficPolicy { weights: Some(Weights::ReadyEndpoints), ..TrafficPolicy::default() };
+    let (place, mut writer) = published(&federation, policy, &json!({})).await;
+    for (ready, expected) in [(21, "1 50%, 2 50%"), (60, "1 75%, 2 25%")] {
+        federation.set_ready("a", ready);
+        writer.settle(&federation).await;
+        assert_eq!(place.global(""), expected);
+    }
+}
+
+#[tokio::test]
+async fn no_change_of_shape_leaves_a_gap_or_anything_behind() {
+    let shapes = [
+        "",
+        "weights=a:80+b:20",
+        "near",
+        "check",
+        "check tiers=c/a",
+        "check near weights=a:3+b:1+c:1",
+        "check near tiers=a+b+c weights=*:1",
+    ];
+    let clusters = format!(
+        "a us-east-2 52.0.0.1 52.0.0.4; b us-east-2 52.0.0.2; c eu-west-1 52.0.0.3; d ap-northeast-1 {TOKYO_LB}"
+    );
+    let federation = Federation::ingress(&[APEX, "*.example.com"], &clusters);
+    let place = Place::new();
+    let mut writer = place.writer(&managed());
+    let mut outcomes = BTreeMap::new();
+    // Every shape follows every other; the outcome must not depend on the one before.
+    for words in shapes.iter().flat_map(|one| shapes.iter().flat_map(move |other| [one, other])).chain([&""]) {
+        let mut policy = policy(words);
+        policy.health_check = policy.health_check.map(|_| Arc::new(HealthCheck::new(Protocol::Tcp, 80)));
+        federation.set_policy((!words.is_empty()).then_some(policy));
+        writer.settle(&federation).await;
+        let outcome = (place.lines(), place.marks(), place.service.health_checks().len());
+        assert_eq!(outcome.0.len(), outcome.1.len(), "each set has its ownership record");
+        assert_eq!(*outcomes.entry(words).or_insert_with(|| outcome.clone()), outcome, "{words}");
+    }
+    assert!(outcomes[&shapes[6]].0.iter().any(|line| line.starts_with("_mcdns-3._wildcard.example.com.")));
+    assert_eq!((outcomes[&""].0.len(), outcomes[&""].2), (4, 0));
+    place.assert_no_gap(&["example.com.", "\\052.example.com."]);
+}
+
+#[tokio::test]
+async fn helper_names_are_repaired_and_never_left_behind() {
+    let federation = Federation::service(THREE);
+    let (place, mut writer) = published(&federation, policy("near weights=a:3+b:1+c:1"), &json!({})).await;
+    let (whole, helper) = (place.lines(), format!("_mcdns-1.{GLOBAL}"));
+    assert!(place.service.remove_foreign(&place.zone, &helper, "A", Some("a")));
+    writer.zone.doubt(name(GLOBAL));
+    writer.step(&federation.source(), Scope::Names([name(GLOBAL)].into())).await;
+    assert_eq!(place.lines(), whole);
+
+    for (owner, kind) in [(GLOBAL.to_owned(), "A"), (format!("_owner-a.{GLOBAL}"), "TXT")] {
+        for region in ["us-east-2", "eu-west-1"] {
+            assert!(place.service.remove_foreign(&place.zone, &owner, kind, Some(region)));
+        }
+    }
+    place.service.put_foreign(&place.zone, RecordSet::new("_mcdns-1.other.example.com", "A", 60, &["52.0.0.9"]));
+    federation.set_policy(None);
+    writer.settle(&federation).await;
+    let left = [place.lines(), place.marks()].concat().into_iter().filter(|line| line.contains("_mcdns-"));
+    assert_eq!(left.collect::<Vec<_>>(), ["_mcdns-1.other.example.com. A 52.0.0.9"]);
+}
+
+fn drain(federation: &Federation, cluster: &str) -> mcdns_core::records::Update {
+    let drain = Drain { over: Duration::ZERO, ttl: 3600, ..Drain::new(cluster.into()) };
+    let mut engine = federation.engine();
+    let update = engine.request_drain(&"move".into(), Some(drain), Some(Timestamp(0)));
+    let status = engine.drain_report("move", Some(Timestamp(0))).and_then(|report| report.status);
+    assert_eq!(status.map(|status| status.phase), Some(DrainPhase::Waiting));
+    update
+}
+
+#[tokio::test]
+async fn a_drained_pool_stays_away_when_it_starts_to_fail() {
+    let federation = Federation::service(THREE);
+    let (place, mut writer) = published(&federation, policy("check tiers=a"), &managed()).await;
+    drain(&federation, "a");
+    federation.fail(&["52.0.0.1"]);
+    writer.settle(&federation).await;
+    assert_eq!((place.global(""), place.service.health_checks().len()), ("2 3 100%".to_owned(), 2));
+}
+
+#[tokio::test]
+async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
+    let federation = Federation::service("a r1 52.0.0.1; b r2 52.0.0.2; c r3 52.0.0.3; d r4 52.0.0.4; e r5 52.0.0.5");
+    let place = Place::new();
+    let (publisher, options, leadership) =
+        (place.publisher(&json!({})), PlanOptions::default(), watch::channel(true).1);
+    let mut writer = Writer::new(publisher.clone(), name(APEX));
+    writer.zone =
+        PublishedZone::new(publisher, manager(), name(APEX), options, GuardOptions::default(), Arc::new(leadership));
+    federation.set_policy(Some(policy("check")));
+    writer.settle(&federation).await;
+    assert_eq!(place.lines().len(), 11);
+    federation.fail(&["52.0.0.1", "52.0.0.2"]);
+    drain(&federation, "c");
+    writer.settle(&federation).await;
+    assert_eq!((place.global(""), place.lines().len()), ("4 5 100%".to_owned(), 5));
+
+    federation.fail(&[]);
+    federation.engine().request_drain(&"move".into(), None, Some(Timestamp(0)));
+    writer.settle(&federation).await;
+    federation.set_clusters("a r1; b r2; c r3");
+    writer.step(&federation.source(), Scope::Zone).await;
+    assert_eq!(writer.zone.last_plan().held_names().count(), 6);
+}
+
+#[tokio::test]
+async fn a_drain_is_confirmed_by_the_leader_once_its_changes_are_in_force() {
+    let federation = Federation::service(&format!("a us-east-2 {OHIO_LB}; b eu-west-1 52.0.0.2"));
+    let (place, (leading, leads)) = (Place::new(), watch::channel(true));
+    let destination = Destination {
+        publisher: place.publisher(&json!({})),
+        zones: vec![name(APEX)],
+        beside: Vec::new(),
+        options: PlanOptions::default(),
+        empty_levels: EmptyLevels::Omit,
+    };
+    let (leadership, guard): (Arc<dyn Leadership>, _) = (Arc::new(leads), GuardOptions::default());
+    let publishing =
+        Publishing::start(vec![destination], &manager(), &federation.shared(), &leadership, guard, Timing::default());
+    until(|| publishing.reports()[0].in_sync).await;
+
+    // Route 53 fails at first, and then keeps the change pending.
+    place.service.fail("ChangeResourceRecordSets", Fault::ServiceUnavailable, u32::MAX);
+    place.service.set_pending(Duration::MAX);
+    let update = drain(&federation, "a");
+    publishing.observed(&federation.engine(), &update);
+    let confirmed = tokio::spawn(publishing.in_force(&federation.engine().drained_names("move")));
+    until(|| publishing.reports()[0].last_error.is_some()).await;
+    leading.send_replace(false);
+    until(|| !publishing.reports()[0].leading).await;
+    place.service.mend();
+    assert!(!confirmed.is_finished());
+
+    leading.send_replace(true);
+    until(|| place.global("") == "2 100%").await;
+    let polls = place.calls("GetChange");
+    until(|| place.calls("GetChange") > polls + 2).await;
+    assert!(!confirmed.is_finished());
+
+    place.service.settle();
+    until(|| confirmed.is_finished()).await;
+    assert_eq!(confirmed.await.expect("a TTL"), 60);
+}
+
+#[tokio::test]
+async fn a_refused_level_keeps_a_drain_waiting() {
+    let federation = Federation::service(THREE);
+    let (place, mut writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
+    drain(&federation, "c");
+    let names = federation.engine().drained_names("move").names.remove(&name(APEX)).expect("names");
+    assert!(!writer.zone.holds(&federation.source(), &names).await, "nothing has been published yet");
+    place.service.refuse("web.shop.fed.svc.eu-west-1.example.com", Some("not now"));
+    writer.step(&federation.source(), Scope::Zone).await;
+    assert_eq!(place.global(""), "1 50%, 2 50%");
+    assert!(!writer.zone.holds(&federation.source(), &names).await, "the emptied region name still has the cluster");
+
+    place.service.refuse("web.shop.fed.svc.eu-west-1.example.com", None);
+    let mut writer = place.writer(&json!({}));
+    writer.settle(&federation).await;
+    assert!(writer.zone.holds(&federation.source(), &names).await);
+}
+
+pub(crate) async fn until(condition: impl Fn() -> bool) {
+    let wait = async {
+        while !condition() {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(2), wait).await.expect("the condition holds in time");
+}

@@ -1,0 +1,167 @@
+//! Health checks, with the rules of the API reference (`CreateHealthCheck`, `HealthCheckConfig`, `DeleteHealthCheck`).
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use super::{
+    refusal::Refusal,
+    xml::{Element, NAMESPACE, Writer},
+};
+
+/// A health check.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HealthCheck {
+    /// `CallerReference`.
+    pub reference: String,
+    /// The elements of `HealthCheckConfig`, such as `IPAddress`.
+    pub config: BTreeMap<String, String>,
+    /// Its tags.
+    pub tags: BTreeMap<String, String>,
+}
+
+/// The health checks of the account.
+#[derive(Debug)]
+pub(super) struct HealthChecks {
+    pub(super) by_id: BTreeMap<String, HealthCheck>,
+    pub(super) quota: usize,
+    /// The references of deleted checks, which cannot be used again.
+    used_up: BTreeSet<String>,
+}
+
+/// The elements that this fake knows.
+const ELEMENTS: [&str; 10] = [
+    "IPAddress",
+    "Port",
+    "Type",
+    "ResourcePath",
+    "FullyQualifiedDomainName",
+    "RequestInterval",
+    "FailureThreshold",
+    "Inverted",
+    "Disabled",
+    "EnableSNI",
+];
+/// The default quota of an account.
+const QUOTA: usize = 200;
+/// Smaller than the service's 100, so that every test pages.
+const PAGE: usize = 3;
+
+impl HealthChecks {
+    pub(super) fn new() -> Self {
+        Self { by_id: BTreeMap::new(), quota: QUOTA, used_up: BTreeSet::new() }
+    }
+
+    pub(super) fn create(&mut self, number: u64, body: &str) -> Result<String, Refusal> {
+        let root = Element::parse(body).unwrap_or_default();
+        let reference = root.text_of("CallerReference").unwrap_or_default().to_owned();
+        if !(1..=64).contains(&reference.len()) {
+            return Err(Refusal::validation(&reference, "callerReference", "have length between 1 and 64"));
+        }
+        let elements = root.child("HealthCheckConfig").into_iter().flat_map(|config| &config.children);
+        let mut config: BTreeMap<_, _> = elements.map(|one| (one.name.clone(), one.text.clone())).collect();
+        let sni = config.get("Type").is_some_and(|kind| kind == "HTTPS").to_string();
+        for (name, default) in [
+            ("RequestInterval", "30"),
+            ("FailureThreshold", "3"),
+            ("Inverted", "false"),
+            ("Disabled", "false"),
+            ("EnableSNI", &sni),
+        ] {
+            config.entry(name.to_owned()).or_insert_with(|| default.to_owned());
+        }
+        if let Some(problem) = problem(&config) {
+            return Err(Refusal::invalid_input(problem));
+        }
+        let same = self.by_id.iter().find(|(_, check)| check.reference == reference);
+        if self.used_up.contains(&reference) || same.is_some_and(|(_, check)| check.config != config) {
+            return Err(Refusal::new(409, "HealthCheckAlreadyExists", "The caller reference has been used before."));
+        }
+        let id = match same {
+            Some((id, _)) => id.clone(),
+            None if self.by_id.len() >= self.quota => {
+                return Err(Refusal::new(400, "TooManyHealthChecks", "The limit of active health checks is reached."));
+            }
+            None => format!("00000000-0000-4000-8000-{number:012}"),
+        };
+        let check = self.by_id.entry(id.clone()).or_insert(HealthCheck { reference, config, tags: BTreeMap::new() });
+        let mut writer = Writer::new("CreateHealthCheckResponse", NAMESPACE);
+        write(&mut writer, &id, check);
+        Ok(writer.finish())
+    }
+
+    /// Like the service, this deletes a check that is in use.
+    pub(super) fn delete(&mut self, id: &str) -> Result<String, Refusal> {
+        self.used_up.insert(self.by_id.remove(id).ok_or_else(|| missing(id))?.reference);
+        Ok(Writer::new("DeleteHealthCheckResponse", NAMESPACE).finish())
+    }
+
+    pub(super) fn list(&self, marker: Option<&String>) -> String {
+        let checks: Vec<_> = self.by_id.range(marker.cloned().unwrap_or_default()..).take(PAGE + 1).collect();
+        let mut writer = Writer::new("ListHealthChecksResponse", NAMESPACE);
+        writer.element("HealthChecks", |list| checks.iter().take(PAGE).for_each(|(id, check)| write(list, id, check)));
+        writer.optional("Marker", marker.map(String::as_str));
+        writer.leaf("IsTruncated", &(checks.len() > PAGE).to_string());
+        writer.optional("NextMarker", checks.get(PAGE).map(|(id, _)| id.as_str()));
+        writer.leaf("MaxItems", &PAGE.to_string());
+        writer.finish()
+    }
+
+    pub(super) fn tag(&mut self, id: &str, body: &str) -> Result<String, Refusal> {
+        let root = Element::parse(body).unwrap_or_default();
+        let check = self.by_id.get_mut(id).ok_or_else(|| missing(id))?;
+        for tag in root.child("AddTags").into_iter().flat_map(|tags| &tags.children) {
+            let (key, value) = (tag.text_of("Key").unwrap_or_default(), tag.text_of("Value").unwrap_or_default());
+            let is_allowed = |one: char| one.is_alphanumeric() || " +-=._:/@".contains(one);
+            if !(1..=128).contains(&key.len()) || value.len() > 256 || !key.chars().chain(value.chars()).all(is_allowed)
+            {
+                return Err(Refusal::invalid_input(format!("Invalid tag {key}")));
+            }
+            check.tags.insert(key.to_owned(), value.to_owned());
+        }
+        Ok(Writer::new("ChangeTagsForResourceResponse", NAMESPACE).finish())
+    }
+
+    pub(super) fn tags(&self, id: &str) -> Result<Vec<(String, String)>, Refusal> {
+        Ok(self.by_id.get(id).ok_or_else(|| missing(id))?.tags.clone().into_iter().collect())
+    }
+}
+
+fn missing(id: &str) -> Refusal {
+    Refusal::new(404, "NoSuchHealthCheck", format!("A health check with id {id} does not exist."))
+}
+
+fn problem(config: &BTreeMap<String, String>) -> Option<&'static str> {
+    let text = |name: &str| config.get(name).map(String::as_str);
+    let number = |name: &str| text(name).and_then(|text| text.parse::<u32>().ok()).unwrap_or_default();
+    let is_special = |text: &str| match text.parse() {
+        Ok(IpAddr::V4(ip)) => ip.is_private() || ip.is_loopback() || ip.is_link_local() || ip.is_documentation(),
+        Ok(IpAddr::V6(ip)) => ip.segments()[0] & 0xe000 != 0x2000 || ip.segments().starts_with(&[0x2001, 0xdb8]),
+        Err(_) => true,
+    };
+    let problems = [
+        (config.keys().any(|name| !ELEMENTS.contains(&name.as_str())), "An element is not known to this fake."),
+        (!matches!(text("Type"), Some("TCP" | "HTTP" | "HTTPS")), "The type is not known to this fake."),
+        (!(1..=65_535).contains(&number("Port")), "The port is not valid."),
+        (![10, 30].contains(&number("RequestInterval")), "The request interval must be 10 or 30."),
+        (!(1..=10).contains(&number("FailureThreshold")), "The failure threshold must be between 1 and 10."),
+        (text("IPAddress").or(text("FullyQualifiedDomainName")).is_none(), "An address or a domain name is required."),
+        (text("IPAddress").is_some_and(is_special), "The IP address is forbidden."),
+        (text("ResourcePath").is_some_and(|path| path.len() > 255), "The resource path is too long."),
+        (text("Type") == Some("TCP") && text("ResourcePath").is_some(), "TCP checks have no resource path."),
+        (text("Type") != Some("HTTPS") && text("EnableSNI") == Some("true"), "SNI is only for HTTPS checks."),
+    ];
+    problems.into_iter().find_map(|(applies, problem)| applies.then_some(problem))
+}
+
+fn write(writer: &mut Writer, id: &str, check: &HealthCheck) {
+    writer.element("HealthCheck", |element| {
+        element.leaf("Id", id);
+        element.leaf("CallerReference", &check.reference);
+        element.element("HealthCheckConfig", |config| {
+            check.config.iter().for_each(|(name, text)| config.leaf(name, text));
+        });
+        element.leaf("HealthCheckVersion", "1");
+    });
+}

@@ -1,0 +1,72 @@
+//! How Route 53 answers a query (Developer Guide, "How Amazon Route 53 chooses records when health checking is
+//! configured").
+
+use std::collections::BTreeMap;
+
+use super::record::{RecordSet, Routing};
+
+/// A query, with the state of the world that its answer depends on.
+#[derive(Clone, Copy)]
+pub struct Query<'a> {
+    /// The type, as in `AAAA`.
+    pub kind: &'a str,
+    /// The region with the lowest latency; the others follow in alphabetical order.
+    pub region: &'a str,
+    /// The IDs of failing health checks, and the names of unhealthy load balancers with the final dot.
+    pub failing: &'a [String],
+}
+
+impl Query<'_> {
+    /// Each possible answer at a name with its share. An answer is its values, or the name of a load balancer. An alias
+    /// to a name of the zone without records gives an empty answer.
+    pub fn answers(self, sets: &[RecordSet], name: &str) -> BTreeMap<String, f64> {
+        let all: Vec<&RecordSet> = self.at(sets, name).collect();
+        let healthy: Vec<&RecordSet> = all.iter().copied().filter(|set| self.is_healthy(sets, set)).collect();
+        let mut chosen = if healthy.is_empty() { all } else { healthy };
+        let rank = |set: &RecordSet| match &set.routing {
+            Some(Routing::Failover(role)) => (false, role.clone()),
+            Some(Routing::Region(region)) => (region != self.region, region.clone()),
+            Some(Routing::Weight(weight)) => (*weight == 0, String::new()),
+            _ => (false, String::new()),
+        };
+        let Some(best) = chosen.iter().map(|set| rank(set)).min() else { return [(String::new(), 1.0)].into() };
+        chosen.retain(|set| rank(set) == best);
+        if chosen[0].routing == Some(Routing::MultiValue) {
+            let values: Vec<String> = chosen.iter().take(8).flat_map(|set| set.values.clone()).collect();
+            return [(values.join(" "), 1.0)].into();
+        }
+        let weight = |set: &&RecordSet| {
+            f64::from(if let Some(Routing::Weight(weight @ 1..)) = set.routing { weight } else { 1 })
+        };
+        let (total, mut answers) = (chosen.iter().map(weight).sum::<f64>(), BTreeMap::new());
+        for set in &chosen {
+            let inner = match &set.alias {
+                Some(alias) if is_in_zone(set) => self.answers(sets, &alias.name),
+                Some(alias) => [(alias.name.clone(), 1.0)].into(),
+                None => [(set.values.join(" "), 1.0)].into(),
+            };
+            for (answer, share) in inner {
+                *answers.entry(answer).or_default() += share * weight(set) / total;
+            }
+        }
+        answers
+    }
+
+    fn at<'s>(self, sets: &'s [RecordSet], name: &str) -> impl Iterator<Item = &'s RecordSet> {
+        sets.iter().filter(move |set| set.name == name && set.kind == self.kind)
+    }
+
+    fn is_healthy(self, sets: &[RecordSet], set: &RecordSet) -> bool {
+        let is_target_healthy = match set.alias.as_ref().filter(|alias| alias.evaluate_target_health) {
+            Some(alias) if is_in_zone(set) => self.at(sets, &alias.name).any(|set| self.is_healthy(sets, set)),
+            Some(alias) => !self.failing.contains(&alias.name),
+            None => true,
+        };
+        is_target_healthy && set.health_check.as_ref().is_none_or(|check| !self.failing.contains(check))
+    }
+}
+
+/// The IDs of this fake's hosted zones are small numbers, unlike those of Amazon's load balancers.
+fn is_in_zone(set: &RecordSet) -> bool {
+    set.alias.as_ref().is_some_and(|alias| alias.zone_id.starts_with("Z0000"))
+}
