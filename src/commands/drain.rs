@@ -144,6 +144,9 @@ fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, outp
                 progress(drain)
             }
             Ok(None) => break Some(format!("{drain} was removed before it was complete")),
+            Err(error) if error.downcast_ref::<objects::DrainError>().is_some_and(|error| !error.is_transient()) => {
+                break Some(error.to_string());
+            }
             Err(error) => format!("cannot read the progress, retrying: {}", OneLine(&error.root_cause().to_string())),
         };
     };

@@ -31,7 +31,7 @@ fn at(program: &Program, line: &str) -> Finished {
 }
 
 fn drains(program: &Program) -> Vec<Value> {
-    serde_json::from_str(&program.page("/drains").1).unwrap()
+    serde_json::from_str(&program.page("/drains").1).expect("JSON")
 }
 
 #[track_caller]
@@ -145,8 +145,9 @@ fn a_drain_from_a_file_is_shown_and_left_to_its_file() {
 fn host() -> ApiServer {
     let server = ApiServer::host();
     for file in ["host/clusters.yaml", "host/domain.yaml"] {
-        let objects = serde_saphyr::from_multiple(&fs::read_to_string(repository().join(DEMO).join(file)).unwrap());
-        objects.unwrap().into_iter().for_each(|object| server.put(object));
+        let objects =
+            serde_saphyr::from_multiple(&fs::read_to_string(repository().join(DEMO).join(file)).expect("a file"));
+        objects.expect("YAML").into_iter().for_each(|object| server.put(object));
     }
     let entry = |cluster, ip| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}});
     server.put(json!({

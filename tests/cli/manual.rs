@@ -19,6 +19,7 @@ use mcdns::settings::{Flags, Settings};
 use mcdns_admin::{
     Admin,
     host_metrics::{collect_sources, collect_tokens, collect_writer},
+    probe_metrics::collect_probes,
     publish_metrics::collect_publishers,
     webhook_metrics::collect_webhook,
 };
@@ -238,6 +239,8 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     // And others where something is published, or external-dns publishes here.
     admin.metrics.add(|families| collect_publishers(&[zone_report()], families));
     admin.metrics.add(|families| collect_webhook(&[(("/records", "ok"), 1)].into(), 0, families));
+    let probes = mcdns_probe::Statistics { peers: [("https://peer".to_owned(), true)].into(), ..Default::default() };
+    admin.metrics.add(move |families| collect_probes(&probes, families));
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address");
     let _admin = admin.serve(listener, &server).expect("a thread");
@@ -255,7 +258,11 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
         stream.read_to_string(&mut text).expect("an exposition");
         text
     });
-    let exposition = exposition.await.expect("no panic");
+    // The metric of steered answers appears with the first one.
+    let demo = crate::program::Program::start(&["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]);
+    demo.dig("hello.example.com");
+    let exposition = exposition.await.expect("no panic") + &demo.page("/metrics").1;
+    demo.stop();
     let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     let exposed: BTreeSet<String> = types.map(str::to_owned).collect();
     let written = first_cells(&read(&page("commands.md")));

@@ -2,8 +2,14 @@
 //!
 //! The demo federation has documentation addresses, so no server here is started with a health check.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, sync::Arc};
 
+use mcdns_core::{
+    clients::ClientMap,
+    records::{Engine, Options},
+    traffic::{AddressVerdict, ProbeResult, Vote},
+};
+use mcdns_sources::directory::{self, Directory};
 use serde_json::{Value, json};
 
 use crate::program::{Finished, Program, Scratch, edit, golden, replace, run, text};
@@ -27,14 +33,16 @@ fn federation(scratch: &Scratch, fields: &[&str]) -> PathBuf {
 
 #[track_caller]
 pub(crate) fn parsed(finished: &Finished) -> Value {
-    serde_json::from_str(&finished.stdout).expect(&finished.told())
+    assert!(!finished.stdout.is_empty(), "{}", finished.told());
+    serde_json::from_str(&finished.stdout).expect("JSON")
 }
 
 /// The item of a list whose `field` has this value.
 #[track_caller]
 pub(crate) fn item<'a>(list: &'a Value, field: &str, value: &str) -> &'a Value {
     let found = list.as_array().into_iter().flatten().find(|item| item[field] == value);
-    found.unwrap_or_else(|| panic!("no {field} {value} in {list:#}"))
+    assert!(found.is_some(), "no {field} {value} in {list:#}");
+    found.expect("an item")
 }
 
 /// The outcome of a name in a simulation, and the pools that it would have.
@@ -156,4 +164,56 @@ fn lookup_tells_steered_answers_from_disagreement() {
     };
     assert!(until_different(&two).expect_code(0).stderr.contains("answers vary"));
     assert!(until_different(&three).expect_code(1).stderr.contains("do not agree"));
+}
+
+#[test]
+fn simulate_agrees_with_clusters_that_are_unready() {
+    const CLUSTERS: [&str; 3] = ["ohio-1", "ohio-2", "tokyo-1"];
+    for failures in 1..8 {
+        let has_failed = |index: &usize| failures >> index & 1 == 1;
+        let scratch = Scratch::new();
+        let federation = federation(&scratch, &[TIERS]);
+        let flags = (0..3).filter(has_failed).flat_map(|index| ["--fail-cluster", CLUSTERS[index]]);
+        let simulation =
+            parsed(&run(&["simulate", text(&federation), "-o", "json"].into_iter().chain(flags).collect::<Vec<_>>()));
+
+        let file = federation.join("host/clusters.yaml");
+        let mut objects: Vec<String> = fs::read_to_string(&file).unwrap().split("---\n").map(str::to_owned).collect();
+        (0..3).filter(has_failed).for_each(|index| objects[index] = objects[index].replace("\"True\"", "\"False\""));
+        replace(&file, &objects.join("---\n"));
+        let explained = parsed(&run(&["explain", WEB, text(&federation), "-o", "json"]));
+        let used = explained["record"]["clusters"].as_array().unwrap().iter().filter(|one| one["used"] == true);
+        let used: Value = used.map(|one| one["cluster"].clone()).collect();
+        let listed = simulation["names"].as_array().unwrap().iter().find(|one| one["name"] == WEB);
+        assert_eq!(listed.map_or(json!(["ohio-1", "ohio-2"]), |one| one["after"].clone()), used, "{failures:03b}");
+    }
+}
+
+#[test]
+fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
+    let scratch = Scratch::new();
+    let vms = "externalTargets: [{name: vm-1, addresses: [192.0.2.90]}, {name: vm-2, addresses: [192.0.2.91]}]";
+    let (_, mut batch) = Directory::open(federation(&scratch, &[CHECK, vms]), directory::Options::default()).unwrap();
+    // As if the policy came from a host in which the leader has not published a verdict.
+    batch
+        .observations
+        .iter_mut()
+        .filter_map(|one| one.object.as_mut())
+        .for_each(|one| Arc::make_mut(one).origin = None);
+    let mut engine = Engine::new(Options::default());
+    engine.observe(&batch.observations, None);
+    let probe = engine.probes().next().unwrap().0.clone();
+    let votes = vec![Vote { vantage_point: "tokyo".into(), healthy: false }];
+    engine.observe_probes(
+        vec![(probe, ProbeResult { verdict: AddressVerdict::Failing, reason: "timeout".into(), votes })],
+        None,
+    );
+
+    let explained = json!(engine.explain_traffic(&WEB.parse().unwrap(), &ClientMap::default(), None));
+    assert_eq!(
+        explained["differences"],
+        json!(["192.0.2.90 (vm-1) is published, but this server does not answer with it"])
+    );
+    let address = &item(&explained["pools"], "name", "vm-1")["addresses"][0];
+    assert_eq!((&address["reason"], &address["votes"][0]["vantagePoint"]), (&json!("timeout"), &json!("tokyo")));
 }

@@ -49,8 +49,11 @@ fn bind(pairs: &[[IpAddr; 2]]) -> io::Result<[TcpListener; 2]> {
         let second = listen((*second, first.local_addr()?.port()).into())?;
         Ok([first, second])
     };
-    let attempts = pairs.iter().flat_map(|pair| std::iter::repeat_n(pair, ATTEMPTS));
-    attempts.fold(Err(io::ErrorKind::AddrNotAvailable.into()), |result, pair| result.or_else(|_| attempt(pair)))
+    let mut result: io::Result<[TcpListener; 2]> = Err(io::ErrorKind::AddrNotAvailable.into());
+    for pair in pairs.iter().flat_map(|pair| std::iter::repeat_n(pair, ATTEMPTS)) {
+        result = result.or_else(|_| attempt(pair));
+    }
+    result
 }
 
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
