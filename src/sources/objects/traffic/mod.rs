@@ -18,32 +18,53 @@ pub(super) use self::{drain::drain, policy::policy};
 pub use self::{drain::validate_drain, status::drain_status};
 use super::{
     facts::Input,
-    field::{FieldError, Node},
+    field::{FieldError, Node, push_segment},
     wire,
 };
 
 /// Most entries in a list of a spec.
 const MAX_ENTRIES: usize = 1_000;
 
+/// The fields that hold durations.
+const DURATIONS: [&str; 5] = [
+    "spec.healthCheck.interval",
+    "spec.healthCheck.timeout",
+    "spec.healthCheck.maxStale",
+    "spec.failover.failbackDelay",
+    "spec.over",
+];
+
 /// Reads `spec` as an API server would have stored it.
-fn read_spec<Spec: DeserializeOwned>(input: &Input<'_>) -> Result<Spec, FieldError> {
+fn read_spec<Spec: DeserializeOwned>(input: &mut Input<'_>) -> Result<Spec, FieldError> {
     let object: wire::WithSpec<Value> = input.body.read("")?;
     let mut spec = object.spec.ok_or_else(|| FieldError::missing("spec"))?;
     if !spec.is_object() {
         return Err(FieldError::about("spec", "must be a map of fields"));
     }
-    normalize(&mut spec);
+    normalize("spec", &mut spec, input.warnings);
     Node(&spec.to_string()).read("spec")
 }
 
-/// Removes fields that are `null`, and turns `60.0` into `60`.
-fn normalize(value: &mut Value) {
+/// Removes fields that are `null`, turns `60.0` into `60`, and turns a duration without a unit into text, so that its
+/// error asks for the unit.
+fn normalize(path: &str, value: &mut Value, warnings: &mut Vec<FieldError>) {
     match value {
-        Value::Object(fields) => {
-            fields.retain(|_, value| !value.is_null());
-            fields.values_mut().for_each(normalize);
+        Value::Object(fields) => fields.retain(|key, value| {
+            let mut path = path.to_owned();
+            push_segment(&mut path, &shorten(key));
+            normalize(&path, value, warnings);
+            if value.is_null() && warnings.len() < MAX_ENTRIES {
+                let help = if path == "spec.proximity" { "write `proximity: {}`" } else { "add a value, or remove it" };
+                warnings.push(FieldError::about(path, "has no value, and counts as absent").help(help));
+            }
+            !value.is_null()
+        }),
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                normalize(&format!("{path}[{index}]"), item, warnings);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(normalize),
+        Value::Number(number) if DURATIONS.contains(&path) => *value = number.to_string().into(),
         Value::Number(number) if number.is_f64() => {
             if let Some(whole) = number.as_f64().and_then(|number| number.to_string().parse::<i64>().ok()) {
                 *value = whole.into();

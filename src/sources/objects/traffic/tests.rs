@@ -66,7 +66,7 @@ fn every_section_is_read() {
     let content = read_policy(
         "healthCheck: {protocol: HTTP, port: 8080, maxStale: 1h}, proximity: {}, affinity: ClientSubnet, \
          maxAddresses: 4.0, weights: {from: Static, clusters: {ohio-1: 80, '*': 1}}, \
-         failover: {minHealthyPercent: 50, failbackDelay: 5m, tiers: [{clusters: [ohio-1], regions: null}, \
+         failover: {minHealthyPercent: 50, failbackDelay: 5m, tiers: [{clusters: [ohio-1]}, \
          {regions: [ap-northeast-1]}, {clusterSelector: {matchLabels: {tier: edge}}}]}, \
          externalTargets: [{name: vm-1, addresses: [192.0.2.90, '2001:db8::1'], region: us, availabilityZone: us1, \
          weight: 10}]",
@@ -125,7 +125,7 @@ fn a_ca_holds_certificates_and_no_key() {
 #[case("protocol: TCP, port: 65536", "port", "from 1 to 65535")]
 #[case("protocol: TCP, port: '80'", "port", "write 80 without quotes")]
 #[case("protocol: HTTP, interval: 199ms", "interval", "from 200ms to 1h")]
-#[case("protocol: HTTP, interval: often", "interval", "not a valid duration")]
+#[case("protocol: HTTP, interval: 2", "interval", "not a valid duration")]
 #[case("protocol: HTTP, timeout: 3s", "timeout", "longer than the interval of 2s")]
 #[case("protocol: HTTP, failureThreshold: 0", "failureThreshold", "from 1 to")]
 #[case("protocol: HTTP, expectedStatuses: [399-200]", "expectedStatuses", "`399-200`")]
@@ -205,6 +205,8 @@ fn lists_have_a_limit() {
 }
 
 #[rstest]
+#[case("proximity: null", "spec.proximity")]
+#[case("weights: {clusters: {a: 1, b: null}}", "spec.weights.clusters.b")]
 #[case("healthCheck: {protocol: TCP, port: 1, path: /a}", "spec.healthCheck.path")]
 #[case("failover: {tiers: [{clusters: [a]}, {clusters: [a]}]}", "spec.failover.tiers[1].clusters")]
 #[case("externalTargets: [{name: vm, addresses: [192.0.2.1], weight: 1}]", "spec.externalTargets[0].weight")]
@@ -227,7 +229,7 @@ fn a_drain_gets_its_defaults() {
         ttl: 2,
         ..Drain::new("a".into())
     };
-    let written = "cluster: a, to: b, namespaces: [shop], records: [web, shop/api], over: 0s, ttl: 2";
+    let written = "cluster: a, to: b, namespaces: [shop], records: [web, shop/api], over: 0, ttl: 2";
     assert_eq!(drain(written), [Extension::Drain(Arc::new(expected))]);
 }
 
@@ -309,7 +311,8 @@ proptest! {
             "protocol": "HTTPS", "path": path, "host": host, "interval": format!("{interval}ms"),
             "timeout": timeout.map(|timeout| format!("{timeout}ms"))}});
         let (extensions, findings) = listed("TrafficPolicy", &spec, &Value::Null);
-        prop_assert_eq!(extensions.len() + findings.len(), 1);
+        // A timeout of null adds a warning.
+        prop_assert_eq!(extensions.len() + findings.len(), 1 + usize::from(timeout.is_none()));
         if let [Extension::TrafficPolicy(policy)] = &extensions[..] {
             let check = policy.health_check.as_ref().expect("a check");
             prop_assert!(!check.timeout.is_zero() && check.timeout <= check.interval);
