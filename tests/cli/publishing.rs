@@ -128,3 +128,42 @@ fn publishers_are_settled_at_the_start() {
     program.until_log_has(waits);
     until_in_sync(&program);
 }
+
+/// Adds a policy with weights to the record `web`, whose TTL becomes short enough to wait out.
+fn add_weights(fixture: &Fixture) {
+    edit(&fixture.scratch.path("federation/host/shop.yaml"), "recordTTL: 60", "recordTTL: 1");
+    let policy = "apiVersion: mcdns.io/v1alpha1\nkind: TrafficPolicy\nmetadata: {name: web, namespace: shop}\n\
+                  spec: {targetRefs: [{kind: ServiceDNSRecord, name: web}], weights: {clusters: {'*': 1}}}\n";
+    replace(&fixture.scratch.path("federation/host/policy.yaml"), policy);
+}
+
+#[test]
+fn what_outputs_cannot_express_is_a_warning_in_plans_and_findings() {
+    let fixture = Fixture::new();
+    add_weights(&fixture);
+    let (federation, settings) = (fixture.scratch.path("federation"), fixture.scratch.path("settings.yaml"));
+    replace(&settings, &format!("{SETTINGS}serve: {{transfer: {{allow: [192.0.2.0/24]}}}}\n"));
+    let plan = run(&["plan", text(&federation), "--settings", text(&settings)]).expect_code(0).stdout;
+    assert!(plan.contains("publisher tries cannot express spec.weights"), "{plan}");
+
+    let program = fixture.run();
+    until_in_sync(&program);
+    let warning = ("not-published".to_owned(), "TrafficPolicy shop/web".to_owned());
+    until_equal("both outputs are reported", &vec![warning; 2], || findings(&program));
+    let plan = fixture.plan(&program, &[]).expect_code(0).stdout;
+    assert!(plan.contains("publisher tries cannot") && plan.contains("zone transfers cannot"), "{plan}");
+    fs::remove_file(federation.join("host/policy.yaml")).expect("removed");
+    until_equal("nothing is reported", &Vec::new(), || findings(&program));
+}
+
+#[test]
+fn the_publishers_confirm_a_drain() {
+    let fixture = Fixture::new();
+    add_weights(&fixture);
+    let program = fixture.run();
+    until_in_sync(&program);
+    let before = metric(&program, "mcdns_publish_changes_total");
+    let admin = program.admin.to_string();
+    run(&["drain", "tokyo-1", "--record", "web", "--over", "1s", "--wait", "--admin", &admin]).expect_code(0);
+    assert!(metric(&program, "mcdns_publish_changes_total") > before);
+}

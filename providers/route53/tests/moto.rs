@@ -16,11 +16,13 @@ use mcdns_publish::{Scope, battery::Wishes};
 use serde_json::json;
 use support::moto::Moto;
 
-use common::{APEX, Writer, credentials, manager, name, targeted, wishes};
+use common::{
+    APEX, Writer, credentials,
+    federation::{Federation, GLOBAL, OHIO_LB, policy},
+    manager, name, targeted, wishes,
+};
 
-#[tokio::test]
-async fn moto_understands_what_we_ask() {
-    let moto = Moto::start();
+fn client(moto: &Moto) -> Client {
     let http = Builder::new().tls_provider(Provider::Rustls(CryptoMode::Ring)).build_https();
     let config = aws_sdk_route53::Config::builder()
         .behavior_version(BehaviorVersion::latest())
@@ -29,7 +31,13 @@ async fn moto_understands_what_we_ask() {
         .endpoint_url(moto.endpoint())
         .http_client(http)
         .build();
-    let client = Client::from_conf(config);
+    Client::from_conf(config)
+}
+
+#[tokio::test]
+async fn moto_understands_what_we_ask() {
+    let moto = Moto::start();
+    let client = client(&moto);
     for apex in [APEX, "example.net"] {
         client.create_hosted_zone().name(apex).caller_reference(apex).send().await.expect("a zone");
     }
@@ -91,4 +99,43 @@ async fn moto_understands_what_we_ask() {
     assert_eq!((step.error, step.again.len()), (None, 0));
     let left = newcomer.read(&name(APEX)).await.expect("a zone");
     assert!(left.names.is_empty(), "{:?}", left.names);
+}
+
+/// moto refuses to create a set that it has ever held, so each change gets a hosted zone of its own.
+#[tokio::test]
+async fn moto_changes_between_plain_records_and_each_policy() {
+    let (moto, credentials) = (Moto::start(), credentials());
+    let client = client(&moto);
+    let clusters = format!("a us-east-2 52.0.0.1 52.0.0.2; b us-east-2 {OHIO_LB}; c eu-west-1 52.0.0.3");
+    let federation = Federation::service(&clusters);
+    let policies =
+        [("weights=a:80+b:20", 0), ("near", 0), ("check tiers=c/a", 4), ("check near weights=a:3+b:1+c:1", 4)];
+    let mut in_other_zones = 0;
+    for change in policies.into_iter().flat_map(|routed| [[routed, ("", 0)], [("", 0), routed]]) {
+        let zone = client.create_hosted_zone().name(APEX).caller_reference(format!("{change:?}")).send().await;
+        let section = json!({
+            "endpoint": moto.endpoint(),
+            "region": "us-east-1",
+            "credentialsFile": credentials.path(),
+            "requestsPerSecond": 100_000,
+            "zoneIds": [zone.expect("a zone").hosted_zone.expect("a zone").id],
+            "managedHealthChecks": true,
+        });
+        for (words, checks) in change {
+            federation.set_policy((!words.is_empty()).then(|| policy(words)));
+            // Each is published by a new process, which knows only what moto returns.
+            let publisher = mcdns_route53::publisher("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
+            let mut writer = Writer::new(publisher, name(APEX));
+            writer.settle(&federation).await;
+            let listed = client.list_health_checks().send().await.expect("health checks").health_checks;
+            assert_eq!(listed.len(), in_other_zones + checks, "{change:?}");
+            for check in listed {
+                let request = client.list_tags_for_resource().resource_type("healthcheck".into()).resource_id(check.id);
+                assert_eq!(request.send().await.expect("tags").resource_tag_set.expect("tags").tags().len(), 3);
+            }
+            let read = writer.publisher.read(&name(APEX)).await.expect("a zone");
+            assert_eq!(read.names[&name(GLOBAL)].group.sets().len() == 1, words.is_empty(), "{change:?}");
+        }
+        in_other_zones += change[1].1;
+    }
 }
