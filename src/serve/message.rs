@@ -5,7 +5,7 @@
 mod packed;
 
 use mcdns_core::{
-    answer::{EncodedRrset, QueryName, RecordRef},
+    answer::{EncodedRrset, QueryName, RecordRef, Window},
     dns::{RecordType, Ttl},
 };
 
@@ -172,21 +172,33 @@ impl<'a> Message<'a> {
         Some(start)
     }
 
-    /// Like [`Message::put_direct`] for the answer section, starting with the record at `offset`.
+    /// Like [`Message::put_direct`] for addresses in the answer section.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "as for `put_direct`")]
-    pub(crate) fn put_rotated(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> bool {
-        let end = self.at + rrset.octets().len();
+    pub(crate) fn put_window_direct(&mut self, window: Window<'_>) -> bool {
+        let [first, last] = window.parts;
+        let end = self.at + (first.len() + last.len());
         if end > self.limit {
             return false;
         }
-        let (last, first) = rrset.octets().split_at(offset);
         let (front, back) = self.out[self.at..end].split_at_mut(first.len());
         self.at = end;
-        self.counts += Section::Answer.count(rrset.records());
+        self.counts += Section::Answer.count(window.records);
         front.copy_from_slice(first);
-        back.copy_from_slice(last);
+        if !last.is_empty() {
+            back.copy_from_slice(last);
+        }
         true
+    }
+
+    /// Like [`Message::put`] for addresses; false, with nothing written, if they do not all fit.
+    pub(crate) fn put_window(&mut self, section: Section, window: Window<'_>, owner: Owner<'_>) -> bool {
+        let before = (self.at, self.counts);
+        let fits = window.rrsets().all(|rrset| self.put(section, rrset, owner).is_some());
+        if !fits {
+            (self.at, self.counts) = before;
+        }
+        fits
     }
 
     /// Appends a whole RRset and returns its offset; `None`, with nothing written, if it does not fit.

@@ -42,5 +42,7 @@ pub use query_name::QueryName;
 pub(crate) use query_name::{child_hash, name_hash};
 pub use snapshot::{PatchError, Snapshot, Zone};
 pub(crate) use snapshot::{max_rrset_octets, rrset_fits};
-pub use steering::{Chooser, Chosen, EncodedPool, PoolShare, Requester, Steered, SteeringTable, explain_steering};
+pub use steering::{
+    Chooser, Chosen, EncodedPool, PoolShare, Requester, Steered, SteeringTable, Window, explain_steering,
+};
 pub use zone::AuthoritativeZone;

@@ -281,7 +281,8 @@ impl Snapshot {
     /// The zone that answers for `name`, which is the one with the longest apex at or above it, and the label of `name`
     /// at which that apex starts. A question for DS at an apex goes to the parent zone if that is served too (RFC 4035
     /// section 3.1.4.1).
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub fn find_zone(&self, name: &QueryName, record_type: RecordType) -> Option<(&Zone, usize)> {
         let zones = &*self.zones;
         let labels = name.labels();

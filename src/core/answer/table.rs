@@ -87,16 +87,15 @@ impl Table {
 
 /// Which of `groups` has the hash: the highest bits say.
 #[inline]
-#[expect(clippy::cast_possible_truncation, reason = "the low bits are wanted")]
+#[expect(clippy::cast_possible_truncation, reason = "the result is below `groups`")]
 pub(super) fn group_of(groups: usize, hash: u64) -> usize {
-    (hash.rotate_left(groups.trailing_zeros()) as usize) & (groups - 1)
+    ((u128::from(hash) * groups as u128) >> 64) as usize
 }
 
 /// Which of `shards` in its group has the hash: the bits below those of the group say.
 #[inline]
-#[expect(clippy::cast_possible_truncation, reason = "the low bits are wanted")]
 pub(super) fn shard_of(groups: usize, shards: usize, hash: u64) -> usize {
-    (hash.rotate_left(groups.trailing_zeros() + shards.trailing_zeros()) as usize) & (shards - 1)
+    group_of(shards, hash.wrapping_mul(groups as u64))
 }
 
 /// How many shards a group with this many nodes gets.

@@ -102,7 +102,8 @@ impl GeoTable {
     }
 
     /// Returns the position of an address, and the length of the prefix that shares it.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(super) fn find(&self, address: IpAddr) -> (Option<Point>, u8) {
         let (index, prefix) = self.ranges.find(address);
         (index.map(|index| self.points[index]), prefix)
@@ -138,7 +139,7 @@ impl GeoTableBuilder {
 
     /// Returns the table.
     pub fn finish(mut self) -> GeoTable {
-        self.table.ranges.shrink_to_fit();
+        self.table.ranges.finish();
         self.table
     }
 }

@@ -47,9 +47,9 @@ struct Place {
 /// What is known about one client.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Position<'a> {
-    map: &'a ClientMap,
-    site: Option<&'a Site>,
-    point: Option<Point>,
+    pub(super) map: &'a ClientMap,
+    pub(super) site: Option<&'a Site>,
+    pub(super) point: Option<Point>,
     /// The length of the prefix whose addresses all have this position.
     pub(crate) prefix: u8,
 }
@@ -71,13 +71,14 @@ impl ClientMap {
             let index = *indices.entry(key).or_insert_with(|| {
                 let location = location_of(network, members);
                 let site = Site::of(&location);
-                let point = map.point_of(&site);
+                let point = site.region.and_then(|region| map.point_of(region));
                 map.places.push(Place { location, is_configured: *is_configured, site, point });
                 next
             });
             map.ranges.push(network.cidr, index);
             map.networks.push(network.cidr);
         }
+        map.ranges.finish();
         map
     }
 
@@ -101,19 +102,23 @@ impl ClientMap {
         Some(format!("{} (from {network} {source})", parts.collect::<Vec<_>>().join(", ")))
     }
 
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(crate) fn locate(&self, address: IpAddr) -> Position<'_> {
         let (index, prefix) = self.ranges.find(address);
         if let Some(place) = index.map(|index| &self.places[index]) {
             return Position { map: self, site: Some(&place.site), point: place.point, prefix };
         }
-        let (point, located) = self.geoip.as_ref().map_or((None, 0), |geoip| geoip.find(address));
+        let (point, located) = match &self.geoip {
+            Some(geoip) => geoip.find(address),
+            None => (None, 0),
+        };
         Position { map: self, site: None, point, prefix: prefix.max(located) }
     }
 
     #[inline]
-    fn point_of(&self, site: &Site) -> Option<Point> {
-        self.regions.get(&site.region?).copied()
+    pub(super) fn point_of(&self, region: u64) -> Option<Point> {
+        self.regions.get(&region).copied()
     }
 }
 
@@ -122,7 +127,7 @@ impl Position<'_> {
     #[inline]
     pub(crate) fn proximity(&self, sites: &[Site]) -> Proximity {
         let of = |site: &Site| {
-            let distance = || Some(Proximity::between(self.point?, self.map.point_of(site)?));
+            let distance = || Some(Proximity::between(self.point?, self.map.point_of(site.region?)?));
             self.site.and_then(|own| own.shared_with(site)).or_else(distance).unwrap_or(Proximity::UNKNOWN)
         };
         sites.iter().fold(Proximity::UNKNOWN, |nearest, site| nearest.min(of(site)))

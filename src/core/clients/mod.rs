@@ -6,6 +6,7 @@
 //! ```
 
 mod geography;
+mod index;
 mod map;
 mod options;
 mod ranges;
@@ -14,6 +15,7 @@ mod site;
 mod tests;
 
 pub use geography::{GeoTable, GeoTableBuilder};
+pub(crate) use index::{Nearest, SiteIndex};
 pub(crate) use map::Position;
 pub use map::{ClientMap, Member};
 pub use options::{ClientNetwork, ClientOptions, Coordinates};

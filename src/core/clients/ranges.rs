@@ -6,6 +6,8 @@ use ipnet::IpNet;
 
 /// The value of addresses that are in no network.
 const NONE: u32 = u32::MAX;
+/// More ranges than this get an index of 16 bits instead of 8.
+const LARGE: usize = 256;
 
 /// Ranges of both families. Neighbouring ranges have different values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -19,10 +21,15 @@ pub(super) struct Ranges {
 struct Family<T> {
     starts: Vec<T>,
     values: Vec<u32>,
+    /// For each value of an address's leading bits, how many ranges start below it; then the number of ranges.
+    index: Vec<u32>,
+    /// Reduces the first 16 bits to those that `index` uses.
+    shift: u32,
 }
 
 /// An address as a number.
 trait Bits: Copy + Ord + Default {
+    fn first_16_bits(self) -> usize;
     fn next(self) -> Option<Self>;
     fn previous(self) -> Option<Self>;
     /// The length of the shortest prefix of `self` that excludes `other`.
@@ -32,14 +39,21 @@ trait Bits: Copy + Ord + Default {
 macro_rules! bits {
     ($($number:ty),+) => {$(
         impl Bits for $number {
+            #[inline]
+            fn first_16_bits(self) -> usize {
+                (self >> (Self::BITS - 16)) as usize
+            }
+
             fn next(self) -> Option<Self> {
                 self.checked_add(1)
             }
 
+            #[inline]
             fn previous(self) -> Option<Self> {
                 self.checked_sub(1)
             }
 
+            #[inline]
             fn prefix_without(self, other: Self) -> u32 {
                 (self ^ other).leading_zeros() + 1
             }
@@ -58,24 +72,38 @@ impl Ranges {
     }
 
     /// Returns the value of an address, and the length of its shortest prefix in which all addresses have that value.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(super) fn find(&self, address: IpAddr) -> (Option<usize>, u8) {
         let (value, prefix) = match address {
             IpAddr::V4(address) => self.v4.find(address.into()),
-            IpAddr::V6(address) => self.v6.find(address.into()),
+            IpAddr::V6(address) => self.find_v6(address.into()),
         };
         ((value != NONE).then_some(value as usize), u8::try_from(prefix).unwrap_or(u8::MAX))
     }
 
-    pub(super) fn shrink_to_fit(&mut self) {
-        self.v4.starts.shrink_to_fit();
-        self.v4.values.shrink_to_fit();
-        self.v6.starts.shrink_to_fit();
-        self.v6.values.shrink_to_fit();
+    /// Makes the networks findable. Call it after the last one.
+    pub(super) fn finish(&mut self) {
+        self.v4.finish();
+        self.v6.finish();
+    }
+
+    /// Not inlined, so that IPv4 does not pay for its registers.
+    #[inline(never)]
+    fn find_v6(&self, address: u128) -> (u32, u32) {
+        self.v6.find(address)
     }
 }
 
 impl<T: Bits> Family<T> {
+    fn finish(&mut self) {
+        self.starts.shrink_to_fit();
+        self.values.shrink_to_fit();
+        self.shift = if self.starts.len() > LARGE { 0 } else { 8 };
+        let below = |bits: usize| self.starts.partition_point(|start| start.first_16_bits() >> self.shift < bits);
+        self.index = (0..=1 << (16 - self.shift)).map(|bits| u32::try_from(below(bits)).unwrap_or(u32::MAX)).collect();
+    }
+
     /// Only the ends of enclosing networks lie after `first`, so this moves few elements.
     fn push(&mut self, first: T, last: T, value: u32) {
         let from = self.starts.iter().rposition(|start| *start < first).map_or(0, |index| index + 1);
@@ -93,9 +121,12 @@ impl<T: Bits> Family<T> {
         self.values.get(index.wrapping_sub(1)).copied().unwrap_or(NONE)
     }
 
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     fn find(&self, address: T) -> (u32, u32) {
-        let index = self.starts.partition_point(|start| *start <= address);
+        let bits = address.first_16_bits() >> self.shift;
+        let Some(&[from, to]) = self.index.get(bits..bits + 2) else { return (NONE, 0) };
+        let index = from as usize + self.starts[from as usize..to as usize].partition_point(|start| *start <= address);
         let below = self.starts.get(index.wrapping_sub(1)).and_then(|start| start.previous());
         let prefix = |outside: Option<T>| outside.map_or(0, |outside| address.prefix_without(outside));
         (self.value_before(index), prefix(below).max(prefix(self.starts.get(index).copied())))

@@ -85,6 +85,20 @@ fn pools_are_ordered_by_cluster_availability_zone_region_and_distance() {
     assert_eq!(words[5], "distance unknown");
 }
 
+#[test]
+fn a_large_table_finds_ranges_that_span_its_index() {
+    let network = |number: u32| IpNet::new(Ipv4Addr::from(number << 19).into(), 14 + u8::from(number % 2 == 1) * 4);
+    let mut ranges = Ranges::default();
+    (0..8192).for_each(|number| ranges.push(network(number).unwrap(), number));
+    ranges.finish();
+    for number in 0..8192 {
+        let network = network(number).unwrap();
+        let expected = (Some(number as usize), network.prefix_len());
+        assert_eq!([network.network(), network.broadcast()].map(|address| ranges.find(address)), [expected; 2]);
+        assert_eq!(ranges.find(Ipv4Addr::from(number << 19 | 1 << 18).into()), (None, 14));
+    }
+}
+
 proptest! {
     /// Networks lie in the first and the last 256 addresses, where a bound can overflow.
     #[test]
@@ -102,6 +116,7 @@ proptest! {
         for (network, value) in networks.values() {
             ranges.push(*network, *value);
         }
+        ranges.finish();
         let value = |low| networks.values().rfind(|one| one.0.contains(&address(low))).map(|one| one.1 as usize);
         let values: Vec<_> = (0..=255).map(value).collect();
         for low in 0..=255_u8 {

@@ -51,10 +51,21 @@ impl Default for PoolCells {
 impl PoolCells {
     #[inline]
     pub(crate) fn count(&self, pool: &EncodedPool) {
+        let first = usize::from(pool.tag().to_le_bytes()[0]);
+        let place = &self.places[first];
+        if place.pool.get().is_some_and(|(tag, _)| *tag == pool.tag()) {
+            step(&place.answers);
+        } else {
+            self.count_from(first, pool);
+        }
+    }
+
+    /// Finds or takes a place for the pool.
+    #[inline(never)]
+    fn count_from(&self, first: usize, pool: &EncodedPool) {
         if pool.name().is_empty() {
             return;
         }
-        let first = usize::from(pool.tag().to_le_bytes()[0]);
         let mut places = (first..first + TRIES).map(|at| &self.places[at % PLACES]);
         let own = places.find(|place| place.pool.get_or_init(|| (pool.tag(), pool.name().clone())).0 == pool.tag());
         step(own.map_or(&self.others, |place| &place.answers));

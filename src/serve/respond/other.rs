@@ -7,7 +7,7 @@
 use mcdns_core::{
     answer::{
         AuthoritativeZone, Chosen, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef,
-        Records, Requester, Snapshot, Verdict, Zone,
+        Records, Requester, Snapshot, Verdict, Window, Zone,
     },
     dns::{RecordType, Ttl},
 };
@@ -160,7 +160,7 @@ impl Elsewhere for Others<'_> {
                 {
                     let choose = if part == Part::Answer { Steering::answer } else { Steering::additional };
                     match choose(self.steering, snapshot, steered, record_type, self.requester) {
-                        Chosen::Addresses(rrset) => push(&Outcome::Answer(rrset), &next, part, records),
+                        Chosen::Addresses(window) => push_window(window, &next, part, records),
                         Chosen::Alias(rrset) => push(&Outcome::Alias(rrset), &next, part, records)
                             .filter(|_| !matches!(record_type, RecordType::CNAME | RecordType::ANY)),
                         Chosen::NoData => None,
@@ -174,7 +174,7 @@ impl Elsewhere for Others<'_> {
                     Outcome::Answer(rrset)
                         if snapshot.rotates_addresses() && zone.rotates_answer(rrset, &next, apex) =>
                     {
-                        push(&Outcome::Answer(self.steering.chooser.rotate(rrset)), &next, part, records)
+                        push_window(self.steering.chooser.rotate(rrset), &next, part, records)
                     }
                     outcome => push(&outcome, &next, part, records),
                 },
@@ -235,6 +235,11 @@ fn push(outcome: &Outcome<'_>, name: &QueryName, part: Part, records: &mut Recor
     }
     records.push(part, name.as_wire(), RecordType::CNAME, ttl, |out| out.extend_from_slice(&target));
     Some(target)
+}
+
+/// Like [`push`], for addresses, which lead to no other name.
+fn push_window(window: Window<'_>, name: &QueryName, part: Part, records: &mut Records) -> Option<Vec<u8>> {
+    window.rrsets().find_map(|rrset| push(&Outcome::Answer(rrset), name, part, records))
 }
 
 /// Like [`Zone::tag`]; two zones at one apex count as one.

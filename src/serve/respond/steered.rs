@@ -27,7 +27,8 @@ pub(super) struct Steering {
 
 impl Steering {
     /// Chooses the RRset for an answer section, and counts its pools.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(super) fn answer<'a>(
         &'a mut self,
         snapshot: &Snapshot,
@@ -71,9 +72,10 @@ impl Chain<'_, '_> {
         }
         let owner = Owner::within(place, self.name, 0);
         let step = match self.scratch.steering.answer(self.snapshot, steered, record_type, self.requester) {
-            Chosen::Addresses(rrset) => done(self.message.put(Section::Answer, rrset, owner)),
+            Chosen::Addresses(window) if place == HEADER && self.message.put_window_direct(window) => done(true),
+            Chosen::Addresses(window) => done(self.message.put_window(Section::Answer, window, owner)),
             Chosen::Alias(rrset) if matches!(record_type, RecordType::CNAME | RecordType::ANY) => {
-                done(self.message.put(Section::Answer, rrset, owner))
+                done(self.message.put(Section::Answer, rrset, owner).is_some())
             }
             Chosen::Alias(rrset) => put_stored_alias(self.message, rrset, owner),
             Chosen::NoData => {
@@ -89,8 +91,9 @@ impl Chain<'_, '_> {
         let Scratch { extra, steering, .. } = self.scratch;
         let Some(steered) = self.snapshot.steering().lookup(zone, extra, apex, RecordType::A) else { return false };
         for record_type in [RecordType::A, RecordType::AAAA] {
-            if let Chosen::Addresses(rrset) = steering.additional(self.snapshot, steered, record_type, self.requester) {
-                let _ = self.message.put(Section::Additional, rrset, Owner::within(place, extra, 0));
+            if let Chosen::Addresses(window) = steering.additional(self.snapshot, steered, record_type, self.requester)
+            {
+                self.message.put_window(Section::Additional, window, Owner::within(place, extra, 0));
             }
         }
         true
@@ -101,21 +104,21 @@ impl Chain<'_, '_> {
     #[expect(clippy::inline_always, reason = "most answers take this path, and a call would add a third to its cost")]
     pub(super) fn answer_rotated(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
         self.note_source(rrset);
-        if place == HEADER && self.message.put_rotated(rrset, self.scratch.steering.chooser.next_offset(rrset)) {
+        if place == HEADER && self.message.put_window_direct(self.scratch.steering.chooser.rotate(rrset)) {
             return Step::Done(NOERROR);
         }
-        self.answer_rotated_copy(rrset, place)
+        self.answer_rotated_anywhere(rrset, place)
     }
 
     /// Handles any owner, and a packed message.
     #[inline(never)]
-    fn answer_rotated_copy(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
+    fn answer_rotated_anywhere(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
         let rotated = self.scratch.steering.chooser.rotate(rrset);
-        done(self.message.put(Section::Answer, rotated, Owner::within(place, self.name, 0)))
+        done(self.message.put_window(Section::Answer, rotated, Owner::within(place, self.name, 0)))
     }
 }
 
 #[inline]
-fn done(start: Option<usize>) -> Step {
-    start.map_or(Step::Full, |_| Step::Done(NOERROR))
+fn done(fits: bool) -> Step {
+    if fits { Step::Done(NOERROR) } else { Step::Full }
 }

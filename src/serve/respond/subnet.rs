@@ -1,16 +1,18 @@
 //! Queries that are plain except for a client subnet option, as resolvers send them to steered names.
 
-use mcdns_core::answer::Requester;
+use mcdns_core::answer::{Chosen, Requester, Zone};
 
 use super::{Answer, Chain, Reply, Request, Responder};
 use crate::{
     edns::Subnet,
     message::Message,
-    rcode::REFUSED,
+    rcode::{NOERROR, REFUSED},
     request::{Edns, HEADER, Question, number},
     wire::OPT,
 };
 
+/// Octets of RDLENGTH.
+const LENGTH: usize = 2;
 /// Code and length in front of an option's data.
 const OPTION_HEAD: usize = 4;
 /// The offset of SCOPE PREFIX-LENGTH in the option.
@@ -22,25 +24,39 @@ impl Responder {
     pub(super) fn respond_with_options(&mut self, request: &Request<'_>, question: Question) -> Answer<'_> {
         let Request { snapshot, octets, client, .. } = *request;
         let Some((edns, subnet)) = read_subnet_only(octets, question.end) else { return self.respond_unusual(request) };
-        let (option, address) = (&octets[question.end + OPT..], subnet.address());
-        let limit = self.limit(Some(edns), client.transport) - option.len();
+        // RDLENGTH and the option, which the answer repeats.
+        let (echoed, address) = (&octets[question.end + OPT - LENGTH..], subnet.address());
+        let limit = self.limit(Some(edns), client.transport) + LENGTH - echoed.len();
+        let (payload, record_type) = (self.options.udp_payload, question.record_type);
         let Self { name, scratch, out, .. } = self;
-        let mut message = Message::start(out, octets, question.end, limit, Some(edns));
         let requester = address.as_ref().map_or(Requester::Source(&client.address), Requester::Subnet);
         scratch.steering.chooser.take_scope();
-        let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
-        let rcode = chain.follow(question.record_type);
-        let (zone, source) = (chain.zone, chain.source);
-        if rcode == REFUSED || message.truncated {
-            return self.respond_unusual(request);
-        }
-        let end = message.finish(octets, rcode, self.options.udp_payload);
-        let scope = subnet.scope(self.scratch.steering.chooser.take_scope());
-        // RDLENGTH and the option are those of the query.
-        let out = &mut self.out[..end + option.len()];
-        out[end - 2..].copy_from_slice(&octets[question.end + OPT - 2..]);
+        // Addresses at the name of the question need no chain, which saves a sixth of the instructions.
+        let (rcode, zone, source, end) = if snapshot.steering().may_have(name)
+            && let Some((Zone::Authoritative(zone), apex)) = snapshot.find_zone(name, record_type)
+            && let Some(steered) = snapshot.steering().lookup(zone, name, apex, record_type)
+            && steered.has_addresses(record_type)
+        {
+            let chosen = scratch.steering.answer(snapshot, steered, record_type, requester);
+            let mut message = Message::start(out, octets, question.end, limit, Some(edns));
+            message.authoritative = true;
+            if !matches!(chosen, Chosen::Addresses(window) if message.put_window_direct(window)) {
+                return self.respond_unusual(request);
+            }
+            (NOERROR, zone.tag(), steered.identity(record_type), message.finish(octets, NOERROR, payload))
+        } else {
+            let mut message = Message::start(out, octets, question.end, limit, Some(edns));
+            let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
+            let (rcode, zone, source) = (chain.follow(record_type), chain.zone, chain.source);
+            if rcode == REFUSED || message.truncated {
+                return self.respond_unusual(request);
+            }
+            (rcode, zone, source, message.finish(octets, rcode, payload))
+        };
+        let (start, scope) = (end - LENGTH, subnet.scope(self.scratch.steering.chooser.take_scope()));
+        let out = &mut self.out[..start + echoed.len()];
+        out[start..].copy_from_slice(echoed);
         out[end + SCOPE] = scope;
-        let record_type = question.record_type;
         Answer::Message(Reply { octets: out, rcode, truncated: false, record_type, zone, source, trusted: false })
     }
 }

@@ -24,7 +24,7 @@ fn a_udp_query_allocates_nothing() {
     ";
     let mut snapshot = snapshot(&[("example.com", zone)]).with_clients(clients());
     snapshot.mark_generated(&name("example.com"), []);
-    let pools = "ohio 3 10.0.0.1 10.0.0.2, tokyo 1 10.0.0.3 10.0.0.4, tokyo-2 1 10.0.0.4 10.0.0.5";
+    let pools = "ohio 3 10.0.0.1 10.0.0.2, tokyo 1 10.0.0.3 10.0.0.4, tokyo-2 1 10.0.0.4 10.0.0.5, gov 1 10.0.0.1";
     let few = Selection { max_addresses: 2.try_into().ok(), ..NEAREST };
     for (owner, selection) in [("weighted", WEIGHTED), ("sticky", STICKY), ("*.near", few)] {
         steer(&mut snapshot, owner, selection, &[(40, pools), (60, pools)]);

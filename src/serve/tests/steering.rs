@@ -64,10 +64,16 @@ pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, 
             };
             sets.entry(record_type).or_default().push(data);
         }
-        let region = if words[0].starts_with("tokyo") { "ap-northeast-1" } else { "us-east-2" };
+        // The last two regions have the same coordinates.
+        let region = match words[0] {
+            "tokyo" | "tokyo-2" => "ap-northeast-1",
+            "gov" => "us-gov-east-1",
+            _ => "us-east-2",
+        };
+        let availability_zones = [if words[0].ends_with('2') { "b" } else { "a" }.into()].into();
         AnswerPool {
             name: words[0].into(),
-            locations: vec![Location { cluster: words[0].into(), region: Some(region.into()), ..Location::default() }],
+            locations: vec![Location { cluster: words[0].into(), region: Some(region.into()), availability_zones }],
             weight: words[1].parse().expect("a weight"),
             rrsets: sets.into_iter().map(|(record_type, data)| Rrset::new(record_type, 5, data)).collect(),
         }
@@ -293,7 +299,7 @@ fn the_scope_says_how_much_of_the_address_was_used(
     #[case] expected: &str,
     #[case] scope: u8,
 ) {
-    let pools = "ohio 1 10.0.0.1 2001:db8::1, tokyo 1 10.0.0.2, tokyo-2 1 10.0.0.2 10.0.0.3";
+    let pools = "ohio 1 10.0.0.1 2001:db8::1, tokyo 1 10.0.0.2, tokyo-2 1 10.0.0.2 10.0.0.3, gov 1 10.0.0.1";
     let mut server = Server::new().with("app", NEAREST, pools).with("sticky", STICKY, "ohio 1 10.0.0.9");
     for transport in Transport::ALL {
         server.client.transport = transport;
@@ -370,17 +376,18 @@ proptest! {
     /// Clients and networks are in 10.0.0.0/20, in units of 64 addresses.
     #[test]
     fn a_scope_covers_only_clients_with_the_same_answer(
-        networks in prop::collection::vec((0..64_u8, 20..=26_u8, 0..4_usize), 0..8),
+        networks in prop::collection::vec((0..64_u8, 20..=26_u8, 0..4_usize, prop::option::of("[abc]")), 0..8),
         is_sticky: bool,
         percent in 1..100_u8,
     ) {
         let address = |unit: u8| format!("10.0.{}.{}", unit / 4, unit % 4 * 64);
         let places = [(None, "ap-northeast-1"), (None, "us-west-2"), (Some("ohio-2"), "us-east-2"), (None, "moon")];
-        let networks = networks.into_iter().map(|(unit, prefix, place)| {
-            network(&format!("{}/{prefix}", address(unit)), places[place].0, places[place].1)
+        let networks = networks.into_iter().map(|(unit, prefix, place, label)| ClientNetwork {
+            availability_zone: label.map(Into::into),
+            ..network(&format!("{}/{prefix}", address(unit)), places[place].0, places[place].1)
         });
         let selection = Selection { proximity: true, ..if is_sticky { STICKY } else { ALL } };
-        let pools = "ohio 2 10.9.0.1, ohio-2 1 10.9.0.2, tokyo 1 10.9.0.3, tokyo-2 3 10.9.0.4";
+        let pools = "gov 1 10.9.0.1, ohio 2 10.9.0.2, ohio-2 1 10.9.0.3, tokyo 1 10.9.0.4, tokyo-2 3 10.9.0.5";
         let mut server = Server::new().with("app", selection, pools);
         server.snapshot = server.snapshot.with_clients(map(networks.collect()));
         steer(&mut server.snapshot, "web.us", STICKY, &[(percent, "up 1 app"), (100 - percent, "ohio 1 10.9.0.1")]);

@@ -5,11 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 use super::{
     Steered,
     draw::{GOLDEN, below, mix, score, subnet_hash},
-    encoded::{EncodedName, EncodedPool, EncodedStage},
+    encoded::{Candidates, EncodedName, EncodedPool, EncodedStage, record_length},
 };
 use crate::{
     answer::{EncodedRrset, Snapshot},
-    clients::{Position, Proximity},
+    clients::{Nearest, Position, Proximity},
     dns::RecordType,
     traffic::Affinity,
 };
@@ -34,11 +34,20 @@ pub enum Requester<'a> {
 #[derive(Debug, Clone, Copy)]
 pub enum Chosen<'a> {
     /// An A or AAAA RRset.
-    Addresses(EncodedRrset<'a>),
+    Addresses(Window<'a>),
     /// A CNAME.
     Alias(EncodedRrset<'a>),
     /// The name has no records of the type.
     NoData,
+}
+
+/// Consecutive records of an address RRset, which continue at its start.
+#[derive(Debug, Clone, Copy)]
+pub struct Window<'a> {
+    /// Encoded records, as in [`EncodedRrset::octets`]. The second part may be empty.
+    pub parts: [&'a [u8]; 2],
+    /// How many there are in both.
+    pub records: u16,
 }
 
 /// The state and the buffers for choosing answers; create one per thread.
@@ -51,7 +60,13 @@ pub struct Chooser {
     scope: u8,
     nearest: Vec<usize>,
     union: Vec<u8>,
-    window: Vec<u8>,
+}
+
+impl<'a> Window<'a> {
+    /// Returns the parts that have records.
+    pub fn rrsets(self) -> impl Iterator<Item = EncodedRrset<'a>> {
+        self.parts.into_iter().filter(|part| !part.is_empty()).map(|part| EncodedRrset::new(part, count_records(part)))
+    }
 }
 
 impl Requester<'_> {
@@ -67,8 +82,7 @@ impl Requester<'_> {
 
 impl Default for Chooser {
     fn default() -> Self {
-        let (union, window) = (Vec::with_capacity(OCTETS), Vec::with_capacity(OCTETS));
-        Self { draws: 0, turn: 0, scope: 0, nearest: Vec::with_capacity(POOLS), union, window }
+        Self { draws: 0, turn: 0, scope: 0, nearest: Vec::with_capacity(POOLS), union: Vec::with_capacity(OCTETS) }
     }
 }
 
@@ -79,21 +93,17 @@ impl Chooser {
         std::mem::take(&mut self.scope)
     }
 
-    /// Returns the offset of the record that the next answer with this RRset starts with.
+    /// Returns an address RRset in its next order.
     #[inline]
-    pub fn next_offset(&mut self, rrset: EncodedRrset<'_>) -> usize {
-        let record = if rrset.record_type() == RecordType::A { A_RECORD } else { AAAA_RECORD };
-        next_turn(&mut self.turn, rrset.records()) * record
-    }
-
-    /// Returns a copy of an address RRset in its next order.
-    pub fn rotate<'a>(&'a mut self, rrset: EncodedRrset<'a>) -> EncodedRrset<'a> {
-        let offset = self.next_offset(rrset);
-        EncodedRrset::new(window(&mut self.window, rrset.octets(), offset, rrset.octets().len()), rrset.records())
+    pub fn rotate<'a>(&mut self, rrset: EncodedRrset<'a>) -> Window<'a> {
+        let (octets, records) = (rrset.octets(), rrset.records());
+        let (last, first) = octets.split_at(next_turn(&mut self.turn, records) * record_length(octets));
+        Window { parts: [first, last], records }
     }
 
     /// Chooses the answer to a query, and passes each pool that it is taken from to `count`.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub fn choose<'a>(
         &'a mut self,
         snapshot: &Snapshot,
@@ -103,74 +113,56 @@ impl Chooser {
         mut count: impl FnMut(&EncodedPool),
     ) -> Chosen<'a> {
         let Some(name) = steered.0 else { return Chosen::NoData };
-        let selection = name.selection;
+        let selection = &name.selection;
         let subnet = (selection.affinity == Affinity::ClientSubnet).then(|| subnet_hash(requester.address()));
         let stage = match &*name.stages {
             [only] => Some(only),
-            _ => name.stage_at(subnet.map_or_else(|| self.draw(), |(hash, _)| hash)),
+            _ => name.stage_at(subnet.map_or_else(|| draw(&mut self.draws), |(hash, _)| hash)),
         };
-        let Some((stage, candidates)) = stage.and_then(|stage| Some((stage, stage.candidates(record_type)?))) else {
-            return Chosen::NoData;
-        };
-        let pools = &*candidates.pools;
+        let Some(stage) = stage else { return Chosen::NoData };
+        let Some(mut candidates) = stage.candidates(record_type) else { return Chosen::NoData };
         // A fallback that all clients get leaves the scope to the rest of the chain.
-        if let Some((_, prefix)) = subnet.filter(|_| !stage.is_alias || name.stages.len() + pools.len() > 2) {
+        if let Some((_, prefix)) = subnet.filter(|_| !stage.is_alias || name.stages.len() + candidates.pools.len() > 2)
+        {
             self.scope = self.scope.max(prefix);
         }
-        let is_narrowed = selection.proximity && pools.len() > 1 && {
+        let (subnet, one_pool) = (subnet.map(|(hash, _)| hash), selection.one_pool || stage.is_alias);
+        let mut is_ranked = false;
+        if let Some(by_site) = &candidates.by_site {
             let position = snapshot.clients().locate(requester.address());
             self.scope = self.scope.max(position.prefix);
-            keep_nearest(&position, pools, &mut self.nearest);
-            self.nearest.len() < pools.len()
-        };
-        let nearest = self.nearest.iter().map(|index| &pools[*index]);
-        let (subnet, draws) = (subnet.map(|(hash, _)| hash), &mut self.draws);
-        let only = match (selection.one_pool || stage.is_alias, is_narrowed) {
-            (_, true) if self.nearest.len() == 1 => Some(&pools[self.nearest[0]]),
-            (true, true) => pick(nearest.clone(), subnet, draws),
-            (true, false) => pick(pools.iter(), subnet, draws),
-            (false, _) => None,
-        };
-        let octets: &[u8] = if let Some(pool) = only {
+            match by_site.nearest(&position) {
+                Nearest::All => {}
+                Nearest::Group(group) => candidates = group,
+                Nearest::Undecided => is_ranked = true,
+            }
+        }
+        let Self { draws, turn, nearest, union, .. } = self;
+        let octets: &[u8] = if is_ranked {
+            keep_nearest(&snapshot.clients().locate(requester.address()), &candidates.pools, nearest);
+            let pools = nearest.iter().map(|index| &candidates.pools[*index]);
+            let only = if one_pool { pick(pools.clone(), subnet, draws) } else { None };
+            let pools = pools.filter(|pool| only.is_none_or(|only| std::ptr::eq(only, *pool)));
+            unite(candidates, pools.inspect(|pool| count(pool)), union)
+        } else if one_pool {
+            let Some(pool) = pick(candidates.pools.iter(), subnet, draws) else { return Chosen::NoData };
             count(pool);
-            if stage.is_alias {
-                return Chosen::Alias(pool.alias());
-            }
             &pool.octets
-        } else if is_narrowed {
-            self.union.clear();
-            for pool in nearest {
-                count(pool);
-                self.union.extend_from_slice(&pool.octets);
-            }
-            if candidates.overlap {
-                if is_ipv4(&self.union) {
-                    dedup::<A_RECORD>(&mut self.union);
-                } else {
-                    dedup::<AAAA_RECORD>(&mut self.union);
-                }
-            }
-            &self.union
         } else {
-            pools.iter().for_each(count);
+            for pool in &candidates.pools {
+                count(pool);
+            }
             &candidates.all
         };
-        let (record, records) = if is_ipv4(octets) {
-            (A_RECORD, octets.len() / A_RECORD)
-        } else {
-            (AAAA_RECORD, octets.len() / AAAA_RECORD)
-        };
-        let records = u16::try_from(records).unwrap_or(u16::MAX);
+        if stage.is_alias {
+            return Chosen::Alias(EncodedRrset::new(octets, 1));
+        }
+        let (length, records) = (record_length(octets), count_records(octets));
         let kept = selection.max_addresses.map_or(records, |most| records.min(most.get()));
-        let moves = records > 1 && (kept < records || snapshot.rotates_addresses());
-        let first = if moves { next_turn(&mut self.turn, records) } else { 0 };
-        let octets = window(&mut self.window, octets, first * record, usize::from(kept) * record);
-        Chosen::Addresses(EncodedRrset::new(octets, kept))
-    }
-
-    #[inline]
-    fn draw(&mut self) -> u64 {
-        draw(&mut self.draws)
+        let moves = kept < records || snapshot.rotates_addresses();
+        let (last, first) = octets.split_at(if moves { next_turn(turn, records) * length } else { 0 });
+        let first = &first[..first.len().min(usize::from(kept) * length)];
+        Chosen::Addresses(Window { parts: [first, &last[..usize::from(kept) * length - first.len()]], records: kept })
     }
 }
 
@@ -184,7 +176,6 @@ impl EncodedName {
 }
 
 /// Replaces `nearest` by the indices of the nearest pools.
-#[inline]
 pub(super) fn keep_nearest(position: &Position<'_>, pools: &[EncodedPool], nearest: &mut Vec<usize>) {
     nearest.clear();
     let mut best = Proximity::UNKNOWN;
@@ -201,7 +192,8 @@ pub(super) fn keep_nearest(position: &Position<'_>, pools: &[EncodedPool], neare
 }
 
 /// Picks a pool by weight: for the hash of a subnet always the same one, otherwise at random.
-#[inline]
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
 pub(super) fn pick<'a>(
     mut pools: impl Iterator<Item = &'a EncodedPool> + Clone,
     subnet: Option<u64>,
@@ -233,21 +225,27 @@ fn next_turn(turn: &mut u64, records: u16) -> usize {
     index
 }
 
-/// Returns `length` octets from `offset` on, continuing at the start.
-#[inline]
-fn window<'a>(buffer: &'a mut Vec<u8>, octets: &'a [u8], offset: usize, length: usize) -> &'a [u8] {
-    if let Some(contiguous) = octets.get(offset..offset + length) {
-        return contiguous;
+/// Returns the records of some of the candidates, each once.
+#[cold]
+fn unite<'a, 'p>(
+    candidates: &Candidates,
+    pools: impl Iterator<Item = &'p EncodedPool>,
+    union: &'a mut Vec<u8>,
+) -> &'a [u8] {
+    union.clear();
+    pools.for_each(|pool| union.extend_from_slice(&pool.octets));
+    match record_length(union) {
+        _ if !candidates.overlap => {}
+        A_RECORD => dedup::<A_RECORD>(union),
+        _ => dedup::<AAAA_RECORD>(union),
     }
-    buffer.clear();
-    buffer.extend_from_slice(&octets[offset..]);
-    buffer.extend_from_slice(&octets[..offset + length - octets.len()]);
-    buffer
+    union
 }
 
 #[inline]
-fn is_ipv4(octets: &[u8]) -> bool {
-    EncodedRrset::new(octets, 1).record_type() == RecordType::A
+fn count_records(octets: &[u8]) -> u16 {
+    let records = if record_length(octets) == A_RECORD { octets.len() / A_RECORD } else { octets.len() / AAAA_RECORD };
+    u16::try_from(records).unwrap_or(u16::MAX)
 }
 
 /// Removes repeated records of `SIZE` octets, without allocating.

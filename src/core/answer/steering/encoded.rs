@@ -1,10 +1,10 @@
 //! The pools of a steered name, prepared for queries.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
     answer::{EncodedRrset, node::encode_record},
-    clients::{Site, stable_hash},
+    clients::{Site, SiteIndex, stable_hash},
     dns::{RecordType, Rrset},
     model::ClusterName,
     traffic::{AnswerPool, Selection, SteeredName},
@@ -35,6 +35,8 @@ pub(super) struct Candidates {
     pub(super) all: Box<[u8]>,
     /// Whether two pools share a record.
     pub(super) overlap: bool,
+    /// `None` without proximity, or with one pool.
+    pub(super) by_site: Option<Box<SiteIndex<Self>>>,
 }
 
 /// The records of one type in one pool.
@@ -43,8 +45,8 @@ pub struct EncodedPool {
     name: ClusterName,
     pub(super) hash: u64,
     pub(super) weight: u32,
-    pub(super) sites: Box<[Site]>,
-    pub(super) octets: Box<[u8]>,
+    pub(super) sites: Arc<[Site]>,
+    pub(super) octets: Arc<[u8]>,
 }
 
 impl EncodedName {
@@ -65,7 +67,8 @@ impl EncodedName {
 
 impl EncodedStage {
     /// Returns the pools that can answer a query for this type. ANY gets one RRset (RFC 8482 section 4.1).
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(super) fn candidates(&self, record_type: RecordType) -> Option<&Candidates> {
         let index = match record_type {
             _ if self.is_alias => 0,
@@ -84,22 +87,44 @@ impl Candidates {
         let found: Vec<_> = pools.iter().filter_map(|pool| Some((pool, pool.rrsets.iter().find(has_type)?))).collect();
         // Any of the pools may end up in one RRset, which has one TTL.
         let ttl = found.iter().map(|(_, rrset)| rrset.ttl).min().unwrap_or_default();
-        let encode = |rrset: &Rrset| {
+        let encode = |(pool, rrset): &(&AnswerPool, &Rrset)| {
             let mut octets = Vec::new();
             rrset.data().iter().for_each(|data| encode_record(&mut octets, record_type, ttl, data));
-            octets.into_boxed_slice()
+            EncodedPool {
+                name: pool.name.clone(),
+                hash: stable_hash(&pool.name),
+                weight: pool.weight.max(1),
+                sites: pool.locations.iter().filter(|_| selection.proximity).map(Site::of).collect(),
+                octets: octets.into(),
+            }
         };
-        let pools = found.iter().map(|(pool, rrset)| EncodedPool {
-            name: pool.name.clone(),
-            hash: stable_hash(&pool.name),
-            weight: pool.weight.max(1),
-            sites: pool.locations.iter().filter(|_| selection.proximity).map(Site::of).collect(),
-            octets: encode(rrset),
-        });
-        let data = found.iter().filter(|_| !selection.one_pool).flat_map(|(_, rrset)| rrset.data());
-        let all = Rrset::new(record_type, ttl, data.clone().cloned().collect());
-        Self { pools: pools.collect(), overlap: all.data().len() < data.count(), all: encode(&all) }
+        let mut all = Self::of(found.iter().map(encode).collect(), selection);
+        if selection.proximity && all.pools.len() > 1 {
+            let sites: Vec<&[Site]> = all.pools.iter().map(|pool| &*pool.sites).collect();
+            let pool = |index: &usize| all.pools[*index].clone();
+            let index = SiteIndex::new(&sites, |indices| Self::of(indices.iter().map(pool).collect(), selection));
+            all.by_site = Some(Box::new(index));
+        }
+        all
     }
+
+    fn of(pools: Box<[EncodedPool]>, selection: Selection) -> Self {
+        let merged = pools.iter().filter(|pool| !selection.one_pool && !is_alias(&pool.octets));
+        let records = merged.flat_map(|pool| pool.octets.chunks(record_length(&pool.octets)));
+        let all: BTreeSet<&[u8]> = records.clone().collect();
+        let (overlap, all) = (all.len() < records.count(), all.into_iter().flatten().copied().collect());
+        Self { pools, all, overlap, by_site: None }
+    }
+}
+
+fn is_alias(octets: &[u8]) -> bool {
+    EncodedRrset::new(octets, 1).record_type() == RecordType::CNAME
+}
+
+/// The length of each record of an encoded A or AAAA RRset.
+#[inline]
+pub(super) fn record_length(octets: &[u8]) -> usize {
+    12 + usize::from(octets[11])
 }
 
 impl EncodedPool {
@@ -113,10 +138,5 @@ impl EncodedPool {
     #[inline]
     pub fn tag(&self) -> u64 {
         self.hash
-    }
-
-    /// The record of a pool that is an alias.
-    pub(super) fn alias(&self) -> EncodedRrset<'_> {
-        EncodedRrset::new(&self.octets, 1)
     }
 }

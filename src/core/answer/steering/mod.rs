@@ -16,7 +16,7 @@ mod explain;
 mod lookup;
 mod table;
 
-pub use choose::{Chooser, Chosen, Requester};
+pub use choose::{Chooser, Chosen, Requester, Window};
 pub use encoded::EncodedPool;
 pub use explain::{PoolShare, explain_steering};
 pub use lookup::Steered;

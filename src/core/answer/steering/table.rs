@@ -86,7 +86,8 @@ impl SteeringTable {
     }
 
     /// Returns the node whose name is `prefix` followed by `suffix`, in wire format.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(super) fn find(&self, hash: u64, prefix: &[u8], suffix: &[u8]) -> Option<&Node> {
         let nodes = &self.bucket(hash)?.nodes;
         let candidates = nodes[nodes.partition_point(|(other, _)| *other < hash)..].iter();

@@ -1,0 +1,81 @@
+//! Pools grouped by cluster, availability zone and region, so that a query need not rank each pool.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Position, Proximity, Site};
+
+/// A value for each group of pools that can be the nearest ones, by the hash of what they share.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SiteIndex<T> {
+    clusters: Box<[(u64, Box<T>)]>,
+    availability_zones: Box<[(u64, Box<T>)]>,
+    regions: Box<[(u64, Box<T>)]>,
+}
+
+/// The pools for which [`Position::proximity`] is lowest.
+#[derive(Debug)]
+pub(crate) enum Nearest<'a, T> {
+    All,
+    Group(&'a T),
+    /// They may be in several groups, so each pool must be ranked.
+    Undecided,
+}
+
+impl<T> SiteIndex<T> {
+    /// Groups pools by their sites. `group` makes the value for the pools with these indices.
+    pub(crate) fn new(pools: &[&[Site]], group: impl Fn(&BTreeSet<usize>) -> T) -> Self {
+        let by = |keys: fn(&Site) -> Vec<u64>| {
+            let mut groups: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
+            for (index, sites) in pools.iter().enumerate() {
+                for key in sites.iter().flat_map(keys) {
+                    groups.entry(key).or_default().insert(index);
+                }
+            }
+            groups.iter().map(|(key, pools)| (*key, Box::new(group(pools)))).collect()
+        };
+        Self {
+            clusters: by(|site| Vec::from_iter(site.cluster)),
+            availability_zones: by(|site| {
+                site.availability_zones.iter().filter_map(|label| Some(within(site.region?, *label))).collect()
+            }),
+            regions: by(|site| Vec::from_iter(site.region)),
+        }
+    }
+
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
+    pub(crate) fn nearest<'a>(&'a self, position: &Position<'_>) -> Nearest<'a, T> {
+        let find = |groups: &'a [(u64, Box<T>)], key: u64| Some(&*groups.iter().find(|(other, _)| *other == key)?.1);
+        if let Some(site) = position.site {
+            if let Some(group) = site.cluster.and_then(|cluster| find(&self.clusters, cluster)) {
+                return Nearest::Group(group);
+            }
+            if let Some(region) = site.region
+                && let Some(group) = find(&self.regions, region)
+            {
+                return match *site.availability_zones {
+                    [] => Nearest::Group(group),
+                    [label] => Nearest::Group(find(&self.availability_zones, within(region, label)).unwrap_or(group)),
+                    _ => Nearest::Undecided,
+                };
+            }
+        }
+        let Some(point) = position.point else { return Nearest::All };
+        let (mut best, mut nearest) = (Proximity::UNKNOWN, Nearest::All);
+        for (region, group) in &self.regions {
+            let Some(other) = position.map.point_of(*region) else { continue };
+            let proximity = Proximity::between(point, other);
+            if proximity <= best {
+                nearest = if proximity == best { Nearest::Undecided } else { Nearest::Group(&**group) };
+                best = proximity;
+            }
+        }
+        nearest
+    }
+}
+
+/// The key of an availability zone in a region.
+#[inline]
+fn within(region: u64, availability_zone: u64) -> u64 {
+    region.rotate_left(32) ^ availability_zone
+}
