@@ -29,7 +29,11 @@ struct Period {
 
 pub(super) fn measure(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
     let unchecked = Federation::new(records, &json!({}))?;
+    // It runs alone, because two processes would share the pages of the binary.
     let baseline = unchecked.run(setup, &json!({}))?;
+    thread::sleep(INTERVAL);
+    let without_checks = baseline.memory() * MEGABYTES_PER_MEBIBYTE;
+    drop(baseline);
 
     let (targets, maximum) = (u64::from(records) * 2, getrlimit(Resource::Nofile).maximum);
     ensure!(
@@ -47,8 +51,6 @@ pub(super) fn measure(setup: &Setup, records: u16, report: &mut Report) -> anyho
     for backend in &backends {
         wait_for("every target is probed", || backend.answers().first().copied().ok_or(backend.address));
     }
-    let without_checks = baseline.memory() * MEGABYTES_PER_MEBIBYTE;
-    drop(baseline);
 
     let healthy = Period::measure(&server, &backends)?;
     let hanging: Vec<Backend> = backends

@@ -190,7 +190,7 @@ fn no_request_fails_when_a_cluster_is_stopped_after_a_drain_during_which_the_lea
     let client = Client::start(unbound.address, &[GLOBAL, PLAIN], one.address.port());
     client.until("both clusters serve requests", |results| results.served.len() == 2);
 
-    let mut drain = command(&world, "drain c1 --to c2 --over 10s --ttl 2s --wait");
+    let mut drain = command(&world, &second, "drain c1 --to c2 --over 10s --ttl 2s --wait");
     let mut drain = Kept::start(drain.stdout(Stdio::null()));
     let name = format!("{SYSTEM}/c1");
     until_equal("the share has started to move", &true, || {
@@ -215,7 +215,7 @@ fn no_request_fails_when_a_cluster_is_stopped_after_a_drain_during_which_the_lea
 
     // Only the drain keeps the client from the stopped backend.
     world.member(1).revive();
-    programs::output(&mut command(&world, "undrain c1"));
+    programs::output(&mut command(&world, &second, "undrain c1"));
     client.until("a request fails", |results| !results.failures.is_empty());
 }
 
@@ -259,10 +259,11 @@ pub(crate) fn host_only(world: &World) -> Wanted {
     replica(world).kubeconfig(&world.kubeconfig("host", &token)).argument("--host-only")
 }
 
-/// A command of mcdns, run by the host's administrator.
-pub(crate) fn command(world: &World, arguments: &str) -> Command {
+/// A command of mcdns, run by the host's administrator. One that needs an admin port uses that of `server`.
+pub(crate) fn command(world: &World, server: &Mcdns, arguments: &str) -> Command {
     let mut command = Command::new(programs::mcdns());
     command.env_clear().env("KUBECONFIG", world.kubeconfig("host", e2e::server::ADMINISTRATOR));
+    command.env("MCDNS_ADMIN_LISTEN", server.admin.to_string());
     command.env("MCDNS_ALLOW_LOOPBACK_TARGETS", "true").args(arguments.split_whitespace()).stdin(Stdio::null());
     command
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs};
 
 use e2e::{
-    World,
+    Mcdns, World,
     api::kinds,
     dns,
     manifests::parse,
@@ -46,7 +46,7 @@ fn every_traffic_guide_does_what_it_says() {
 
     let moving = take("Move a service between clusters");
     for (index, expected) in [&[OHIO, TOKYO][..], &[TOKYO], &[OHIO, TOKYO]].into_iter().enumerate() {
-        moving.run(&world, index);
+        moving.run(&world, &mcdns, index);
         mcdns.until_data(NAME, expected);
     }
 
@@ -61,19 +61,19 @@ fn every_traffic_guide_does_what_it_says() {
     for (subnet, address) in [("192.0.2.0/24", OHIO), ("198.51.100.0/24", TOKYO)] {
         until_equal(subnet, &address.to_owned(), || dns::ask_for_subnet(mcdns.server, NAME, subnet));
     }
-    assert!(nearest.run(&world, 0).contains(TOKYO));
+    assert!(nearest.run(&world, &mcdns, 0).contains(TOKYO));
 
     let active_passive = take("Active-passive");
     active_passive.apply(&world, port);
     until_equal("only Ohio is answered", &true, || {
         (0..200).all(|_| mcdns.ask(NAME).is_ok_and(|answer| answer.data == [OHIO]))
     });
-    assert!(active_passive.run(&world, 0).contains(OHIO));
-    assert!(active_passive.run(&world, 1).contains("tokyo-1"));
+    assert!(active_passive.run(&world, &mcdns, 0).contains(OHIO));
+    assert!(active_passive.run(&world, &mcdns, 1).contains("tokyo-1"));
 
     let surviving = take("Survive the loss of the host's region");
     surviving.apply(&world, port);
-    assert!(surviving.run(&world, 0).contains("tokyo-1"));
+    assert!(surviving.run(&world, &mcdns, 0).contains("tokyo-1"));
     let survivor = host_only(&world).start();
     survivor.until_data(NAME, &[OHIO, TOKYO]);
     until_equal("the survivor probes", &true, || survivor.metric("mcdns_probes_total", "") > Some(0.0));
@@ -100,9 +100,9 @@ impl Guide {
 
     /// Runs a command, with a shorter drain, and returns its output.
     #[track_caller]
-    fn run(&self, world: &World, index: usize) -> String {
+    fn run(&self, world: &World, server: &Mcdns, index: usize) -> String {
         let arguments = self.commands[index].strip_prefix("mcdns ").expect("a command of mcdns");
-        programs::output(&mut command(world, &arguments.replace("--over 10m", "--over 1s")))
+        programs::output(&mut command(world, server, &arguments.replace("--over 10m", "--over 1s")))
     }
 }
 
