@@ -134,7 +134,7 @@ finding_codes! {
     ClusterCordoned = "cluster-cordoned", Info;
     /// A cluster without a usable region or availability zone; the levels concerned are missing.
     LocalityMissing = "locality-missing", Warning;
-    /// A placement names a cluster that does not exist.
+    /// A placement, TrafficPolicy or Drain names a cluster or region that does not exist.
     UnknownCluster = "unknown-cluster", Warning;
 
     // Domains.
@@ -154,19 +154,19 @@ finding_codes! {
     TtlOutOfRange = "ttl-out-of-range", Error;
     /// A Domain does not let this namespace claim names in it.
     NamespaceNotAllowed = "namespace-not-allowed", Error;
-    /// Something with precedence owns this type at the DNS name, or one of the two is a CNAME.
+    /// Something with precedence owns this type at the DNS name, or one is a CNAME; or an older policy has the record.
     NameTaken = "name-taken", Error;
     /// A name is not a host name, is too long, is not allowed at that position in the zone, or has too many addresses.
     NameLeftOut = "name-left-out", Error;
     /// A host name among the targets has no addresses.
     HostNameUnresolved = "host-name-unresolved", Error;
-    /// A target that is not a usable address or host name.
+    /// A target that is not a usable address or host name. As a warning: it fails its check, or cannot be probed.
     TargetLeftOut = "target-left-out", Error;
-    /// Every cluster with targets is unready; the last known targets are served.
+    /// Every cluster with targets is unready, or no address passes its check; the last known targets are served.
     AllDown = "all-down", Warning;
     /// A name is outside all zones, so mcdns neither serves it nor publishes it to a provider.
     OutsideZones = "outside-zones", Warning;
-    /// A record without any reachable target.
+    /// A record without any reachable target, or a drain that has nowhere to move a name to.
     NoTargets = "no-targets", Warning;
     /// An entry of a third-party DNSEndpoint, or one of its targets, cannot be served. As a warning or info: a likely
     /// mistake, or routing properties that the built-in server ignores or that keep the entry out of its answer.
