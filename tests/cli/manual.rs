@@ -310,11 +310,12 @@ fn writer_report() -> WriterReport {
 }
 
 #[test]
-fn the_permissions_at_aws_are_those_of_the_policy_on_file() {
+fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
     let text = read(&page("eks.md"));
-    let policy = read(&top().join("deploy/aws/route53-policy.json"));
-    let policy: serde_json::Value = serde_json::from_str(&policy).expect("JSON");
-    let statements = policy["Statement"].as_array().expect("statements").iter();
+    let policies = ["route53-policy.json", "route53-health-checks-policy.json"].map(|file| {
+        serde_json::from_str::<serde_json::Value>(&read(&top().join("deploy/aws").join(file))).expect("JSON")
+    });
+    let statements = policies.iter().flat_map(|policy| policy["Statement"].as_array().expect("statements"));
     let actions = statements.flat_map(|statement| statement["Action"].as_array().expect("actions"));
     let allowed: BTreeSet<String> = actions.map(|action| action.as_str().expect("an action").to_owned()).collect();
     let told = first_cells(&text).into_iter().filter(|cell| cell.starts_with("route53:"));
