@@ -1,7 +1,6 @@
 //! `mcdns drain` and `mcdns undrain`.
 
 use std::{
-    env,
     net::SocketAddr,
     thread,
     time::{Duration, Instant},
@@ -174,10 +173,7 @@ impl Store {
         if let Some(admin) = &target.admin {
             return Ok(Self::Server(admin_port::address(admin)?));
         }
-        let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
-        let has_host = is_set("KUBECONFIG")
-            || is_set("KUBERNETES_SERVICE_HOST")
-            || env::home_dir().is_some_and(|home| home.join(".kube/config").exists());
+        let has_host = kube_clients::has_default_host();
         let uses_host = settings.kubernetes.enabled.value.unwrap_or(has_host && settings.directory.value.is_none());
         if !uses_host && !live::is_meant(&target.host) {
             return Ok(Self::Server(settings.admin.value));

@@ -3,7 +3,7 @@
 //! The kubeconfig is trusted here, credential plug-ins included, because it is the operator's own, as with kubectl.
 //! Credentials in Secrets of the host are read elsewhere and get no such trust.
 
-use std::{path::Path, time::Duration};
+use std::{env, path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use kube::{Client, Config, config::Kubeconfig};
@@ -16,6 +16,14 @@ use crate::{args::Host, settings::Settings};
 
 /// How long an API server may pause within an answer.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Whether the environment points to a cluster: there is a kubeconfig, or this process runs in a Pod.
+pub(super) fn has_default_host() -> bool {
+    let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
+    is_set("KUBECONFIG")
+        || is_set("KUBERNETES_SERVICE_HOST")
+        || env::home_dir().is_some_and(|home| home.join(".kube/config").exists())
+}
 
 /// Reads the named kubeconfig, else the one that kubectl would use. `instead` is added to the help if there is none.
 pub(super) fn kubeconfig(named: Option<&Path>, instead: &str) -> Result<Kubeconfig> {

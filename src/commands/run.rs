@@ -1,6 +1,6 @@
 //! `mcdns run`: connects the sources and publishers of the settings to the runtime.
 
-use std::{collections::BTreeMap, env, net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use anyhow::{Result, ensure};
 use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhook};
@@ -16,7 +16,7 @@ use mcdns_sources::inputs::{
 use super::{
     Outcome,
     daemon::{Builder, initial_findings},
-    host,
+    host, kube_clients,
     publishers::destinations,
     say_ignored,
 };
@@ -157,12 +157,8 @@ fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
 
 /// True if there is a default way to a host cluster, or if the state directory has a federation.
 fn has_host(builder: &Builder) -> bool {
-    let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
     let mut recovered = builder.components.setup.state.iter().flat_map(|(_, recovered)| &recovered.objects);
-    is_set("KUBECONFIG")
-        || is_set("KUBERNETES_SERVICE_HOST")
-        || env::home_dir().is_some_and(|home| home.join(".kube/config").exists())
-        || recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster))
+    kube_clients::has_default_host() || recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster))
 }
 
 fn describe(destination: &Destination) -> String {

@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_core::{
     check::{Finding, FindingCode, Severity},
-    model::{ExtensionKind, Object, ObjectKey, Observation},
+    model::{Object, ObjectKey, Observation},
 };
 
 use crate::SourceId;
@@ -52,11 +52,8 @@ impl Overlay {
 
     /// One warning for each overridden object.
     pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
-        // Other extensions are parts of objects that have a warning of their own.
-        let is_object = |key: &ObjectKey| {
-            matches!(key.extension_kind(), None | Some(ExtensionKind::TrafficPolicy | ExtensionKind::Drain))
-        };
-        self.upper.iter().filter(move |key| self.lower.contains_key(key) && is_object(key)).map(|key| {
+        // The object that a companion belongs to has the warning.
+        self.upper.iter().filter(|key| self.lower.contains_key(key) && !key.is_companion()).map(|key| {
             let message = format!("is defined by two sources; the {} takes precedence", self.source.0);
             let finding = Finding::new(FindingCode::DuplicateObject, message).about(key.to_string());
             Finding { severity: Severity::Warning, ..finding.help("remove one of the definitions") }

@@ -116,6 +116,11 @@ impl ObjectKey {
         self.extension_kind().map_or(self.kind.as_str(), ExtensionKind::as_str)
     }
 
+    /// Whether the key identifies a second fact about some object, such as its status, and not an object of its own.
+    pub fn is_companion(&self) -> bool {
+        self.extension_kind().is_some_and(|kind| !matches!(kind, ExtensionKind::TrafficPolicy | ExtensionKind::Drain))
+    }
+
     /// Returns the kind of extension that the key identifies, if any.
     pub fn extension_kind(&self) -> Option<ExtensionKind> {
         let family = self.plain_name().1.filter(|_| self.kind == Kind::ForeignRrsets)?;

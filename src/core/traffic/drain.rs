@@ -227,6 +227,10 @@ impl Drain {
 }
 
 impl DrainPhase {
+    /// Every phase.
+    pub const ALL: [Self; 6] =
+        [Self::LoweringTtl, Self::Moving, Self::Paused, Self::Blocked, Self::Waiting, Self::Drained];
+
     /// The text in `status.phase`.
     pub fn as_str(self) -> &'static str {
         match self {

@@ -27,7 +27,7 @@ use super::{
     report::Meter,
     standing,
 };
-use crate::objects::{Namespaces, One, ResourceType, is_companion, read_one};
+use crate::objects::{Namespaces, One, ResourceType, read_one};
 
 /// Receives what a watch reads.
 pub(super) trait Sink: Send {
@@ -81,7 +81,7 @@ impl Known {
     pub(super) fn adopted(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedKnown {
         let slot = |object| Slot { object: Some(object), ..Slot::default() };
         let slots = objects.into_iter().map(|(key, object)| (key, slot(object)));
-        let (companions, slots) = slots.partition(|(key, _)| is_companion(key));
+        let (companions, slots) = slots.partition(|(key, _)| key.is_companion());
         Arc::new(Mutex::new(Self { slots, companions, ..Self::default() }))
     }
 
@@ -113,7 +113,7 @@ impl Known {
     }
 
     fn slots_for(&mut self, key: &ObjectKey) -> &mut BTreeMap<ObjectKey, Slot> {
-        if is_companion(key) { &mut self.companions } else { &mut self.slots }
+        if key.is_companion() { &mut self.companions } else { &mut self.slots }
     }
 
     fn note(&mut self, key: &ObjectKey, findings: Vec<Finding>) {

@@ -55,11 +55,6 @@ impl Companion {
     }
 }
 
-/// Whether a key is that of a companion, and not of an object that a person has written.
-pub(crate) fn is_companion(key: &ObjectKey) -> bool {
-    key.extension_kind().is_some_and(|kind| !matches!(kind, ExtensionKind::TrafficPolicy | ExtensionKind::Drain))
-}
-
 /// Parses the Services behind each host of an Ingress, in any API version.
 fn ingress_backends(body: Node<'_>) -> ParsedCompanion {
     #[derive(Deserialize)]

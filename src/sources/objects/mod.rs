@@ -31,12 +31,11 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use companion::is_companion;
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
 pub use one::read_listed;
 pub(crate) use one::{Namespaces, One, read_one, reported_pools};
-pub use traffic::{drain_status, validate_drain};
+pub use traffic::validate_drain;
 pub(crate) use unknown::is_typo;
 
 use std::{
@@ -218,7 +217,7 @@ fn newlines(text: &[u8]) -> usize {
 
 /// The finding about `loser`, which has the same key as `winner` but comes after it.
 pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Diagnostic> {
-    if is_companion(key) {
+    if key.is_companion() {
         return None;
     }
     let (loser, winner) = (loser.origin.as_ref()?, winner.origin.as_ref()?);

@@ -16,7 +16,7 @@ impl Holds {
     /// Defers the deletion of an extension until [`Holds::remove_unattached`].
     pub(super) fn defer(&mut self, key: &ObjectKey, draft: &Draft<'_>, now: Option<Timestamp>) {
         // Policies and drains have watches of their own, which may report a deletion before that of the records.
-        let has_own_watch = matches!(key.extension_kind(), Some(ExtensionKind::TrafficPolicy | ExtensionKind::Drain));
+        let has_own_watch = !key.is_companion();
         let guard = &self.local.guard;
         let could_follow = || {
             let owners = owners(key, draft.model, draft.system_namespace);

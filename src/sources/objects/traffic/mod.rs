@@ -14,8 +14,8 @@ use mcdns_core::check::{shorten, suggestion};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+pub use self::drain::validate_drain;
 pub(super) use self::{drain::drain, policy::policy};
-pub use self::{drain::validate_drain, status::drain_status};
 use super::{
     facts::Input,
     field::{FieldError, Node, push_segment},

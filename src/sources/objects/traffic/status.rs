@@ -17,15 +17,6 @@ use crate::objects::{
     field::{FieldError, Node},
 };
 
-const PHASES: [DrainPhase; 6] = [
-    DrainPhase::LoweringTtl,
-    DrainPhase::Moving,
-    DrainPhase::Paused,
-    DrainPhase::Blocked,
-    DrainPhase::Waiting,
-    DrainPhase::Drained,
-];
-
 /// Parses the status of a TrafficPolicy.
 pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
     let status: api::TrafficPolicyStatus = read_status(body)?;
@@ -43,11 +34,6 @@ pub(in crate::objects) fn pools(body: Node<'_>) -> ParsedCompanion {
     let status: api::PoolsStatus = read_status(body)?;
     let pools: Vec<_> = status.pools.into_iter().map(reported_pool).collect();
     Ok((!pools.is_empty()).then_some(Extension::Pools(pools)))
-}
-
-/// Returns the schedule in the status of a Drain; `None` before the drain has started, or if the status is invalid.
-pub fn drain_status(status: &api::DrainStatus) -> Option<DrainStatus> {
-    schedule(status).ok().flatten()
 }
 
 fn read_status<Status: DeserializeOwned + Default>(body: Node<'_>) -> Result<Status, FieldError> {
@@ -92,7 +78,7 @@ fn schedule(status: &api::DrainStatus) -> Result<Option<DrainStatus>, FieldError
     Ok(Some(DrainStatus {
         observed_generation: status.observed_generation.unwrap_or_default(),
         cluster: status.cluster.as_deref().ok_or_else(|| FieldError::missing("status.cluster"))?.into(),
-        phase: one_of("status.phase", phase, &PHASES.map(|phase| (phase.as_str(), phase)))?,
+        phase: one_of("status.phase", phase, &DrainPhase::ALL.map(|phase| (phase.as_str(), phase)))?,
         percent: number("status.percent", status.percent.unwrap_or_default(), 0..=100)?,
         start: required("status.startTime", status.start_time.as_deref())?,
         move_start: required("status.moveStartTime", status.move_start_time.as_deref())?,
