@@ -19,14 +19,6 @@ const TRANSITIONS: [(TrafficEventKind, &str); 4] = [
     (TrafficEventKind::FailOpen, "fail_open"),
     (TrafficEventKind::Recovered, "recovered"),
 ];
-const PHASES: [DrainPhase; 6] = [
-    DrainPhase::LoweringTtl,
-    DrainPhase::Moving,
-    DrainPhase::Paused,
-    DrainPhase::Blocked,
-    DrainPhase::Waiting,
-    DrainPhase::Drained,
-];
 
 /// What the commits so far have said, so that a scrape need not wait for the engine.
 #[derive(Debug, Default)]
@@ -62,7 +54,7 @@ impl TrafficMetrics {
             transitions.value(&[("kind", label)], self.transitions.get(&kind).copied().unwrap_or_default());
         }
         let mut drains = families.gauge("mcdns_drains", "Drains, by phase");
-        for phase in [NOT_STARTED].into_iter().chain(PHASES.map(DrainPhase::as_str)) {
+        for phase in [NOT_STARTED].into_iter().chain(DrainPhase::ALL.map(DrainPhase::as_str)) {
             drains.value(&[("phase", phase)], self.drain_phases.iter().filter(|other| *other == phase).count() as u64);
         }
     }

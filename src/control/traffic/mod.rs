@@ -98,9 +98,7 @@ impl TrafficObject {
     /// Adds the urgency of its status: only conditions can wait.
     pub(crate) fn with_urgency(self, engine: &Engine) -> (Self, Urgency) {
         let is_urgent = match &self {
-            Self::Policy(name) => {
-                engine.policy_report(name).is_some_and(|one| !is_published(engine, name, &one.status))
-            }
+            Self::Policy(name) => engine.policy_status(name).is_some_and(|status| !is_published(engine, name, &status)),
             Self::Drain(_) => true,
         };
         (self, if is_urgent { Urgency::Answers } else { Urgency::Status })

@@ -321,18 +321,11 @@ impl Engine {
     }
 
     fn recompute_everything(&mut self) {
-        self.claims = Claims::default();
-        let context = Context {
-            options: &self.options,
-            model: &self.model,
-            clusters: &self.clusters,
-            zones: &self.zones,
-            traffic: &self.traffic,
-            now: self.now,
-        };
+        let mut claims = Claims::default();
         for name in self.zones.reserved_names() {
-            self.claims.add_reserved(name, context.globals_above(name));
+            claims.add_reserved(name, self.context().globals_above(name));
         }
+        self.claims = claims;
         for (key, state) in std::mem::take(&mut self.records) {
             state.traffic.iter().for_each(|traffic| self.traffic.withdraw(&key, traffic));
             self.resettled.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
@@ -348,17 +341,11 @@ impl Engine {
         self.traffic.retain(|key| self.records.contains_key(key));
         let before = std::mem::take(&mut self.foreign);
         self.resettled.extend(before.names().filter(|name| before.is_routed(name)).cloned());
-        let context = Context {
-            options: &self.options,
-            model: &self.model,
-            clusters: &self.clusters,
-            zones: &self.zones,
-            traffic: &self.traffic,
-            now: self.now,
-        };
+        let mut foreign = Foreign::default();
         for (key, object) in self.model.foreign.iter().filter(|(key, _)| !self.model.is_output(key)) {
-            self.foreign.insert(context, key, object);
+            foreign.insert(self.context(), key, object);
         }
+        self.foreign = foreign;
         self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
         self.recompute(&BTreeSet::new(), &[]);
     }

@@ -74,7 +74,13 @@ impl Subscriber for LimitationReporter {
         }
         let engine = state.engine();
         // Whether anybody reads DNSEndpoints is unknown, so they get a condition but no finding.
-        let all = engine.policy_names().flat_map(|policy| limitations(&self.runtime, engine, false, policy));
+        let settings = self.runtime.policy.get().map(PolicyStore::load);
+        let has_outputs = self.runtime.publishing().is_some()
+            || settings.is_some_and(|settings| engine.apexes().any(|apex| has_secondaries(settings.zone(apex))));
+        let all = engine
+            .policy_names()
+            .take_while(|_| has_outputs)
+            .flat_map(|policy| limitations(&self.runtime, engine, false, policy));
         let all: BTreeSet<Limitation> = all.collect();
         if all == self.reported {
             return;

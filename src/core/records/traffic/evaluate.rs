@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use super::policies::Governing;
+use super::{names::Coverage, policies::Governing};
 use crate::{
     dns::{OwnerName, Ttl},
     model::{
@@ -140,7 +140,7 @@ impl<'a> Context<'a> {
         }
         let is_running = |phase: Option<DrainPhase>| phase.is_some_and(|phase| phase != DrainPhase::Drained);
         evaluation.ttl_limit = drains.iter().filter(|one| is_running(one.phase())).map(|one| one.spec.ttl).min();
-        evaluation.view.active_pools = evaluation.active_pools();
+        evaluation.view.active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
         evaluation.published_view = match governing {
             Some(Governing { is_from_file: false, .. }) => published.cloned().unwrap_or_default(),
             _ => evaluation.view.clone(),

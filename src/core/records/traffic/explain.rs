@@ -7,8 +7,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::Evaluation;
 pub(in crate::records) use super::names::Coverage;
+use super::{Evaluation, track::RecordHealthState};
 use crate::{
     answer::{PoolShare, explain_steering},
     clients::ClientMap,
@@ -106,14 +106,11 @@ impl Engine {
     pub fn traffic_counts(&self) -> TrafficCounts {
         let mut counts = TrafficCounts { policies: self.policy_names().count() as u64, ..TrafficCounts::default() };
         for tracked in self.traffic.tracked.values() {
-            let count = if tracked.failed_open {
-                &mut counts.failed_open
-            } else if tracked.view.active_tiers.is_some_and(|(_, last)| last > 0) {
-                &mut counts.failed_over
-            } else if tracked.view.addresses.values().any(|verdict| *verdict == AddressVerdict::Failing) {
-                &mut counts.targets_failing
-            } else {
-                &mut counts.healthy
+            let count = match tracked.health() {
+                RecordHealthState::FailedOpen => &mut counts.failed_open,
+                RecordHealthState::FailedOver => &mut counts.failed_over,
+                RecordHealthState::TargetsFailing => &mut counts.targets_failing,
+                RecordHealthState::Healthy => &mut counts.healthy,
             };
             *count += 1;
         }
@@ -142,12 +139,6 @@ impl Engine {
 }
 
 impl Evaluation {
-    /// Returns the pools in any of this server's answers at a name.
-    pub(crate) fn answering(&self, coverage: &Coverage) -> BTreeSet<&ClusterName> {
-        let left = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
-        left.map(|(index, _)| &self.pools[index].name).collect()
-    }
-
     /// Returns the step that keeps a pool out of all answers at a name, with the reason.
     pub(crate) fn removal(&self, index: usize, coverage: &Coverage) -> Option<(&'static str, String)> {
         if self.answering(coverage).contains(&self.pools[index].name) {

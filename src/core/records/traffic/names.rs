@@ -16,7 +16,7 @@ use crate::{
         engine::{Affected, Context},
         wire::{address_rrsets, alias_rrset},
     },
-    traffic::{AnswerPool, Decision, Pool, Selection, Stage, SteeredName},
+    traffic::{AnswerPool, Decision, Pool, ReadyEndpoints, Selection, Stage, SteeredName},
 };
 
 /// Which pools belong at a name.
@@ -54,11 +54,7 @@ impl Evaluation {
     /// else is left, and then counts as 1.
     pub(crate) fn pools_at(&self, decision: &Decision, coverage: &Coverage) -> Vec<(usize, u32)> {
         let is_level = matches!(coverage, Coverage::Level { .. });
-        let weight = |index: usize| {
-            let all = decision.pools[index].replaces.iter().copied().chain([index]).map(|index| &self.pools[index]);
-            let here = all.filter(|pool| coverage.includes(pool));
-            here.map(|pool| self.weight(pool, coverage.host(), &self.ready)).fold(0, u32::saturating_add)
-        };
+        let weight = |index: usize| self.merged_weight(decision, index, coverage, &self.ready);
         let is_left = |index: &usize| {
             let decided = &decision.pools[*index];
             coverage.includes(&self.pools[*index]) && if is_level { decided.is_in_levels() } else { decided.is_live() }
@@ -70,21 +66,47 @@ impl Evaluation {
         left.into_iter().map(|(index, weight)| (index, weight.max(1))).collect()
     }
 
-    /// Returns the pools that this server may answer the global name with.
-    pub(super) fn active_pools(&self) -> BTreeSet<ClusterName> {
-        let left = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, &Coverage::Global));
-        left.map(|(index, _)| self.pools[index].name.clone()).collect()
+    /// Returns a pool and those that were drained to it, as far as they are located at a name.
+    pub(super) fn merged<'a>(
+        &'a self,
+        decision: &'a Decision,
+        index: usize,
+        coverage: &'a Coverage,
+    ) -> impl Iterator<Item = &'a Pool> {
+        let all = decision.pools[index].replaces.iter().copied().chain([index]);
+        all.map(|index| &self.pools[index]).filter(|pool| coverage.includes(pool))
+    }
+
+    /// Returns the total weight of [`Evaluation::merged`].
+    pub(super) fn merged_weight(
+        &self,
+        decision: &Decision,
+        index: usize,
+        coverage: &Coverage,
+        ready: &BTreeMap<ClusterName, ReadyEndpoints>,
+    ) -> u32 {
+        let weights = self.merged(decision, index, coverage).map(|pool| self.weight(pool, coverage.host(), ready));
+        weights.fold(0, u32::saturating_add)
+    }
+
+    /// Returns the targets of a pool, with only the addresses that a decision keeps.
+    pub(super) fn kept_targets(&self, decision: &Decision, index: usize) -> impl Iterator<Item = ClusterTarget> {
+        self.pools[index].targets.iter().filter_map(move |target| {
+            let addresses = &target.addresses & &decision.pools[index].addresses;
+            (!addresses.is_empty()).then(|| ClusterTarget { addresses, ..target.clone() })
+        })
+    }
+
+    /// Returns the pools in any of this server's answers at a name.
+    pub(crate) fn answering(&self, coverage: &Coverage) -> BTreeSet<&ClusterName> {
+        let left = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
+        left.map(|(index, _)| &self.pools[index].name).collect()
     }
 
     /// Returns the targets in the zone's content at a name, sorted.
     fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
-        let mut targets = BTreeSet::new();
-        for (index, _) in self.pools_at(&self.published, coverage) {
-            for target in &self.pools[index].targets {
-                let addresses = &target.addresses & &self.published.pools[index].addresses;
-                targets.extend((!addresses.is_empty()).then(|| ClusterTarget { addresses, ..target.clone() }));
-            }
-        }
+        let left = self.pools_at(&self.published, coverage).into_iter();
+        let targets: BTreeSet<_> = left.flat_map(|(index, _)| self.kept_targets(&self.published, index)).collect();
         targets.into_iter().collect()
     }
 

@@ -5,11 +5,12 @@ use std::{
     sync::Arc,
 };
 
+use super::track::{RecordHealthState, Tracked};
 use crate::{
     check::{Diagnostic, Finding, FindingCode, Severity, suggestion},
     model::{ClusterName, Extension, ExtensionKind, NamespacedName, Object, RecordKey, Scope, Timestamp},
     records::{Engine, RecordCondition, engine::Context, status::condition},
-    traffic::{AddressVerdict, HealthView, PolicyStatus, RecordHealth, TargetRef, TrafficPolicy, Weights},
+    traffic::{HealthView, PolicyStatus, RecordHealth, TargetRef, TrafficPolicy, Weights},
 };
 
 /// Sorts the oldest policy first, and one without a creation time last.
@@ -91,12 +92,25 @@ impl Engine {
         self.traffic.policies.of(record).next()
     }
 
+    /// Returns the spec in force of a policy.
+    pub fn policy_spec(&self, name: &NamespacedName) -> Option<&Arc<TrafficPolicy>> {
+        Some(self.context().policy(name)?.1)
+    }
+
+    /// Returns [`PolicyReport::status`] without computing the conditions.
+    pub fn policy_status(&self, name: &NamespacedName) -> Option<PolicyStatus> {
+        Some(status_of(&self.governed_by(name, self.policy_spec(name)?)))
+    }
+
+    fn governed_by(&self, name: &NamespacedName, policy: &TrafficPolicy) -> BTreeMap<&RecordKey, &Tracked> {
+        let governed = policy.records(&name.namespace).filter(|key| self.policy_of(key) == Some(name));
+        governed.filter_map(|key| self.traffic.tracked.get_key_value(&key)).collect()
+    }
+
     /// Returns the status of a policy; `None` if there is no valid version of it.
     pub fn policy_report(&self, name: &NamespacedName) -> Option<PolicyReport> {
         let (object, policy) = self.context().policy(name)?;
-        let governed: BTreeSet<_> =
-            policy.records(&name.namespace).filter(|key| self.policy_of(key) == Some(name)).collect();
-        let tracked: Vec<_> = governed.iter().filter_map(|key| self.traffic.tracked.get_key_value(key)).collect();
+        let tracked = self.governed_by(name, policy);
         let findings = self.findings_of_policy(name, policy);
         let summary = |is_conflict: bool| {
             let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
@@ -108,16 +122,22 @@ impl Engine {
             None => condition(kind, false, reason, message.to_owned()),
         };
         let health = tracked.iter().filter_map(|(key, tracked)| {
-            let failing = tracked.view.addresses.values().filter(|one| **one == AddressVerdict::Failing).count();
-            let pools: Vec<&str> = tracked.view.active_pools.iter().map(|pool| &**pool).collect();
-            let is_failed_over = tracked.view.active_tiers.is_some_and(|(_, last)| last > 0);
-            let (rank, reason, message) = match (tracked.failed_open, is_failed_over, failing) {
-                (true, ..) => (0, "FailedOpen", "no address passes, so checks and tiers are ignored".to_owned()),
-                (_, true, _) => (1, "FailedOver", format!("traffic goes to {}", pools.join(", "))),
-                (.., 0) => return None,
-                _ => (2, "TargetsFailing", format!("{failing} of {} addresses fail", tracked.view.addresses.len())),
+            let (state, view) = (tracked.health(), &tracked.view);
+            let (reason, message) = match state {
+                RecordHealthState::FailedOpen => {
+                    ("FailedOpen", "no address passes, so checks and tiers are ignored".to_owned())
+                }
+                RecordHealthState::FailedOver => {
+                    let pools: Vec<&str> = view.active_pools.iter().map(|pool| &**pool).collect();
+                    ("FailedOver", format!("traffic goes to {}", pools.join(", ")))
+                }
+                RecordHealthState::TargetsFailing => (
+                    "TargetsFailing",
+                    format!("{} of {} addresses fail", tracked.failing_addresses(), view.addresses.len()),
+                ),
+                RecordHealthState::Healthy => return None,
             };
-            Some((rank, reason, format!("{key}: {message}")))
+            Some((state, reason, format!("{key}: {message}")))
         });
         let health: BTreeSet<_> = health.collect();
         let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
@@ -131,10 +151,7 @@ impl Engine {
                 (None, false) => condition("Healthy", true, "Healthy", "no address fails its check".to_owned()),
             },
         ];
-        let records =
-            tracked.iter().map(|(key, one)| RecordHealth { target: TargetRef::to(key), view: one.view.clone() });
-        let status = PolicyStatus { records: records.collect() };
-        Some(PolicyReport { policy: policy.clone(), object: object.clone(), status, conditions })
+        Some(PolicyReport { policy: policy.clone(), object: object.clone(), status: status_of(&tracked), conditions })
     }
 
     /// Brings the index up to date with a policy in the model, and adds the records that it concerns.
@@ -233,6 +250,11 @@ impl Engine {
         }
         findings
     }
+}
+
+fn status_of(tracked: &BTreeMap<&RecordKey, &Tracked>) -> PolicyStatus {
+    let records = tracked.iter().map(|(key, one)| RecordHealth { target: TargetRef::to(key), view: one.view.clone() });
+    PolicyStatus { records: records.collect() }
 }
 
 /// The reason of the condition Conflict.

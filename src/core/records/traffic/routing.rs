@@ -10,7 +10,7 @@ use std::{
 use super::{Evaluation, names::Coverage};
 use crate::{
     dns::OwnerName,
-    model::{ClusterName, Extension, ExtensionKind, NamespacedName, RecordKey, Scope},
+    model::{ClusterName, NamespacedName, RecordKey},
     plan::{ClusterTarget, WantedName},
     records::Engine,
     steering::Target,
@@ -87,20 +87,13 @@ impl Evaluation {
         keep: impl Fn(usize, &PoolDecision) -> bool,
     ) -> Vec<RoutedPool> {
         let routed = |(index, decided): (usize, &PoolDecision)| {
-            let pool = &self.pools[index];
-            let merged = decided.replaces.iter().map(|index| &self.pools[*index]).chain([pool]);
-            let merged = merged.filter(|pool| coverage.includes(pool));
-            let weights = merged.clone().map(|pool| self.weight(pool, coverage.host(), ready));
-            let weight = weights.fold(0, u32::saturating_add);
-            let targets = pool.targets.iter();
-            let targets =
-                targets.map(|one| ClusterTarget { addresses: &one.addresses & &decided.addresses, ..one.clone() });
+            let weight = self.merged_weight(decision, index, coverage, ready);
             RoutedPool {
-                name: pool.name.clone(),
-                targets: targets.filter(|target| !target.addresses.is_empty()).collect(),
+                name: self.pools[index].name.clone(),
+                targets: self.kept_targets(decision, index).collect(),
                 rank: if decision.failed_open { 0 } else { 2 * decided.tier } + usize::from(weight == 0),
                 weight: weight.max(1),
-                regions: merged.map(|pool| pool.location.region.clone()).collect(),
+                regions: self.merged(decision, index, coverage).map(|pool| pool.location.region.clone()).collect(),
             }
         };
         let all = decision.pools.iter().enumerate();
@@ -110,14 +103,6 @@ impl Evaluation {
 }
 
 impl Engine {
-    /// Returns the spec in force of a TrafficPolicy.
-    pub fn policy_spec(&self, name: &NamespacedName) -> Option<&Arc<TrafficPolicy>> {
-        match self.model.extension(ExtensionKind::TrafficPolicy, &Scope::Host, name)? {
-            (_, Extension::TrafficPolicy(policy)) => Some(policy),
-            _ => None,
-        }
-    }
-
     /// Returns the policy at each of these names that has one.
     pub fn name_policies(&self, names: &[WantedName]) -> BTreeMap<OwnerName, NamePolicy> {
         let mut by_record: BTreeMap<&RecordKey, Vec<&OwnerName>> = BTreeMap::new();

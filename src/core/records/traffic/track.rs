@@ -68,9 +68,35 @@ pub enum TrafficEventKind {
     Recovered,
 }
 
+/// The health of a record, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RecordHealthState {
+    FailedOpen,
+    FailedOver,
+    TargetsFailing,
+    Healthy,
+}
+
 impl Tracked {
     pub(super) fn of(view: HealthView) -> Self {
         Self { view, is_notable: true, ..Self::default() }
+    }
+
+    /// Returns the worst state that applies.
+    pub(super) fn health(&self) -> RecordHealthState {
+        if self.failed_open {
+            RecordHealthState::FailedOpen
+        } else if self.view.active_tiers.is_some_and(|(_, last)| last > 0) {
+            RecordHealthState::FailedOver
+        } else if self.failing_addresses() > 0 {
+            RecordHealthState::TargetsFailing
+        } else {
+            RecordHealthState::Healthy
+        }
+    }
+
+    pub(super) fn failing_addresses(&self) -> usize {
+        self.view.addresses.values().filter(|verdict| **verdict == AddressVerdict::Failing).count()
     }
 
     fn event_since(&self, before: &Self) -> Option<TrafficEventKind> {
