@@ -85,6 +85,15 @@ pub const MOTO: Tool = Tool { name: "moto_server", version: "5.2.1", recipe: Rec
 /// The checker of dependency licences.
 pub const CARGO_DENY: Tool =
     Tool { name: "cargo-deny", version: "0.20.2", recipe: Recipe::Crate, conda: Some(("cargo-deny", "0.19.0")) };
+/// Traefik, which writes the status of Gateways, routes and Ingresses.
+pub const TRAEFIK: Tool = Tool {
+    name: "traefik",
+    version: "3.7.1",
+    recipe: Recipe::GoInstall("github.com/traefik/traefik/v3/cmd/traefik"),
+    conda: Some(("traefik", "3.7.1")),
+};
+/// r-nacos, a reimplementation of the Nacos server.
+pub const RNACOS: Tool = Tool { name: "rnacos", version: "0.8.8", recipe: Recipe::Crate, conda: None };
 /// The last release of mcdns, for upgrade tests.
 pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "976648e", recipe: Recipe::Commit, conda: None };
 
