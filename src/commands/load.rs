@@ -43,12 +43,13 @@ impl Loaded {
 /// Reads and computes a directory. Time does not count: every grace period is over.
 pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<Loaded> {
     let progress = output.progress("reading the federation directory");
-    let options = directory_options(settings);
-    let (mut diagnostics, batch) = Directory::open(path, options)
-        .map(|(directory, batch)| (directory.diagnostics(), batch))
-        .context("the federation directory cannot be opened")?;
+    let mut directory = Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
+    let batch = directory.scan().context("the federation directory cannot be opened")?;
+    let mut diagnostics = directory.diagnostics();
     let (options, mut findings) = core_options(settings);
-    let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
+    let mut engine = Engine::new(options)
+        .with_traffic_options(settings.traffic_options())
+        .with_discovery(settings.discovery_options());
     let mut observations = batch.observations;
     progress.set_message("computing names");
     if let Some(hosts) = hosts_file(settings, Some(path)) {

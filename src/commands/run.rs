@@ -95,6 +95,7 @@ async fn add_sources(
     let components = &mut builder.components;
     components.setup.options = Some(records.0.options());
     components.setup.traffic = settings.traffic_options();
+    components.setup.discovery = settings.discovery_options();
     let guard = &settings.deletion_guard;
     components.setup.deletion_guard = DeletionGuard {
         min_objects: guard.min_objects.value,

@@ -11,6 +11,7 @@ use std::{
 
 use ipnet::IpNet;
 use mcdns_core::{
+    discovery::SourceKind,
     dns::OwnerName,
     model::LabelOperator,
     plan::{ManagerId, Policy},
@@ -140,6 +141,9 @@ choices! {
     Mode: HealthMode = [("auto", HealthMode::Auto), ("own", HealthMode::Own), ("observe", HealthMode::Observe)];
     Fallback: EmptyLevels = [("climb", EmptyLevels::Climb), ("omit", EmptyLevels::Omit)];
     StatusFilter: StatusEntries = [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
+    DiscoverySource: SourceKind = [
+        SourceKind::Labels, SourceKind::Annotations, SourceKind::GatewayRoutes, SourceKind::ServiceExports, SourceKind::Flomesh,
+    ].map(|source| (source.as_str(), source));
     Emptying: bool = [("hold", false), ("allow", true)];
     LogFormat: LineFormat = LOG_FORMATS;
     LogLevel: &'static str = ["error", "warn", "info", "debug", "trace"].map(|level| (level, level));

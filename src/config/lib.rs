@@ -10,6 +10,7 @@
 
 mod clients;
 mod deletion_guard;
+mod discovery;
 mod field;
 mod formats;
 mod keys;
@@ -58,6 +59,7 @@ use mcdns_core::{
     bounded,
     check::{Finding, FindingCode},
     clients::ClientOptions,
+    discovery::DiscoveryOptions,
     dns::OwnerName,
     model::LabelSelector,
     records::{EmptyLevels, StatusEntries, TrafficOptions},
@@ -76,6 +78,7 @@ use tree::Node;
 
 pub use clients::ClientSettings;
 pub use deletion_guard::DeletionGuardSettings;
+pub use discovery::{DiscoverySettings, KarmadaSettings, NacosSettings};
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use probes::{ProbeSettings, is_vantage_point};
@@ -113,6 +116,8 @@ pub struct Settings {
     pub kubernetes: KubernetesSettings,
     /// `sources.skydns`.
     pub skydns: SkyDnsSettings,
+    /// The sources of discovered names.
+    pub discovery: DiscoverySettings,
     /// `serve.advertise`: see [`Settings::advertised`].
     pub advertise: Setting<Vec<IpAddr>>,
     /// `serve.listen`: an entry with two encrypted transports is two listeners.
@@ -364,6 +369,11 @@ impl Settings {
         TrafficOptions { limits, awaits_publishers: !self.publish.value.to.is_empty() }
     }
 
+    /// The options of discovery.
+    pub fn discovery_options(&self) -> DiscoveryOptions {
+        self.discovery.options()
+    }
+
     /// The options that queries are steered with.
     pub fn client_options(&self) -> ClientOptions {
         ClientOptions {
@@ -451,6 +461,7 @@ impl Settings {
             grace: layers.value(&sources.kubernetes.health.grace, Duration::from_mins(1)),
             kubernetes: kubernetes::read(layers, &sources.kubernetes, flags),
             skydns: skydns::read(layers, &sources.skydns, flags, &mut warnings),
+            discovery: discovery::read(layers, sources),
             advertise: layers.values(&serve.advertise, Vec::new(), None),
             listen: listeners::read(layers, &serve.listen, &flags.listen),
             server: server::read(layers, serve),

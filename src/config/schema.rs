@@ -67,6 +67,28 @@ sections! {
         hosts: FilePath, "A hosts(5) file that replaces the resolver.";
         kubernetes: Kubernetes, "The host cluster and its members.";
         skydns: SkyDns, "SkyDNS keys in etcd.";
+        discovery: Discovery, "Names from the objects in members, without record objects.";
+        cluster_set: ClusterSet, "The zone of the MCS API, from ServiceImports.";
+        karmada: Karmada, "Clusters and services of Karmada; {} if the host is its API server.";
+        nacos: List<Nacos>, "Services in Nacos.";
+    }
+    Discovery {
+        domain: Text, "Name of the Domain for three-level names.";
+        from: Values<DiscoverySource>, "The sources to read.";
+        selector: Selector, "Label selector for the objects whose annotations and routes are read.";
+    }
+    ClusterSet {
+        zone: Apex, "The zone.";
+        cluster: Text, "The importing cluster whose view is served by default.";
+    }
+    Karmada {
+        kubeconfig: FilePath, "Kubeconfig of the Karmada API server.";
+    }
+    Nacos {
+        servers: Values<Text>, "Addresses of the servers, as host:port of their HTTP API.";
+        namespace: Text, "ID of the namespace in Nacos.";
+        group: Text, "The group of the services.";
+        target_namespace: Text, "The Kubernetes namespace that the names get.";
     }
     Kubernetes {
         enabled: Switch, "Whether to observe Kubernetes. If unset, this depends on the other sources.";

@@ -17,6 +17,7 @@ pub mod answer;
 pub mod bounded;
 pub mod check;
 pub mod clients;
+pub mod discovery;
 pub mod dns;
 pub mod health;
 pub mod model;

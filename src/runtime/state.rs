@@ -10,6 +10,7 @@ use mcdns_core::{
     answer::PatchError,
     check::{Diagnostic, Finding, FindingCode},
     clients::{ClientMap, ClientOptions, GeoTable},
+    discovery::DiscoveryOptions,
     model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
     records::{DeletionGuard, DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update},
     traffic::{Confirmation, Drain},
@@ -66,6 +67,8 @@ pub struct Setup {
     pub options: Option<Options>,
     /// Options of traffic management.
     pub traffic: TrafficOptions,
+    /// Options of discovery.
+    pub discovery: DiscoveryOptions,
     /// Thresholds for holding deletions.
     pub deletion_guard: DeletionGuard,
     /// Limits of the history without a state directory.
@@ -129,15 +132,27 @@ impl ClientInputs {
 impl State {
     /// Recovers the state directory, applies the first events and serves the result from `store`.
     pub fn start(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
-        let Setup { options, traffic, deletion_guard, history, state, events, overlay, replicated, expects_objects } =
-            setup;
+        let Setup {
+            options,
+            traffic,
+            discovery,
+            deletion_guard,
+            history,
+            state,
+            events,
+            overlay,
+            replicated,
+            expects_objects,
+        } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let mut recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
         let defers = syncs && !recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster));
         let (computes, options) = (options.is_some(), options.unwrap_or_default());
         let mut this = Self {
             deferred_options: defers.then(|| options.clone()),
-            engine: Engine::new(withhold_zones(options, defers)).with_traffic_options(traffic),
+            engine: Engine::new(withhold_zones(options, defers))
+                .with_traffic_options(traffic)
+                .with_discovery(discovery),
             catalog: Catalog::new(store, replicated),
             journal: Journal::new(history),
             sources: SourceStatuses::default(),

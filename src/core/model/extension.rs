@@ -10,7 +10,13 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::{Fact, ForeignRrset, Kind, Model, NamespacedName, Object, ObjectKey, RecordKey, RecordKind, Scope};
-use crate::traffic::{Drain, DrainStatus, PolicyStatus, ReportedPool, TrafficPolicy};
+use crate::{
+    discovery::{
+        FlomeshFact, GatewayFact, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses, ServiceFact, SliceFact,
+        split_record_name,
+    },
+    traffic::{Drain, DrainStatus, PolicyStatus, ReportedPool, TrafficPolicy},
+};
 
 /// The record type of an envelope's entry.
 const ENVELOPE: &str = "mcdns extension";
@@ -35,6 +41,53 @@ pub enum ExtensionKind {
     IngressBackends,
     /// The addresses and pod networks of a Node in a member.
     NodeNetworks,
+    // The kinds from here on are read for discovery.
+    /// A Service, for discovery.
+    Service,
+    /// An EndpointSlice of a local Service, for discovery.
+    Slice,
+    /// An Ingress, for discovery.
+    Ingress,
+    /// The addresses of a Node, for discovery.
+    NodeAddresses,
+    /// A Namespace.
+    Namespace,
+    /// A Gateway.
+    Gateway,
+    /// A ListenerSet.
+    ListenerSet,
+    /// An HTTPRoute.
+    HttpRoute,
+    /// A GRPCRoute.
+    GrpcRoute,
+    /// A TLSRoute.
+    TlsRoute,
+    /// A ServiceExport of the MCS API.
+    ServiceExport,
+    /// A ServiceImport of the MCS API.
+    ServiceImport,
+    /// An EndpointSlice of a ServiceImport.
+    ImportedSlice,
+    /// A ResourceBinding of Karmada.
+    KarmadaBinding,
+    /// The template of a Service in Karmada.
+    KarmadaService,
+    /// The template of an Ingress in Karmada.
+    KarmadaIngress,
+    /// A MultiClusterService of Karmada.
+    MultiClusterService,
+    /// A MultiClusterIngress of Karmada.
+    MultiClusterIngress,
+    /// A Cluster of ErieCanal or FSM.
+    FlomeshCluster,
+    /// A ServiceExport of ErieCanal or FSM.
+    FlomeshExport,
+    /// A ServiceImport of ErieCanal or FSM.
+    FlomeshImport,
+    /// A GlobalTrafficPolicy.
+    FlomeshPolicy,
+    /// A service in Nacos.
+    NacosService,
 }
 
 /// The contents of an envelope.
@@ -56,13 +109,31 @@ pub enum Extension {
     IngressBackends(BTreeMap<String, Vec<Arc<str>>>),
     /// For [`ExtensionKind::NodeNetworks`].
     NodeNetworks(Vec<IpNet>),
+    /// For [`ExtensionKind::Service`].
+    Service(Arc<ServiceFact>),
+    /// For [`ExtensionKind::Slice`].
+    Slice(Arc<SliceFact>),
+    /// For [`ExtensionKind::Ingress`].
+    Ingress(Arc<IngressFact>),
+    /// For [`ExtensionKind::NodeAddresses`].
+    NodeAddresses(Arc<NodeAddresses>),
+    /// For the kinds of the Gateway API, and [`ExtensionKind::Namespace`].
+    Gateway(Arc<GatewayFact>),
+    /// For the kinds of the MCS API.
+    Mcs(Arc<McsFact>),
+    /// For the kinds of Karmada.
+    Karmada(Arc<KarmadaFact>),
+    /// For the kinds of ErieCanal and FSM.
+    Flomesh(Arc<FlomeshFact>),
+    /// For [`ExtensionKind::NacosService`].
+    Nacos(Arc<NacosFact>),
 }
 
 /// The extensions of one kind in one cluster, each with its envelope.
 pub(super) type Extensions = BTreeMap<NamespacedName, (Arc<Object>, Option<Extension>)>;
 
 /// Each kind with its family and the words that users know it by.
-const KINDS: [(ExtensionKind, &str, &str); 8] = [
+const KINDS: [(ExtensionKind, &str, &str); 31] = [
     (ExtensionKind::TrafficPolicy, "mcdns.io/policy", "TrafficPolicy"),
     (ExtensionKind::PolicyStatus, "mcdns.io/policy-status", "status of TrafficPolicy"),
     (ExtensionKind::Drain, "mcdns.io/drain", "Drain"),
@@ -71,12 +142,40 @@ const KINDS: [(ExtensionKind, &str, &str); 8] = [
     (ExtensionKind::IngressPools, "mcdns.io/ingress-pools", "status of IngressDNSRecord"),
     (ExtensionKind::IngressBackends, "mcdns.io/ingress-backends", "Ingress"),
     (ExtensionKind::NodeNetworks, "mcdns.io/node-networks", "Node"),
+    (ExtensionKind::Service, "mcdns.io/service", "Service"),
+    (ExtensionKind::Slice, "mcdns.io/slice", "EndpointSlice"),
+    (ExtensionKind::Ingress, "mcdns.io/ingress", "Ingress"),
+    (ExtensionKind::NodeAddresses, "mcdns.io/node-addresses", "Node"),
+    (ExtensionKind::Namespace, "mcdns.io/namespace", "Namespace"),
+    (ExtensionKind::Gateway, "mcdns.io/gateway", "Gateway"),
+    (ExtensionKind::ListenerSet, "mcdns.io/listener-set", "ListenerSet"),
+    (ExtensionKind::HttpRoute, "mcdns.io/http-route", "HTTPRoute"),
+    (ExtensionKind::GrpcRoute, "mcdns.io/grpc-route", "GRPCRoute"),
+    (ExtensionKind::TlsRoute, "mcdns.io/tls-route", "TLSRoute"),
+    (ExtensionKind::ServiceExport, "mcdns.io/service-export", "ServiceExport"),
+    (ExtensionKind::ServiceImport, "mcdns.io/service-import", "ServiceImport"),
+    (ExtensionKind::ImportedSlice, "mcdns.io/imported-slice", "EndpointSlice"),
+    (ExtensionKind::KarmadaBinding, "mcdns.io/karmada-binding", "ResourceBinding"),
+    (ExtensionKind::KarmadaService, "mcdns.io/karmada-service", "Service"),
+    (ExtensionKind::KarmadaIngress, "mcdns.io/karmada-ingress", "Ingress"),
+    (ExtensionKind::MultiClusterService, "mcdns.io/karmada-mcs", "MultiClusterService"),
+    (ExtensionKind::MultiClusterIngress, "mcdns.io/karmada-mci", "MultiClusterIngress"),
+    (ExtensionKind::FlomeshCluster, "mcdns.io/flomesh-cluster", "Cluster"),
+    (ExtensionKind::FlomeshExport, "mcdns.io/flomesh-export", "ServiceExport"),
+    (ExtensionKind::FlomeshImport, "mcdns.io/flomesh-import", "ServiceImport"),
+    (ExtensionKind::FlomeshPolicy, "mcdns.io/flomesh-policy", "GlobalTrafficPolicy"),
+    (ExtensionKind::NacosService, "mcdns.io/nacos-service", "Nacos service"),
 ];
 
 impl ExtensionKind {
     /// The Kubernetes kind that a person would look for.
     pub fn as_str(self) -> &'static str {
         KINDS[self as usize].2
+    }
+
+    /// Whether it is read for discovery.
+    pub fn is_discovered(self) -> bool {
+        self >= Self::Service
     }
 
     /// The family of its keys; see [`ObjectKey::foreign`].
@@ -113,12 +212,21 @@ impl Extension {
 impl ObjectKey {
     /// The Kubernetes kind that a person would look for.
     pub fn kind_name(&self) -> &'static str {
-        self.extension_kind().map_or(self.kind.as_str(), ExtensionKind::as_str)
+        match self.discovered_record() {
+            Some((_, kind, _)) => kind.as_str(),
+            None => self.extension_kind().map_or(self.kind.as_str(), ExtensionKind::as_str),
+        }
+    }
+
+    /// Splits the key of a discovered record into the workload's name, its kind and the host.
+    pub(super) fn discovered_record(&self) -> Option<(&str, crate::discovery::WorkloadKind, Option<&str>)> {
+        matches!(self.kind, Kind::ServiceRecord | Kind::IngressRecord).then(|| split_record_name(&self.name))?
     }
 
     /// Whether the key identifies a second fact about some object, such as its status, and not an object of its own.
     pub fn is_companion(&self) -> bool {
-        self.extension_kind().is_some_and(|kind| !matches!(kind, ExtensionKind::TrafficPolicy | ExtensionKind::Drain))
+        let is_object = |kind| matches!(kind, ExtensionKind::TrafficPolicy | ExtensionKind::Drain);
+        self.extension_kind().is_some_and(|kind| !is_object(kind) && !kind.is_discovered())
     }
 
     /// Returns the kind of extension that the key identifies, if any.
@@ -148,6 +256,16 @@ impl Model {
     /// Returns the objects of one kind in the host.
     pub(crate) fn extensions_in_host(&self, kind: ExtensionKind) -> impl Iterator<Item = (&NamespacedName, &Object)> {
         self.extensions.get(&(kind, Scope::Host)).into_iter().flatten().map(|(name, (object, _))| (name, &**object))
+    }
+
+    /// Returns the extensions of one kind in one cluster.
+    pub(crate) fn extensions_of<'a>(
+        &'a self,
+        kind: ExtensionKind,
+        scope: &Scope,
+    ) -> impl Iterator<Item = (&'a NamespacedName, &'a Extension)> + use<'a> {
+        let extensions = self.extensions.get(&(kind, scope.clone())).into_iter().flatten();
+        extensions.filter_map(|(name, (_, extension))| Some((name, extension.as_ref()?)))
     }
 
     /// Returns the keys of all extensions in a cluster.

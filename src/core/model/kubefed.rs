@@ -17,6 +17,7 @@ use super::{
     LoadBalancerItem, Locality, Model, NameClaim, NameTemplate, Names, NamespacedName, Object, ObjectKey, ObjectRef,
     Placement, PlacementFact, Readiness, RecordKey, RecordKind, Scope, ServiceFacts, ServiceShard,
 };
+use crate::discovery::Discovered;
 
 /// The objects that describe one application across all clusters. KubeFed relates them by namespace and name.
 #[derive(Clone, Copy)]
@@ -33,6 +34,7 @@ pub(crate) struct Workload<'a> {
 enum Members<'a> {
     Services(&'a BTreeMap<ClusterName, ServiceShard>),
     Ingresses(&'a BTreeMap<ClusterName, Arc<Object>>),
+    Discovered(RecordKind, &'a Discovered),
 }
 
 impl Model {
@@ -60,12 +62,15 @@ impl Model {
 
     /// Returns all workloads, including those without a claim.
     pub(crate) fn workloads(&self) -> impl Iterator<Item = Workload<'_>> {
-        self.services.iter().map(Workload::service).chain(self.ingresses.iter().map(Workload::ingress))
+        let of_kubefed =
+            self.services.iter().map(Workload::service).chain(self.ingresses.iter().map(Workload::ingress));
+        of_kubefed.chain(self.discovered.iter().map(Workload::discovered))
     }
 
     /// Returns the workload that a record refers to.
     pub(crate) fn workload(&self, key: &RecordKey) -> Option<Workload<'_>> {
         match key.kind {
+            _ if key.is_discovered() => self.discovered.get_key_value(key).map(Workload::discovered),
             RecordKind::Service => self.services.get_key_value(&key.name).map(Workload::service),
             RecordKind::Ingress => self.ingresses.get_key_value(&key.name).map(Workload::ingress),
         }
@@ -101,6 +106,17 @@ impl<'a> Workload<'a> {
         Self { name, record: facts.record.as_ref(), placement, status, members: Members::Ingresses(&facts.shards) }
     }
 
+    fn discovered((key, discovered): (&'a RecordKey, &'a Discovered)) -> Self {
+        let (record, members) =
+            (discovered.oldest().map(|oldest| &oldest.object), Members::Discovered(key.kind, discovered));
+        Self { name: &key.name, record, placement: None, status: None, members }
+    }
+
+    /// Returns its exports, if it is discovered.
+    pub(crate) fn exports(self) -> Option<&'a Discovered> {
+        if let Members::Discovered(_, discovered) = self.members { Some(discovered) } else { None }
+    }
+
     /// Returns the namespace and name that its objects share.
     pub(crate) fn name(self) -> &'a NamespacedName {
         self.name
@@ -111,12 +127,16 @@ impl<'a> Workload<'a> {
         let kind = match self.members {
             Members::Services(_) => RecordKind::Service,
             Members::Ingresses(_) => RecordKind::Ingress,
+            Members::Discovered(kind, _) => kind,
         };
         self.record.map(|_| RecordKey { kind, name: self.name.clone() })
     }
 
     /// Returns the names requested for the workload, if any.
     pub(crate) fn claim(self) -> Option<NameClaim<'a>> {
+        if let Some(discovered) = self.exports() {
+            return discovered.claim(self.name);
+        }
         let object = self.record?;
         let claim = |kind, names, names_field, ttl| NameClaim {
             source: reference(Scope::Host, kind, self.name),
@@ -126,7 +146,7 @@ impl<'a> Workload<'a> {
             names,
             names_field,
             ttl,
-            requires_ready_endpoint: false,
+            is_discovered: false,
         };
         match &object.fact {
             Fact::ServiceRecord(spec) => {
@@ -136,8 +156,7 @@ impl<'a> Workload<'a> {
                 };
                 let alias = relative_name(&spec.dns_prefix);
                 let names = Names::Levels(NameTemplate { service, domain_ref: &spec.domain_ref, alias });
-                let requires_ready_endpoint = !spec.allow_without_endpoints;
-                Some(NameClaim { requires_ready_endpoint, ..claim(Kind::ServiceRecord, names, field, spec.ttl) })
+                Some(claim(Kind::ServiceRecord, names, field, spec.ttl))
             }
             Fact::IngressRecord(spec) => {
                 Some(claim(Kind::IngressRecord, Names::Hosts(&spec.hosts), "spec.hosts", spec.ttl))
@@ -152,6 +171,7 @@ impl<'a> Workload<'a> {
         let kind = match self.members {
             Members::Services(_) => Kind::ServicePlacement,
             Members::Ingresses(_) => Kind::IngressPlacement,
+            Members::Discovered(..) => return None,
         };
         let source = reference(Scope::Host, kind, self.name);
         Some(Placement { source, origin: origin.as_ref(), clusters: fact.selection() })
@@ -165,13 +185,16 @@ impl<'a> Workload<'a> {
                 (Kind::Service, shard.and_then(|shard| shard.service.as_ref()), shard.map_or((0, 0), count_endpoints))
             }
             Members::Ingresses(ingresses) => (Kind::Ingress, ingresses.get(cluster), (0, 0)),
+            Members::Discovered(_, discovered) => return discovered.backends(self.name, cluster),
         };
         let addresses = match object.map(|object| &object.fact) {
             Some(Fact::LoadBalancer(items)) => Some(&items[..]),
             _ => None,
         };
         let source = reference(Scope::Member(cluster.clone()), kind, self.name);
-        Backends { source, addresses, ready_endpoints, total_endpoints }
+        let spec = self.record.map(|record| &record.fact);
+        let requires_ready_endpoint = matches!(spec, Some(Fact::ServiceRecord(spec)) if !spec.allow_without_endpoints);
+        Backends { source, addresses, ready_endpoints, total_endpoints, requires_ready_endpoint, is_placed: true }
     }
 
     /// Returns the kinds that [`Workload::backends`] depends on.
@@ -179,6 +202,7 @@ impl<'a> Workload<'a> {
         match self.members {
             Members::Services(_) => &[Kind::Service, Kind::EndpointSlice, Kind::Endpoints],
             Members::Ingresses(_) => &[Kind::Ingress],
+            Members::Discovered(..) => &[],
         }
     }
 
@@ -200,6 +224,7 @@ impl<'a> Workload<'a> {
         let mut clusters: BTreeSet<_> = match self.members {
             Members::Services(shards) => shards.keys().collect(),
             Members::Ingresses(ingresses) => ingresses.keys().collect(),
+            Members::Discovered(_, discovered) => discovered.clusters.keys().collect(),
         };
         clusters.extend(self.reported().iter().map(|(cluster, _)| cluster));
         clusters
@@ -210,6 +235,7 @@ impl<'a> Workload<'a> {
         let has_objects = match self.members {
             Members::Services(shards) => shards.contains_key(cluster),
             Members::Ingresses(ingresses) => ingresses.contains_key(cluster),
+            Members::Discovered(_, discovered) => discovered.clusters.contains_key(cluster),
         };
         has_objects || self.reported_in(cluster).is_some()
     }

@@ -1,5 +1,6 @@
 //! What is known: facts as sources observed them, filed by what depends on them.
 
+mod discovered;
 mod extension;
 mod kubefed;
 mod locality;

@@ -40,8 +40,8 @@ pub(crate) struct NameClaim<'a> {
     pub(crate) names_field: &'static str,
     /// TTL in seconds, not yet validated; 0 selects the default.
     pub(crate) ttl: i64,
-    /// Whether backends without a ready endpoint are excluded.
-    pub(crate) requires_ready_endpoint: bool,
+    /// Whether no record object asks for the names. They then yield to record objects, and need a Domain.
+    pub(crate) is_discovered: bool,
 }
 
 /// The names of a claim, not yet validated.
@@ -71,6 +71,10 @@ pub(crate) struct Backends<'a> {
     pub(crate) addresses: Option<&'a [LoadBalancerItem]>,
     pub(crate) ready_endpoints: usize,
     pub(crate) total_endpoints: usize,
+    /// Whether the addresses are excluded without a ready endpoint.
+    pub(crate) requires_ready_endpoint: bool,
+    /// False if the source of the backends takes traffic away from them.
+    pub(crate) is_placed: bool,
 }
 
 /// The clusters that a workload is meant to run in.

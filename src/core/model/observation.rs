@@ -471,6 +471,10 @@ impl Kind {
 
 impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some((name, kind, host)) = self.discovered_record() {
+            write!(f, "{} {}/{name}", kind.as_str(), self.namespace)?;
+            return host.map_or(Ok(()), |host| write!(f, " ({host})"));
+        }
         let (name, family) = self.plain_name();
         f.write_str(self.kind_name())?;
         if let Some(family) = family.filter(|_| self.extension_kind().is_none()) {

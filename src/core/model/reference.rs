@@ -38,7 +38,9 @@ impl ObjectRef {
     /// Returns the namespace and name, if this refers to one object.
     pub fn name(&self) -> Option<(&str, &str)> {
         match self {
-            Self::Object(key) => Some((&key.namespace, key.plain_name().0)),
+            Self::Object(key) => {
+                Some((&key.namespace, key.discovered_record().map_or(key.plain_name().0, |(name, ..)| name)))
+            }
             Self::UnknownKind { name, .. } => Some((&name.namespace, &name.name)),
             Self::HostResource(_) => None,
         }

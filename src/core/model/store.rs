@@ -12,6 +12,7 @@ use super::{
     ClusterName, ExtensionKind, Fact, HostAddressesFact, Kind, NodeFact, Object, ObjectKey, Observation, Origin, Scope,
     extension::Extensions,
 };
+use crate::discovery::Discovered;
 
 /// Namespace and name of a namespaced object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -93,6 +94,8 @@ pub struct Model {
     pub(crate) foreign: BTreeMap<NamespacedName, Arc<Object>>,
     pub(crate) host_addresses: BTreeMap<Arc<str>, HostAddressesFact>,
     pub(super) extensions: BTreeMap<(ExtensionKind, Scope), Extensions>,
+    /// Derived from the extensions; see [`crate::discovery`].
+    pub(crate) discovered: BTreeMap<RecordKey, Discovered>,
     /// Service of each EndpointSlice, to find where it was when its label changes.
     slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
 }

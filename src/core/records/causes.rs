@@ -13,6 +13,7 @@ use std::{
 
 use super::{engine::Engine, record_state::RecordState, update::NameChange};
 use crate::{
+    discovery::Discovery,
     dns::OwnerName,
     model::{ClusterName, Kind, ObjectKey, Observation, RecordKey, Scope, Touched},
 };
@@ -97,6 +98,7 @@ impl Engine {
         // At the start, everything is new.
         let is_start = self.records.is_empty();
         for observation in accepted {
+            let parent = Discovery::parent_of(&observation.key, &self.model);
             let leaves = self.model.slice_moves(observation).then(|| {
                 let leaves = Observation { key: observation.key.clone(), object: None };
                 self.model.apply(&leaves)
@@ -104,7 +106,11 @@ impl Engine {
             for touched in leaves.flatten().into_iter().chain(self.model.apply(observation)) {
                 if observation.key.extension_kind().is_some() {
                     self.traffic.note_changed(&observation.key);
+                    self.discovery.note_changed(&observation.key, parent.clone(), &self.model);
                     continue;
+                }
+                if observation.key.kind == Kind::Cluster {
+                    self.discovery.note_cluster(&observation.key);
                 }
                 match &touched {
                     _ if is_start => {}
@@ -119,6 +125,15 @@ impl Engine {
                 }
                 all.insert(touched);
             }
+        }
+        for (record, key) in self.discovery.refresh(&mut self.model, &self.options, self.now) {
+            if !is_start {
+                let event = Arc::new(Event { is_gone: !self.model.contains(&key), cause: cause(&key), key });
+                let names = self.records.get(&record).into_iter().flat_map(RecordState::names);
+                events.before.extend(names.map(|name| (name.clone(), event.clone())));
+                events.records.insert(record.clone(), event);
+            }
+            all.insert(Touched::Record(record));
         }
         if let Some(first) = accepted.first().filter(|_| events.others.is_empty()) {
             events.others = cause(&first.key);

@@ -1,7 +1,9 @@
 //! Who claims which name, and who gets it.
 //!
-//! A record that exists wins against one whose loss is held. Then the oldest creationTimestamp wins (a missing one is
-//! youngest), then namespace, name, kind. A record in force claims every name that its spec gives, published or not. A
+//! A record that exists wins against one whose loss is held, and a record object against a discovered record. Then the
+//! oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind.
+//!
+//! A record in force claims every name that its spec gives, published or not. A
 //! service record claims its global name together with all its level names as one *family*, so that a federation of
 //! many levels does not cost a claim for each.
 
@@ -17,6 +19,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Claimant {
     is_held: bool,
+    is_discovered: bool,
     created: Timestamp,
     namespace: Arc<str>,
     name: Arc<str>,
@@ -38,6 +41,7 @@ impl Claimant {
     pub(crate) fn new(key: &RecordKey, created: Option<Timestamp>, is_held: bool) -> Self {
         Self {
             is_held,
+            is_discovered: key.is_discovered(),
             created: created.unwrap_or(Timestamp(i64::MAX)),
             namespace: key.name.namespace.clone(),
             name: key.name.name.clone(),

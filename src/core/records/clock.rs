@@ -13,6 +13,7 @@ impl Engine {
             self.holds.next_deadline(),
             self.waits.next_deadline(),
             self.traffic.next_deadline(),
+            self.discovery.next_deadline(),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -34,6 +35,7 @@ impl Engine {
         let shift = |time: &mut Timestamp| time.0 = time.0.saturating_sub_unsigned(before.0.abs_diff(now.0));
         self.clusters.first_unready.values_mut().chain(self.holds.deadlines_mut()).for_each(shift);
         self.waits.shift(shift);
+        self.discovery.review_deadlines();
         true
     }
 }

@@ -302,7 +302,12 @@ impl Context<'_> {
                     continue;
                 }
             };
-            if seen.insert(name.clone()) {
+            // Otherwise any namespace of any member could publish any name.
+            let zone = self.zones.zone_of(&name).map(|index| &self.zones.list[index]);
+            if claim.is_discovered && zone.is_none_or(|zone| zone.domains.is_empty()) {
+                let why = "it is not in the zone of a Domain".to_owned();
+                computed.left_out.push(LeftOut { name: host.clone(), field: claim.names_field, why });
+            } else if seen.insert(name.clone()) {
                 computed.claims.push(Claim { name, family: false });
             }
         }
@@ -356,14 +361,15 @@ impl Context<'_> {
             if !state.is_placed(cluster, placement.as_ref()) {
                 return Offer::NotPlaced;
             }
-            if !state.observed {
+            if !state.observed && !(claim.is_discovered && workload.is_in(cluster)) {
                 let pool = pools.iter().find(|pool| pool.cluster == *cluster).map(|pool| &pool.items[..]);
                 return pool.or_else(|| workload.reported_in(cluster)).map_or(Offer::Unobserved, Offer::LoadBalancer);
             }
             let backends = workload.backends(cluster);
             match backends.addresses {
                 None => Offer::Absent,
-                Some(_) if claim.requires_ready_endpoint && backends.ready_endpoints == 0 => {
+                Some(_) if !backends.is_placed => Offer::NotPlaced,
+                Some(_) if backends.requires_ready_endpoint && backends.ready_endpoints == 0 => {
                     Offer::NoReadyEndpoint { endpoints: backends.total_endpoints }
                 }
                 Some(addresses) => Offer::LoadBalancer(addresses),

@@ -35,6 +35,7 @@ use super::{
 };
 use crate::{
     answer::{Entry, Levels, Patch, PatchError, Snapshot, Soa, Zone, ZonePatch},
+    discovery::{Discovery, DiscoveryOptions},
     dns::{OwnerName, RecordType, Rrset, Serial},
     model::{ClusterName, HostWord, Kind, Model, Object, Observation, RecordKey, Scope, Timestamp, Touched, Workload},
     steering::Target,
@@ -54,6 +55,7 @@ pub struct Engine {
     pub(super) counts: Counts,
     pub(super) host_users: HostUsers,
     pub(super) traffic: Traffic,
+    pub(super) discovery: Discovery,
     /// Names that may have changed for publishers in more than their RRsets, since the last update.
     resettled: BTreeSet<OwnerName>,
     /// Records that wait for a resolver, and their names, once somebody has asked for them.
@@ -117,6 +119,7 @@ impl Engine {
             counts: Counts::default(),
             host_users: HostUsers::default(),
             traffic: Traffic::default(),
+            discovery: Discovery::default(),
             resettled: BTreeSet::new(),
             waiting: BTreeSet::new(),
             waiting_names: None,
@@ -125,6 +128,18 @@ impl Engine {
             snapshot: Snapshot::default(),
             started: false,
         }
+    }
+
+    /// Enables discovery in an engine that has not observed anything yet.
+    #[must_use]
+    pub fn with_discovery(mut self, options: DiscoveryOptions) -> Self {
+        self.discovery.options = options;
+        self
+    }
+
+    /// The options of discovery.
+    pub fn discovery_options(&self) -> &DiscoveryOptions {
+        &self.discovery.options
     }
 
     /// What is served now.
@@ -160,6 +175,7 @@ impl Engine {
         let first = !std::mem::replace(&mut self.started, true);
         let mut accepted = self.guard_deletions(observations, word, now);
         keep_zones(&mut accepted, &self.model);
+        Discovery::carry_over(&mut accepted, &self.model, now);
         let (mut touched, events) = self.apply(&accepted);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));
         touched.extend(self.waits.take_ended(now).into_iter().map(Touched::Record));
@@ -199,6 +215,8 @@ impl Engine {
     pub fn set_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
         self.options = options;
         self.set_clock(now);
+        self.discovery.review_deadlines();
+        self.discovery.refresh(&mut self.model, &self.options, now);
         self.clusters.refresh(&self.model, &self.options, now);
         self.zones = Zones::build(&self.model, &self.options, &self.clusters.levels);
         self.recompute_everything();

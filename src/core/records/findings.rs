@@ -37,6 +37,7 @@ impl Engine {
         findings.extend(self.name_server_findings());
         findings.extend(self.conflict_findings());
         findings.extend(self.foreign_findings());
+        findings.extend(self.discovery.findings());
         findings.extend(self.policy_findings());
         findings.extend(self.drain_findings());
         findings.extend(self.holds.findings(&self.options.system_namespace, &self.model));

@@ -58,6 +58,7 @@ use std::{
 
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode, Severity},
+    discovery::DiscoveryOptions,
     model::{Fact, LabelSelector, Object, ObjectKey, Observation, Origin, Scope},
 };
 use thiserror::Error;
@@ -66,7 +67,9 @@ use self::{
     table::Table,
     walk::{Found, Stamp, format_of, join},
 };
-use crate::objects::{self, Content, Context, FileContent, Refusal, SyntaxError, managed_selector, member_scope};
+use crate::objects::{
+    self, Content, Context, DiscoveryResource, FileContent, Refusal, SyntaxError, managed_selector, member_scope,
+};
 
 /// How often a file that changes while it is being read is reread.
 const READS: usize = 5;
@@ -151,6 +154,7 @@ pub struct Directory {
     /// The path as the user gave it, without a trailing slash.
     shown: String,
     options: Options,
+    discovery: Vec<DiscoveryResource>,
     table: Table,
     scanned: bool,
     lost: Option<String>,
@@ -180,12 +184,19 @@ impl Directory {
             root,
             shown,
             options,
+            discovery: Vec::new(),
             table: Table::default(),
             scanned: false,
             lost: None,
             told_lost: false,
             trouble: None,
         }
+    }
+
+    /// Also reads the objects that these sources need.
+    #[must_use]
+    pub fn with_discovery(self, options: &DiscoveryOptions) -> Self {
+        Self { discovery: objects::discovery_resources(options), ..self }
     }
 
     /// Reads a directory for the first time.
@@ -416,7 +427,7 @@ impl Directory {
         };
         let file = self.shown(path);
         let context = Context { file: &file, scope: &scope, selector: &self.options.selector };
-        Read::Done(stamp, objects::read_file(&text, format, &context))
+        Read::Done(stamp, objects::read_file(&text, format, &context, &self.discovery))
     }
 
     /// Applies the result of reading a file.

@@ -30,7 +30,8 @@ impl DirectorySource {
         recovered: RecoveredObjects,
     ) -> Result<(Self, SourceEvent), OpenError> {
         let has_fallback = !recovered.is_empty();
-        let mut directory = Directory::new(path, directory_options(settings));
+        let mut directory =
+            Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
         directory.adopt(recovered);
         let (batch, findings) = match directory.scan() {
             Ok(batch) => (batch, directory.diagnostics()),

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use mcdns_api::StandingKind;
 use mcdns_core::{
     check::suggestion,
-    model::{ExtensionKind, Kind, ObjectKey, Scope},
+    discovery::DiscoveryOptions,
+    model::{ExtensionKind, Kind, LabelSelector, ObjectKey, Scope},
 };
 
 use super::{
@@ -28,8 +29,9 @@ const TRAFFIC: &str = "mcdns.io";
 const TRAFFIC_VERSIONS: &[&str] = &[mcdns_api::traffic::API_VERSION];
 const CORE_VERSIONS: &[&str] = &["core.kubefed.io/v1beta1", "core.kubefed.io/v1alpha1"];
 const TYPES_VERSIONS: &[&str] = &["types.kubefed.io/v1beta1", "types.kubefed.io/v1alpha1"];
-const SLICE_VERSIONS: &[&str] = &["discovery.k8s.io/v1", "discovery.k8s.io/v1beta1"];
-const INGRESS_VERSIONS: &[&str] = &["networking.k8s.io/v1", "networking.k8s.io/v1beta1", "extensions/v1beta1"];
+pub(super) const SLICE_VERSIONS: &[&str] = &["discovery.k8s.io/v1", "discovery.k8s.io/v1beta1"];
+pub(super) const INGRESS_VERSIONS: &[&str] =
+    &["networking.k8s.io/v1", "networking.k8s.io/v1beta1", "extensions/v1beta1"];
 const INSTALL: Option<&str> = Some("install the CRDs of mcdns, for example with its Helm chart");
 
 /// All supported resources, in the order in which their watches are reported.
@@ -148,8 +150,10 @@ pub struct ResourceType {
     pub kind: Kind,
     /// Supported values of `apiVersion`, preferred one first. Never empty.
     pub api_versions: &'static [&'static str],
-    plural: &'static str,
-    parser: fn(&mut Input<'_>) -> Parsed,
+    pub(super) plural: &'static str,
+    pub(super) parser: fn(&mut Input<'_>) -> Parsed,
+    /// Set in the rows of discovery.
+    pub(super) selection: Option<Selection>,
     /// Keeps its keys apart from those of another row with the same kind.
     pub(crate) family: Option<&'static str>,
     /// Set if its facts are envelopes.
@@ -158,8 +162,8 @@ pub struct ResourceType {
     pub(crate) companion: Option<Companion>,
     pub(crate) location: Location,
     pub(crate) role: Role,
-    watch: Watch,
-    listing: Listing,
+    pub(super) watch: Watch,
+    pub(super) listing: Listing,
     /// The part of its objects that mcdns writes.
     pub(crate) written: Option<StandingKind>,
     /// Advice for when the API server lacks the resource; `None` if that needs no finding.
@@ -168,6 +172,9 @@ pub struct ResourceType {
     /// Whether an object with a `deletionTimestamp` stays in effect.
     pub(super) read_while_terminating: bool,
 }
+
+/// Returns the selector for the objects that discovery reads of a kind; `None` if no enabled source needs the kind.
+pub(super) type Selection = fn(&DiscoveryOptions) -> Option<LabelSelector>;
 
 /// Where a resource is watched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -197,7 +204,7 @@ pub(crate) enum Role {
 
 /// When a host resource is watched.
 #[derive(Debug)]
-enum Watch {
+pub(super) enum Watch {
     Always,
     IfEndpointGroup,
     UnlessHostOnly,
@@ -205,7 +212,7 @@ enum Watch {
 
 /// Where one-off commands list a host resource.
 #[derive(Debug)]
-enum Listing {
+pub(super) enum Listing {
     AllNamespaces,
     SystemNamespace,
     Never,
@@ -224,6 +231,7 @@ const fn row(
         api_versions,
         plural,
         parser,
+        selection: None,
         family: None,
         extension: None,
         companion: None,
@@ -249,6 +257,22 @@ const fn traffic_row(
         extension: Some(kind),
         role: Role::Traffic,
         ..row(Kind::ForeignRrsets, plural, TRAFFIC_VERSIONS, parser, shape)
+    }
+}
+
+/// Returns a row of discovery for a namespaced kind in members.
+pub(super) const fn discovery_row(
+    kind: ExtensionKind,
+    plural: &'static str,
+    api_versions: &'static [&'static str],
+    parser: fn(&mut Input<'_>) -> Parsed,
+    selection: Selection,
+) -> ResourceType {
+    ResourceType {
+        extension: Some(kind),
+        selection: Some(selection),
+        location: Location::Member,
+        ..row(Kind::ForeignRrsets, plural, api_versions, parser, Shape::Any)
     }
 }
 

@@ -14,6 +14,7 @@
 mod advice;
 mod builtin;
 mod companion;
+mod discovery;
 mod facts;
 mod field;
 mod json;
@@ -31,6 +32,7 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub use discovery::{DiscoveryResource, discovery_resources};
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
 pub use one::read_listed;
@@ -154,14 +156,19 @@ pub fn read_with_diagnostics(
     format: Format,
     context: &Context<'_>,
 ) -> Result<(Content, Vec<Diagnostic>), SyntaxError> {
-    match read_file(text, format, context).map_err(|refusal| refusal.error)? {
+    match read_file(text, format, context, &[]).map_err(|refusal| refusal.error)? {
         FileContent::Blank | FileContent::NoDocuments => Ok(Default::default()),
         FileContent::Objects(content, diagnostics) => Ok((content, diagnostics)),
     }
 }
 
 /// Reads all objects of a file. As in kubectl, either format is accepted; `format` settles what is ambiguous.
-pub(crate) fn read_file(octets: &[u8], format: Format, context: &Context<'_>) -> Result<FileContent, Refusal> {
+pub(crate) fn read_file(
+    octets: &[u8],
+    format: Format,
+    context: &Context<'_>,
+    discovery: &[DiscoveryResource],
+) -> Result<FileContent, Refusal> {
     let (text, undecodable) = match decode(octets) {
         Ok(text) => (text, None),
         Err(error) => (Cow::Owned(String::from_utf8_lossy(&transcode(octets)?).into_owned()), Some(error)),
@@ -170,7 +177,7 @@ pub(crate) fn read_file(octets: &[u8], format: Format, context: &Context<'_>) ->
     let json = (format == Format::Json || first == '{').then(|| json::documents(&text));
     let converted = match json {
         Some(Ok(documents)) if undecodable.is_none() => {
-            return Ok(read_documents(&documents, Lines::new(&text, &[]), context));
+            return Ok(read_documents(&documents, Lines::new(&text, &[]), context, discovery));
         }
         Some(Err(error)) if format == Format::Json && matches!(first, '{' | '[') => Err(error.into()),
         _ => yaml::convert(&text),
@@ -184,7 +191,12 @@ pub(crate) fn read_file(octets: &[u8], format: Format, context: &Context<'_>) ->
         help: advice::advice(&text, &refusal.error).unwrap_or(refusal.help),
         ..refusal
     })?;
-    Ok(read_documents(&json::documents(&converted.json)?, Lines::new(&converted.json, &converted.lines), context))
+    Ok(read_documents(
+        &json::documents(&converted.json)?,
+        Lines::new(&converted.json, &converted.lines),
+        context,
+        discovery,
+    ))
 }
 
 /// True if an object with these labels is selected.

@@ -4,12 +4,15 @@ use std::{collections::HashSet, sync::Arc};
 
 use mcdns_core::{
     check::{Finding, FindingCode, LimitedFindings, Severity, shorten},
-    model::{Fact, LabelOperator, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Scope, unpack_endpoints},
+    model::{
+        Fact, LabelOperator, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Scope,
+        unpack_endpoints,
+    },
 };
 use serde_json::value::RawValue;
 
 use super::{
-    Content, Context, FileContent, Location, ResourceType,
+    Content, Context, DiscoveryResource, FileContent, Location, ResourceType,
     companion::Reading,
     duplicate, facts,
     field::{FieldError, Node},
@@ -25,12 +28,18 @@ use super::{
 const MAX_LISTS: usize = 8;
 
 /// Reads documents, which are slices of the text of `lines`.
-pub(super) fn read_documents(documents: &[&str], mut lines: json::Lines<'_>, context: &Context<'_>) -> FileContent {
+pub(super) fn read_documents(
+    documents: &[&str],
+    mut lines: json::Lines<'_>,
+    context: &Context<'_>,
+    discovery: &[DiscoveryResource],
+) -> FileContent {
     if documents.iter().all(|document| *document == "null") {
         return FileContent::NoDocuments;
     }
     let mut reader = Reader {
         context,
+        discovery,
         content: Content::default(),
         diagnostics: LimitedFindings::default(),
         namespaces: HashSet::new(),
@@ -57,6 +66,7 @@ struct Parts<'a> {
 
 struct Reader<'c> {
     context: &'c Context<'c>,
+    discovery: &'c [DiscoveryResource],
     content: Content,
     diagnostics: LimitedFindings,
     /// Namespaces are few and repeated in every object, so they are shared.
@@ -137,11 +147,20 @@ impl Reader<'_> {
         // Of an object that is left out anyway, its name is enough.
         let readable_meta =
             || metadata.and_then(|node| node.read::<wire::Meta<'_>>("metadata").ok()).unwrap_or_default();
+        let mut is_discovered = false;
+        for DiscoveryResource { resource, selector } in self.discovery {
+            if resource.kind_name() == kind && resource.api_versions.contains(&api_version) && self.belongs(resource) {
+                is_discovered = true;
+                self.supported(resource, selector, metadata, body, line);
+            }
+        }
         let known = match recognise(api_version, kind) {
+            Recognised::Known(known) if is_discovered && !self.belongs(known) => return,
+            Recognised::Unknown if is_discovered => return,
             Recognised::Known(known) => known,
             Recognised::OtherVersion(known, readable) => {
                 let meta = readable_meta();
-                if self.counts(known, &meta) {
+                if counts(known, self.context.selector, &meta) {
                     let key = self.key(known, &meta);
                     let message = format!("version {} is not supported", shorten(api_version));
                     let finding = Finding::new(FindingCode::UnknownVersion, message)
@@ -176,10 +195,17 @@ impl Reader<'_> {
                 return;
             }
         };
-        self.supported(known, metadata, body, line);
+        self.supported(known, self.context.selector, metadata, body, line);
     }
 
-    fn supported(&mut self, known: &ResourceType, metadata: Option<Node<'_>>, body: Node<'_>, line: u32) {
+    fn supported(
+        &mut self,
+        known: &ResourceType,
+        selector: &LabelSelector,
+        metadata: Option<Node<'_>>,
+        body: Node<'_>,
+        line: u32,
+    ) {
         let kind = known.kind_name();
         let meta: wire::Meta<'_> = match metadata.map(|node| node.read("metadata")).transpose() {
             Ok(meta) => meta.unwrap_or_default(),
@@ -188,8 +214,8 @@ impl Reader<'_> {
         let key = self.key(known, &meta);
         // Checked first, because a misspelt label can be why the object does not count.
         let mut minor = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
-        if !self.counts(known, &meta) {
-            minor.extend(self.miscased_label(&meta));
+        if !counts(known, selector, &meta) {
+            minor.extend(miscased_label(selector, &meta));
             if meta.labels.is_none() {
                 minor.extend(unknown_fields(known.shape, body, ""));
             }
@@ -214,7 +240,7 @@ impl Reader<'_> {
             self.content.has_nameless = true;
         } else {
             let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-            match misspelt.map_or_else(|| known.parse(&key.name, &meta, body, &mut minor), Err) {
+            match misspelt.map_or_else(|| known.parse(name, &meta, body, &mut minor), Err) {
                 Err(error) => {
                     self.diagnostics.push(self.finding(line, error).with_subject(&key));
                     self.content.wrong.insert(key.clone());
@@ -246,18 +272,6 @@ impl Reader<'_> {
         self.warn(&key, line, minor);
     }
 
-    /// Finds a label that the selector rejects only for the case of its value, such as `"True"`.
-    fn miscased_label(&self, meta: &wire::Meta<'_>) -> Option<FieldError> {
-        let requirements = self.context.selector.requirements.iter();
-        requirements.filter(|requirement| requirement.operator == LabelOperator::In).find_map(|requirement| {
-            let value = meta.labels.as_ref()?.value(&requirement.key)?;
-            let meant = requirement.values.iter().find(|meant| *meant != value && meant.eq_ignore_ascii_case(value))?;
-            let message = format!("`{value}` does not match the member selector, so the object is ignored");
-            let error = FieldError::about(format!("metadata.labels[{}]", requirement.key), message);
-            Some(error.help(format!("did you mean `{meant}`?")))
-        })
-    }
-
     /// Tells what is wrong about an object and costs no more than itself.
     fn warn(&mut self, key: &ObjectKey, line: u32, errors: Vec<FieldError>) {
         for error in errors {
@@ -286,13 +300,6 @@ impl Reader<'_> {
         }
         self.content.objects = unique;
         FileContent::Objects(self.content, self.diagnostics.finish())
-    }
-
-    /// True for an object that takes effect: not being deleted, and selected if its kind requires that.
-    fn counts(&self, known: &ResourceType, meta: &wire::Meta<'_>) -> bool {
-        let label = |key: &str| meta.labels.as_ref()?.value(key);
-        let needs_label = known.location == Location::Member;
-        !is_leaving(known, meta) && (!needs_label || selects(self.context.selector, label))
     }
 
     fn belongs(&self, known: &ResourceType) -> bool {
@@ -333,6 +340,25 @@ impl Reader<'_> {
     fn finding(&self, line: u32, error: FieldError) -> Finding {
         Finding::from(error).at(self.context.file, line, 0)
     }
+}
+
+/// True for an object that takes effect: not being deleted, and selected if its kind requires that.
+fn counts(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> bool {
+    let label = |key: &str| meta.labels.as_ref()?.value(key);
+    let needs_label = known.location == Location::Member || known.selection.is_some();
+    !is_leaving(known, meta) && (!needs_label || selects(selector, label))
+}
+
+/// Finds a label that the selector rejects only for the case of its value, such as `"True"`.
+fn miscased_label(selector: &LabelSelector, meta: &wire::Meta<'_>) -> Option<FieldError> {
+    let requirements = selector.requirements.iter();
+    requirements.filter(|requirement| requirement.operator == LabelOperator::In).find_map(|requirement| {
+        let value = meta.labels.as_ref()?.value(&requirement.key)?;
+        let meant = requirement.values.iter().find(|meant| *meant != value && meant.eq_ignore_ascii_case(value))?;
+        let message = format!("`{value}` does not match the member selector, so the object is ignored");
+        let error = FieldError::about(format!("metadata.labels[{}]", requirement.key), message);
+        Some(error.help(format!("did you mean `{meant}`?")))
+    })
 }
 
 /// True if a host object defines no records, or has an entry that defines none.

@@ -173,7 +173,7 @@ impl Engine {
                     records.insert(RecordKey { kind: RecordKind::Ingress, name });
                 }
                 Some(ExtensionKind::NodeNetworks) => self.traffic.changes.networks = true,
-                None => {}
+                _ => {}
             }
         }
         for one in touched.iter() {

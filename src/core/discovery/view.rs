@@ -1,0 +1,126 @@
+//! What an adapter reads and produces.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use super::{DiscoveryOptions, WorkloadKind, WorkloadRef, export::Export};
+use crate::{
+    check::Finding,
+    model::{
+        ClusterFact, ClusterName, Extension, ExtensionKind, Fact, Model, NamespacedName, Object, ObjectKey, RecordKey,
+        Scope, Timestamp,
+    },
+    records::Options,
+};
+
+/// Something that an adapter has read.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Dependency {
+    Object(ExtensionKind, Scope, NamespacedName),
+    Children(ExtensionKind, Scope, NamespacedName),
+    All(ExtensionKind, Scope),
+    Cluster(ClusterName),
+}
+
+/// The names of facts by their [`Dependency::Children`].
+pub(super) type Children = BTreeMap<Dependency, BTreeSet<Arc<str>>>;
+
+/// The result of one run of an adapter.
+#[derive(Debug, Default)]
+pub(super) struct Output {
+    pub(super) exports: Vec<(RecordKey, Export)>,
+    pub(super) findings: Vec<Finding>,
+    pub(super) dependencies: Vec<Dependency>,
+    /// When the result changes without any input.
+    pub(super) deadline: Option<Timestamp>,
+}
+
+/// The access of an adapter to one object and its surroundings.
+pub(super) struct View<'a> {
+    pub(super) key: &'a ObjectKey,
+    pub(super) object: &'a Arc<Object>,
+    pub(super) options: &'a DiscoveryOptions,
+    pub(super) engine_options: &'a Options,
+    pub(super) model: &'a Model,
+    pub(super) children: &'a Children,
+    pub(super) now: Option<Timestamp>,
+    pub(super) output: Output,
+}
+
+impl<'a> View<'a> {
+    /// The namespace and name of the object.
+    pub(super) fn name(&self) -> NamespacedName {
+        NamespacedName { namespace: self.key.namespace.clone(), name: self.key.plain_name().0.into() }
+    }
+
+    /// The workload of this kind that has the object's namespace and name.
+    pub(super) fn workload(&self, kind: WorkloadKind) -> WorkloadRef {
+        WorkloadRef { kind, name: self.name() }
+    }
+
+    /// The member that holds the object.
+    pub(super) fn member(&self) -> Option<&'a ClusterName> {
+        if let Scope::Member(cluster) = &self.key.scope { Some(cluster) } else { None }
+    }
+
+    /// Reads one fact.
+    pub(super) fn get(&mut self, kind: ExtensionKind, scope: &Scope, name: &NamespacedName) -> Option<&'a Extension> {
+        self.output.dependencies.push(Dependency::Object(kind, scope.clone(), name.clone()));
+        Some(self.model.extension(kind, scope, name)?.1)
+    }
+
+    /// Reads the facts that belong to `parent`, such as the slices of a Service.
+    pub(super) fn children(
+        &mut self,
+        kind: ExtensionKind,
+        scope: &Scope,
+        parent: &NamespacedName,
+    ) -> Vec<&'a Extension> {
+        let dependency = Dependency::Children(kind, scope.clone(), parent.clone());
+        let names = self.children.get(&dependency).into_iter().flatten();
+        self.output.dependencies.push(dependency);
+        let names = names.map(|name| NamespacedName { namespace: parent.namespace.clone(), name: name.clone() });
+        names.filter_map(|name| Some(self.model.extension(kind, scope, &name)?.1)).collect()
+    }
+
+    /// Reads all facts of a kind in one cluster. The adapter then runs again whenever any of them changes.
+    pub(super) fn all(&mut self, kind: ExtensionKind, scope: &Scope) -> Vec<(&'a NamespacedName, &'a Extension)> {
+        self.output.dependencies.push(Dependency::All(kind, scope.clone()));
+        self.model.extensions_of(kind, scope).collect()
+    }
+
+    /// Reads the inventory entry of a cluster.
+    pub(super) fn cluster(&mut self, name: &ClusterName) -> Option<&'a ClusterFact> {
+        self.output.dependencies.push(Dependency::Cluster(name.clone()));
+        let key = NamespacedName { namespace: self.engine_options.system_namespace.clone(), name: name.clone() };
+        if let Fact::Cluster(fact) = &self.model.clusters.get(&key)?.fact { Some(fact) } else { None }
+    }
+
+    /// Whether the grace period that began at `since` still runs. Without a clock, it is over.
+    pub(super) fn is_in_grace(&mut self, since: Timestamp) -> bool {
+        let end = since.plus_seconds(self.engine_options.grace_seconds);
+        let is_running = self.now.is_some_and(|now| now < end);
+        if is_running {
+            self.output.deadline = Some(self.output.deadline.map_or(end, |other| other.min(end)));
+        }
+        is_running
+    }
+
+    /// Contributes to the three-level names of a workload.
+    pub(super) fn export(&mut self, workload: &WorkloadRef, export: Export) {
+        self.output.exports.push((workload.record(None), export));
+    }
+
+    /// Contributes to one host of a workload. The engine validates the host.
+    pub(super) fn export_host(&mut self, workload: &WorkloadRef, host: &str, export: Export) {
+        let host = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
+        self.output.exports.push((workload.record(Some(&host)), export));
+    }
+
+    /// Reports a finding about the object.
+    pub(super) fn report(&mut self, finding: Finding) {
+        self.output.findings.push(finding.at_origin(self.object.origin.as_ref()));
+    }
+}

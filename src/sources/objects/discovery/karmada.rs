@@ -1,0 +1,5 @@
+//! The kinds of Karmada.
+
+use crate::objects::ResourceType;
+
+pub(super) static ROWS: &[ResourceType] = &[];

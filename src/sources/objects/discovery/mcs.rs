@@ -1,0 +1,5 @@
+//! The kinds of the MCS API.
+
+use crate::objects::ResourceType;
+
+pub(super) static ROWS: &[ResourceType] = &[];

@@ -1,0 +1,1 @@
+//! Admission and holds of discovered names.

@@ -1,0 +1,95 @@
+//! A federation directory with an engine and a clock.
+
+use std::fs;
+
+use mcdns_core::{
+    discovery::{DiscoveryOptions, SourceKind},
+    dns::{OwnerName, RecordType},
+    model::Timestamp,
+    records::{Engine, Options},
+};
+use mcdns_sources::directory::{self, Directory};
+use tempfile::TempDir;
+
+/// The Domain `galactic` with the zone `example.com`, and the members `ohio` (region `us`) and `paris` (region `eu`).
+pub(super) struct Files {
+    folder: TempDir,
+    directory: Directory,
+    pub(super) engine: Engine,
+    now: Timestamp,
+}
+
+impl Files {
+    pub(super) fn new(sources: &[SourceKind]) -> Self {
+        let sources = sources.iter().copied().collect();
+        Self::with(DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() })
+    }
+
+    pub(super) fn with(options: DiscoveryOptions) -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let directory = Directory::new(folder.path(), directory::Options::default()).with_discovery(&options);
+        let engine = Engine::new(Options::default()).with_discovery(options);
+        let mut files = Self { folder, directory, engine, now: Timestamp(1_800_000_000_000) };
+        files.put(
+            "host/domain.yaml",
+            "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, nameServer: 192.0.2.53,
+              metadata: {name: galactic, namespace: kube-federation-system}}",
+        );
+        for (name, region) in [("ohio", "us"), ("paris", "eu")] {
+            fs::create_dir_all(files.folder.path().join("members").join(name)).expect("a folder");
+            let cluster = format!(
+                "{{apiVersion: core.kubefed.io/v1beta1, kind: KubeFedCluster,
+                  metadata: {{name: {name}, namespace: kube-federation-system}},
+                  status: {{region: {region}, zones: [{region}1], conditions: [{{type: Ready, status: 'True'}}]}}}}"
+            );
+            files.put(&format!("host/{name}.yaml"), &cluster);
+        }
+        files
+    }
+
+    /// Writes a file and applies it.
+    pub(super) fn put(&mut self, path: &str, text: &str) {
+        let path = self.folder.path().join(path);
+        fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+        fs::write(path, text).expect("written");
+        self.wait(0);
+    }
+
+    /// Removes a file and applies that.
+    pub(super) fn remove(&mut self, path: &str) {
+        fs::remove_file(self.folder.path().join(path)).expect("removed");
+        self.wait(0);
+    }
+
+    /// Lets time pass.
+    pub(super) fn wait(&mut self, seconds: i64) {
+        self.now = self.now.plus_seconds(seconds);
+        let batch = self.directory.scan().expect("readable");
+        self.engine.observe(&batch.observations, Some(self.now));
+    }
+
+    /// The IPv4 addresses at a name in the content of its zone.
+    pub(super) fn addresses(&self, name: &str) -> Vec<String> {
+        let name = OwnerName::parse(name).expect("a name");
+        let entries = self.engine.snapshot().zones().filter_map(|zone| zone.entry(&name));
+        let rrsets = entries.flat_map(|entry| entry.rrsets).filter(|rrset| rrset.record_type == RecordType::A);
+        let show = |data: &[u8]| format!("{}.{}.{}.{}", data[0], data[1], data[2], data[3]);
+        rrsets.flat_map(|rrset| rrset.data().iter().map(|data| show(data)).collect::<Vec<_>>()).collect()
+    }
+
+    /// All findings, as text.
+    pub(super) fn findings(&self) -> String {
+        let all = self.directory.diagnostics().into_iter().chain(self.engine.diagnostics());
+        all.map(|one| one.finding.to_string() + "\n").collect()
+    }
+}
+
+/// An EndpointSlice of the Service `shop/SERVICE` with one endpoint and the label `mcdns.io/publish`.
+pub(super) fn slice(service: &str, is_ready: bool) -> String {
+    format!(
+        "{{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4,
+          metadata: {{name: {service}-1, namespace: shop,
+                      labels: {{kubernetes.io/service-name: {service}, mcdns.io/publish: 'true'}}}},
+          endpoints: [{{addresses: [10.0.0.1], conditions: {{ready: {is_ready}}}}}]}}"
+    )
+}

@@ -1,0 +1,1 @@
+//! Members from other inventories.

@@ -1,0 +1,15 @@
+//! The sources of discovered names, from their objects to answers.
+
+mod admission;
+mod annotations;
+mod cluster_set;
+mod exports;
+mod files;
+mod flomesh;
+mod gateway;
+mod inventories;
+mod karmada;
+mod labels;
+mod nacos;
+mod policies;
+mod suite;

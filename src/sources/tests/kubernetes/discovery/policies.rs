@@ -1,0 +1,1 @@
+//! Policies, drains and explanations of discovered names.

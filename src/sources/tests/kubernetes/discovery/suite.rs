@@ -1,0 +1,1 @@
+//! The faults that every source must survive.

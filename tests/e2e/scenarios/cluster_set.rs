@@ -1,0 +1,1 @@
+//! The zone of the MCS API, beside CoreDNS.

@@ -1,0 +1,1 @@
+//! Discovered names on real API servers.

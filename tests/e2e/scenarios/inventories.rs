@@ -1,0 +1,1 @@
+//! Members from Argo CD and Karmada, and IAM authentication.

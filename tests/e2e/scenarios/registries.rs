@@ -1,0 +1,1 @@
+//! ErieCanal, FSM and Nacos.

@@ -1,0 +1,1 @@
+//! A restore of the host from a backup.

@@ -1,0 +1,1 @@
+//! Annotations and routes, beside external-dns and Traefik.
