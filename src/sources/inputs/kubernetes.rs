@@ -55,7 +55,7 @@ impl KubernetesSource {
             endpoint_groups: settings.endpoint_groups(),
         };
         let system_namespace = options.system_namespace.clone();
-        let mut watches = Kubernetes::new(client, options);
+        let mut watches = Kubernetes::new(client, options).with_discovery(settings.discovery_options());
         watches.adopt(recovered);
         let (sender, batches) = mpsc::channel(QUEUE);
         let handle = Arc::new(watches.spawn(sender));

@@ -16,7 +16,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kube::Client;
 use mcdns_api::{FIELD_MANAGER, Standing, StandingChange, StandingKey};
 use mcdns_core::{
     check::Diagnostic,
@@ -30,7 +29,7 @@ use tokio::{
 };
 
 use super::{
-    Batch, Clients, Connect, HealthMode, Options, Report,
+    Batch, Clients, HealthMode, Kubernetes, Options, Report,
     host_status::{Held, Place},
     known::SecretSink,
     member::{Cluster, Common, Member, Start},
@@ -40,7 +39,9 @@ use super::{
     resource,
     watch::{Link, Streaming, Watch},
 };
+use crate::objects::{ResourceType, discovery_resources};
 
+mod discovery;
 mod inbox;
 mod members;
 mod reporting;
@@ -111,6 +112,8 @@ pub(super) struct Desk {
     /// listed.
     left: BTreeMap<ClusterName, Left>,
     has_adopted: bool,
+    /// How far the first lists of discovery are.
+    discovery: discovery::Stage,
     /// True if more was read since the last batch.
     has_progress: bool,
     /// Who last wrote the status of each KubeFedCluster.
@@ -132,14 +135,10 @@ pub(super) struct Desk {
 }
 
 impl Desk {
-    pub(super) fn new(
-        client: Client,
-        options: Options,
-        adopted: BTreeMap<ObjectKey, Arc<Object>>,
-        connect: Option<Connect>,
-        clients: Clients,
-        report: watch::Sender<Arc<Report>>,
-    ) -> Self {
+    pub(super) fn new(setup: Kubernetes, clients: Clients, report: watch::Sender<Arc<Report>>) -> Self {
+        let Kubernetes { client, options, discovery, mut adopted, connect } = setup;
+        let discovered = discovery_resources(&discovery);
+        let observations = discovery::take_disabled(&mut adopted, &discovered);
         let (inbox, messages) = mpsc::channel(INBOX);
         let (link, links) = watch::channel(Link { client: Some(client.clone()), ..Link::default() });
         let (has_adopted, started) = (!adopted.is_empty(), Instant::now());
@@ -154,7 +153,8 @@ impl Desk {
         }
         let mut tasks = JoinSet::new();
         let host_only = options.host_only;
-        let resources = resource::of_host(&options.system_namespace, &options.endpoint_groups, host_only);
+        let mut resources = resource::of_host(&options.system_namespace, &options.endpoint_groups, host_only);
+        resources.extend(resource::of_discovery(&discovered, &options.system_namespace, ResourceType::is_in_host));
         let sender = Sender::new(From::default(), inbox.clone());
         let mut host = Cluster::default();
         let start = Start { scope: &Scope::Host, link: &links, sender: &sender, host_only };
@@ -172,6 +172,8 @@ impl Desk {
             };
             tasks.spawn(watch.run());
         }
+        let mut resources = resource::of_member(&options.selector);
+        resources.extend(resource::of_discovery(&discovered, &options.system_namespace, |row| !row.is_in_host()));
         let common = Common {
             host: client,
             namespace: options.system_namespace.clone(),
@@ -179,7 +181,7 @@ impl Desk {
             connect,
             clients: Arc::clone(&clients),
             secrets,
-            resources: resource::of_member(&options.selector),
+            resources,
         };
         Self {
             options,
@@ -195,11 +197,12 @@ impl Desk {
             places: BTreeMap::new(),
             left: of_members.into_iter().map(|(name, objects)| (name, Left { objects, since: started })).collect(),
             has_adopted,
+            discovery: if discovered.is_empty() { discovery::Stage::Done } else { discovery::Stage::Listing },
             has_progress: false,
             writers: BTreeMap::new(),
             foreign: None,
             judged: BTreeSet::new(),
-            pending: Pending::default(),
+            pending: Pending { observations, ..Pending::default() },
             epoch: 0,
             started,
             answerable: None,
@@ -216,6 +219,7 @@ impl Desk {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
+            self.review_discovery();
             let ready = self.is_ready();
             tokio::select! {
                 message = self.messages.recv() => {
@@ -255,6 +259,9 @@ impl Desk {
         let waited = self.started.elapsed() >= FIRST;
         // Names that are not known yet would be denied.
         let Some(since) = self.answerable else { return waited && self.has_adopted };
+        if self.discovery == discovery::Stage::Listing && !self.has_adopted {
+            return false;
+        }
         let is_settled = self.host.is_settled() && self.members.values().all(Member::is_settled);
         is_settled || (waited && since.elapsed() >= FIRST_MEMBERS)
     }

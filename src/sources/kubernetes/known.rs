@@ -242,7 +242,7 @@ impl Sink for ObjectSink {
         }
         // Names must not disappear because an object cannot be understood.
         let is_kept = wrong && self.keep(&key, uid.as_ref());
-        if is_kept && self.resource.is_traffic() {
+        if is_kept && self.resource.extension.is_some() {
             for refusal in findings.iter_mut().filter(|finding| finding.severity == Severity::Error) {
                 refusal.message.push_str("; the last valid version stays in force");
             }

@@ -63,7 +63,7 @@ enum Missing {
     No,
     /// It has said so, as one that is starting, or a proxy in its place, does too.
     Said,
-    /// It has said so, or has forbidden the kind, and was not starting. Only for policies and drains.
+    /// It has said so, or has forbidden the kind, and was not starting. Only for policies, drains and discovery.
     Credibly,
     /// It has said so while it served the kinds that are required.
     Certainly,
@@ -83,7 +83,8 @@ impl Watched {
 
     /// True once all objects of the kind are known. A server that does not have the kind has none.
     pub(super) fn is_known(&self) -> bool {
-        self.read || self.missing >= Missing::Credibly || (self.missing == Missing::Said && !self.is_awaited())
+        let is_optional = !self.is_awaited() && !self.row.is_discovery();
+        self.read || self.missing >= Missing::Credibly || (self.missing == Missing::Said && is_optional)
     }
 
     /// True if nobody need wait for it: it is settled, or waits for a watch that is asked in its place.
@@ -109,7 +110,7 @@ impl Watched {
 
     /// True if all records depend on it.
     pub(super) fn is_behind_records(&self) -> bool {
-        self.row.role != Role::OptionalNames
+        !matches!(self.row.role, Role::OptionalNames | Role::Discovery)
     }
 }
 
@@ -205,16 +206,16 @@ impl Cluster {
         let is_well = self.is_well();
         let watched = self.watches.get_mut(index)?;
         let is_forbidden = watched.meter.refusal().is_some();
-        if !is_well || is_forbidden || watched.read || watched.wanted.is_some() || watched.missing == Missing::Certainly
-        {
+        let must_stay = watched.read || watched.wanted.is_some() || watched.row.is_discovery();
+        if !is_well || is_forbidden || must_stay || watched.missing == Missing::Certainly {
             return None;
         }
         watched.missing = Missing::Certainly;
         Some(watched)
     }
 
-    /// Stops waiting for policies and drains that are missing or forbidden; true if that changes anything. `just_said` is
-    /// the watch that has heard so a moment ago.
+    /// Stops waiting for policies and drains that are missing or forbidden, and for missing kinds of discovery; true if
+    /// that changes anything. `just_said` is the watch that has heard so a moment ago.
     ///
     /// A server that is starting says the same of kinds that it has. So an earlier answer counts only if no required kind
     /// has ever failed.
@@ -224,7 +225,8 @@ impl Cluster {
         let (is_well, mut changed) = (self.is_well(), false);
         for (index, watched) in self.watches.iter_mut().enumerate() {
             let is_absent = just_said == Some(index) || (never_failed && watched.missing == Missing::Said);
-            if is_well && is_absent && watched.row.is_traffic() && !watched.is_known() {
+            let may_be_absent = watched.row.is_traffic() || watched.row.is_discovery();
+            if is_well && is_absent && may_be_absent && !watched.is_known() {
                 (watched.missing, changed) = (Missing::Credibly, true);
             }
         }
@@ -257,6 +259,11 @@ impl Cluster {
             |watched: &Watched| watched.kind == Kind::Domain && watched.missing != Missing::No && !watched.read;
         self.watches.iter().any(is_without_zones)
             || self.watches.iter().all(|watched| watched.is_known() || !watched.is_awaited())
+    }
+
+    /// The watches of discovery whose objects are not known yet.
+    pub(super) fn unread_discovery(&self) -> impl Iterator<Item = &Watched> {
+        self.watches.iter().filter(|watched| watched.row.is_discovery() && !watched.is_known())
     }
 
     /// True if the kind was listed completely.
@@ -389,6 +396,11 @@ impl Member {
             watched.is_known() || (matches!(watched.kind, Kind::Node | Kind::Endpoints) && is_forbidden())
         };
         self.known_before || self.cluster.watches.iter().all(is_read)
+    }
+
+    /// True while it may hold discovered names that are unknown here.
+    pub(super) fn has_unread_names(&self) -> bool {
+        !self.known_before && self.cluster.unread_discovery().next().is_some()
     }
 
     /// True once it has answered, or certainly will not.

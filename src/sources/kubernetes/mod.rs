@@ -49,6 +49,7 @@ pub use mcdns_api::token::Validity;
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_core::{
     check::Diagnostic,
+    discovery::DiscoveryOptions,
     health::Verdict,
     model::{ClusterName, HostWord, LabelSelector, Object, ObjectKey, Observation, Scope, Timestamp},
 };
@@ -142,14 +143,16 @@ pub struct Batch {
 pub struct Progress {
     /// True once every kind of the host on which records depend was listed, or does not exist there and need not.
     pub host: bool,
-    /// The same for every kind whose objects have names: from now on, a name that is not known does not exist.
+    /// The same for every kind whose objects have names: from now on, a name that is not known does not exist. The kinds
+    /// of discovery, in all clusters, have been listed or given up.
     pub names: bool,
     /// The same for every kind: from now on, a name has all of its addresses.
     pub whole: bool,
     /// Kinds whose objects in the host have all been reported, because they were listed completely, do not exist there,
     /// or are not watched.
     pub stands: Vec<StandingKind>,
-    /// Members that were not known before and have not been read completely yet, but may be.
+    /// Members that were not known before and have not been read completely yet, but may be. With discovery, also those
+    /// that cannot be asked.
     pub unread: BTreeSet<ClusterName>,
 }
 
@@ -160,6 +163,7 @@ pub type Connect = Arc<dyn Fn(&ClusterName) -> Option<Client> + Send + Sync>;
 pub struct Kubernetes {
     client: Client,
     options: Options,
+    discovery: DiscoveryOptions,
     adopted: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
 }
@@ -203,7 +207,13 @@ impl fmt::Debug for SharedClients {
 impl Kubernetes {
     /// The host that `client` connects to.
     pub fn new(client: Client, options: Options) -> Self {
-        Self { client, options, adopted: BTreeMap::new(), connect: None }
+        Self { client, options, discovery: DiscoveryOptions::default(), adopted: BTreeMap::new(), connect: None }
+    }
+
+    /// Also watches the kinds that these sources need. Adopted objects of other sources are reported as gone.
+    #[must_use]
+    pub fn with_discovery(self, discovery: DiscoveryOptions) -> Self {
+        Self { discovery, ..self }
     }
 
     /// Adds what was known before a restart. It stays known until its kind was listed completely in its cluster;
@@ -222,12 +232,12 @@ impl Kubernetes {
 
     /// Observes on tasks of the current runtime until the [`Handle`] or the receiver is dropped. The first batch is
     /// sent once the host and all members have answered, or after 5 s with what was read by then; if nothing was
-    /// adopted, not before Domains, KubeFedClusters, ServiceDNSRecords, TrafficPolicies and Drains were read.
+    /// adopted, not before Domains, KubeFedClusters, ServiceDNSRecords, TrafficPolicies and Drains were read, and the kinds
+    /// of discovery were read or given up.
     pub fn spawn(self, batches: mpsc::Sender<Batch>) -> Handle {
-        let Self { client, options, adopted, connect } = self;
         let (report, reports) = channel::channel(Arc::new(Report::default()));
         let clients = Clients::default();
-        let desk = desk::Desk::new(client, options, adopted, connect, Arc::clone(&clients), report);
+        let desk = desk::Desk::new(self, Arc::clone(&clients), report);
         let diagnostics = desk.diagnostics.subscribe();
         let desk = tokio::spawn(desk.run(batches));
         Handle { desk, reports, diagnostics, clients: SharedClients(clients) }

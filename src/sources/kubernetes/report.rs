@@ -11,7 +11,7 @@ use mcdns_core::{
     model::{ClusterName, Timestamp},
 };
 
-use super::{HealthMode, fault::Fault};
+use super::{HealthMode, fault::Fault, resource::DISCOVERY_PREFIX};
 
 /// The state of all watches at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,7 +40,8 @@ pub struct ClusterReport {
 /// The watch of one kind in one cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct KindReport {
-    /// The Kubernetes kind; with its group if several groups have it.
+    /// The Kubernetes kind; with its group if several groups have it. A watch of discovery has a name such as
+    /// `discovery/http-route`.
     pub name: String,
     /// The path that is watched, of the newest version that the server has.
     pub path: String,
@@ -96,9 +97,10 @@ pub struct HealthReport {
 }
 
 impl ClusterReport {
-    /// True while something that was known cannot be read, or nothing could be read yet.
+    /// True while something that was known cannot be read, or nothing could be read yet. Watches of discovery do not
+    /// count, so that a fault of one source affects no other.
     pub fn is_lost(&self) -> bool {
-        self.trouble().is_some()
+        self.misconfigured.is_some() || self.kinds.iter().any(|kind| kind.is_stale() && !kind.is_discovery())
     }
 
     /// Kinds that mcdns needs but the server does not have.
@@ -106,9 +108,9 @@ impl ClusterReport {
         self.kinds.iter().filter(|kind| kind.missing && kind.needed).map(|kind| kind.name.as_str())
     }
 
-    /// True if a kind that is needed is missing, or any may not be read.
+    /// True if a kind that is needed is missing, or any may not be read, except for discovery.
     pub fn is_refused(&self) -> bool {
-        let mut errors = self.kinds.iter().filter_map(|kind| kind.error.as_ref());
+        let mut errors = self.kinds.iter().filter(|kind| !kind.is_discovery()).filter_map(|kind| kind.error.as_ref());
         self.missing().next().is_some() || errors.any(|error| error.reason == "Forbidden")
     }
 
@@ -117,12 +119,21 @@ impl ClusterReport {
         if let Some(why) = &self.misconfigured {
             return Some(why.clone());
         }
-        let stale: Vec<&KindReport> =
-            self.kinds.iter().filter(|kind| !kind.missing && (kind.error.is_some() || !kind.synced)).collect();
+        let stale: Vec<&KindReport> = self.kinds.iter().filter(|kind| kind.is_stale()).collect();
         let (first, others) = stale.split_first()?;
         let why = first.error.as_ref().map_or_else(|| "not listed yet".to_owned(), |error| error.message.clone());
         let more = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
         Some(format!("{}{more}: {why}", first.name))
+    }
+}
+
+impl KindReport {
+    fn is_stale(&self) -> bool {
+        !self.missing && (self.error.is_some() || !self.synced)
+    }
+
+    fn is_discovery(&self) -> bool {
+        self.name.starts_with(DISCOVERY_PREFIX)
     }
 }
 

@@ -1,8 +1,11 @@
 //! Which resources are watched, and under which choices: the newest version first, then those of older servers.
 
-use mcdns_core::model::{LabelOperator, LabelSelector};
+use mcdns_core::model::{ExtensionKind, LabelOperator, LabelSelector};
 
-use crate::objects::{Location, RESOURCES, ResourceType};
+use crate::objects::{DiscoveryResource, Location, RESOURCES, ResourceType};
+
+/// Starts the name of each watch of discovery, which may read the same kind as a watch for KubeFed.
+pub(super) const DISCOVERY_PREFIX: &str = "discovery/";
 
 /// Leaves out the Endpoints that Kubernetes makes itself and marks so since 1.33 (KEP-4974): their Services have slices.
 const NOT_OF_CONTROLLER: &str = "endpoints.kubernetes.io/managed-by notin (endpoint-controller)";
@@ -60,6 +63,21 @@ pub(super) fn of_member(selector: &LabelSelector) -> Vec<Subscription> {
         (row, Resource { labels, ..request(row, None) })
     };
     RESOURCES.iter().filter(|row| !row.is_in_host()).map(subscribe).collect()
+}
+
+/// The resources of discovery whose rows are in one cluster, as `is_here` decides.
+pub(super) fn of_discovery(
+    resources: &[DiscoveryResource],
+    system_namespace: &str,
+    is_here: impl Fn(&ResourceType) -> bool,
+) -> Vec<Subscription> {
+    let subscribe = |DiscoveryResource { resource: row, selector }: &DiscoveryResource| {
+        let family = row.extension.map_or("", ExtensionKind::family);
+        let name = format!("{DISCOVERY_PREFIX}{}", family.trim_start_matches("mcdns.io/"));
+        let request = request(row, (row.location == Location::SystemNamespace).then_some(system_namespace));
+        (*row, Resource { name, labels: label_query(selector), ..request })
+    };
+    resources.iter().filter(|one| is_here(one.resource)).map(subscribe).collect()
 }
 
 fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {

@@ -181,6 +181,8 @@ pub(super) type Selection = fn(&DiscoveryOptions) -> Option<LabelSelector>;
 pub(crate) enum Location {
     /// In all namespaces of the host.
     Host,
+    /// In the host, without namespaces.
+    HostClusterScoped,
     /// In the system namespace of the host.
     SystemNamespace,
     /// In all namespaces of each member, filtered by the member selector.
@@ -200,6 +202,8 @@ pub(crate) enum Role {
     /// Keeps traffic away from targets, so no name is served before it is listed. An installation may lack the resource
     /// or the right to read it.
     Traffic,
+    /// Gives discovered names or their targets. A cluster may lack the resource, which then delays nothing.
+    Discovery,
 }
 
 /// When a host resource is watched.
@@ -272,6 +276,7 @@ pub(super) const fn discovery_row(
         extension: Some(kind),
         selection: Some(selection),
         location: Location::Member,
+        role: Role::Discovery,
         ..row(Kind::ForeignRrsets, plural, api_versions, parser, Shape::Any)
     }
 }
@@ -285,6 +290,19 @@ impl ResourceType {
     /// Whether it is a TrafficPolicy or a Drain, which an installation need not have the CRD or the rights for.
     pub fn is_traffic(&self) -> bool {
         self.role == Role::Traffic
+    }
+
+    /// Whether it is a row of discovery.
+    pub(crate) fn is_discovery(&self) -> bool {
+        self.role == Role::Discovery
+    }
+
+    /// The resource as kubectl names it, such as `httproutes.gateway.networking.k8s.io`.
+    pub(crate) fn resource_name(&self) -> String {
+        match group_of(self.api_versions[0]) {
+            "" => self.plural.to_owned(),
+            group => format!("{}.{group}", self.plural),
+        }
     }
 
     /// Returns the key of one of its objects.
@@ -321,7 +339,7 @@ impl ResourceType {
     }
 
     pub(crate) fn is_in_host(&self) -> bool {
-        matches!(self.location, Location::Host | Location::SystemNamespace)
+        matches!(self.location, Location::Host | Location::HostClusterScoped | Location::SystemNamespace)
     }
 
     /// Whether these settings enable the watch.

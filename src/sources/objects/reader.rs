@@ -321,7 +321,7 @@ impl Reader<'_> {
         let name = meta.name.as_ref().map_or("", wire::Text::as_str);
         let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);
         let namespace = match (known.location, namespace) {
-            (Location::MemberClusterScoped, _) => "",
+            (Location::MemberClusterScoped | Location::HostClusterScoped, _) => "",
             (_, "") => "default",
             (_, namespace) => namespace,
         };

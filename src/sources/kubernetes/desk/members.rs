@@ -23,7 +23,7 @@ use std::{
 use mcdns_api::StandingKind;
 use mcdns_core::model::{ClusterName, Fact, Kind, Object, ObjectKey, Scope};
 
-use super::{Desk, From, Left, REMEMBERED};
+use super::{Desk, From, Left, REMEMBERED, discovery::Stage};
 use crate::kubernetes::{Progress, known::lock, member::Watched};
 
 impl Desk {
@@ -61,12 +61,16 @@ impl Desk {
             let kind = if *kind == StandingKind::DomainStatus { StandingKind::DomainAnnotations } else { *kind };
             self.host.watches.iter().any(|watched| watched.standing == Some(kind) && !watched.is_known())
         };
-        // A member that cannot even be asked is not waited for: only a person can change that.
-        let unread = self.members.iter().filter(|(_, member)| !member.is_read() && member.unasked().is_none());
+        // A member that cannot even be asked is not waited for: only a person can change that. But no status of a
+        // record stands in for its discovered names.
+        let unread = self.members.iter();
+        let unread =
+            unread.filter(|(_, member)| (!member.is_read() && member.unasked().is_none()) || member.has_unread_names());
+        let discovered = self.discovery == Stage::Done;
         Progress {
             host: self.host.watches.iter().all(|watched| watched.is_known() || !watched.is_behind_records()),
-            names: self.host.watches.iter().all(|watched| watched.is_known() || !watched.gives_names()),
-            whole: self.host.watches.iter().all(Watched::is_known),
+            names: discovered && self.host.watches.iter().all(|watched| watched.is_known() || !watched.gives_names()),
+            whole: discovered && self.host.watches.iter().all(Watched::is_known),
             stands: StandingKind::ALL.into_iter().filter(|kind| !unlisted(kind)).collect(),
             unread: unread.map(|(name, _)| Arc::clone(name)).collect(),
         }
@@ -115,6 +119,7 @@ impl Desk {
         if let Some(watched) = member.cluster.watches.get_mut(from.index) {
             watched.settle();
         }
+        member.cluster.accept_absences(None);
         member.cluster.begin_endpoints();
         let is_synced = |kind| member.cluster.is_synced(kind);
         let read = is_synced(Kind::Service) && (is_synced(Kind::EndpointSlice) || is_synced(Kind::Endpoints));
@@ -139,10 +144,12 @@ impl Desk {
             self.review_host(Some(from.index));
             let gone = self.host.confirm_missing(from.index).map(|watched| lock(&watched.known).drain());
             self.pending.observations.extend(gone.into_iter().flatten().map(|(key, _)| (key, None)));
-        } else if let Some((_, member)) = self.member(from)
-            && member.cluster.confirm_missing(from.index).is_some()
-        {
-            member.cluster.begin_endpoints();
+        } else if let Some((_, member)) = self.member(from) {
+            let has_progress = member.cluster.accept_absences(Some(from.index));
+            if member.cluster.confirm_missing(from.index).is_some() {
+                member.cluster.begin_endpoints();
+            }
+            self.has_progress |= has_progress;
         }
     }
 

@@ -8,7 +8,7 @@ use mcdns_core::{
     model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectKey, ObjectRef, Unreadable},
 };
 
-use super::{Desk, Member};
+use super::{Desk, Member, discovery};
 use crate::kubernetes::{
     ClusterReport, HealthMode, HealthReport, KindReport, Report, WatchError,
     known::lock,
@@ -25,7 +25,12 @@ impl Desk {
     pub(super) fn tell(&mut self) {
         let mut findings = Vec::new();
         let mut host = of_cluster(&self.host, &mut findings);
-        findings.extend(self.host.watches.iter().zip(&host.kinds).filter_map(|(one, report)| about_host(one, report)));
+        let of_kubefed = self.host.watches.iter().zip(&host.kinds).filter(|(one, _)| !one.row.is_discovery());
+        findings.extend(of_kubefed.filter_map(|(one, report)| about_host(one, report)));
+        let fix = "upgrade the chart with the same sources";
+        findings.extend(discovery::findings(&self.host, !host.is_lost(), fix, |kinds| {
+            ObjectRef::HostResource(kinds.into())
+        }));
         if !self.options.host_only {
             let secrets = self.common.secrets.report();
             findings.extend(about_secrets(&secrets));
@@ -42,6 +47,9 @@ impl Desk {
                 Finding::new(FindingCode::Unreadable, &*unreadable.message).with_subject(&object)
             };
             findings.extend(unreadable.values().map(about));
+            let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
+            let fix = format!("run `mcdns join {name}` again to grant the rights of the enabled sources");
+            findings.extend(discovery::findings(&member.cluster, is_ready, &fix, |_| (&object).into()));
             // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
             let lost = lost(member).filter(|_| !is_judged_here);
             match member.unasked() {
@@ -57,7 +65,6 @@ impl Desk {
             of_member.health = Some(self.health(member));
             report.members.insert(Arc::clone(name), of_member);
             // Until everything was tried, and while the member as a whole is lost, what is known stays.
-            let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
             if is_ready && member.cluster.is_tried() && member.unreadable.as_ref() != Some(&unreadable) {
                 changed.push((Arc::clone(name), unreadable));
             }
@@ -177,7 +184,7 @@ fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<Kind, Unreada
     let kinds = member.cluster.watches.iter().zip(reports).filter_map(|(watched, report)| {
         // Transient errors, and those that the condition Ready reports for the whole member, are not repeated for each
         // kind.
-        let error = report.error.as_ref().filter(|_| !report.missing)?;
+        let error = report.error.as_ref().filter(|_| !report.missing && !watched.row.is_discovery())?;
         let message = format!("{} objects cannot be read: {}; {}", report.name, error.message, stays(report));
         let unreadable = Unreadable { reason: error.reason.into(), message: message.into() };
         (error.is_of_the_kind() || (answers && error.lasts())).then_some((watched.kind, unreadable))
@@ -192,12 +199,12 @@ fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<Kind, Unreada
 
 impl WatchError {
     /// True if it concerns the kind and will not pass by itself.
-    fn is_of_the_kind(&self) -> bool {
+    pub(super) fn is_of_the_kind(&self) -> bool {
         matches!(self.reason, "Forbidden" | "NotFound" | "Refused" | "Garbage" | "TooLarge")
     }
 
     /// True once it has lasted for longer than a server takes to start again.
-    fn lasts(&self) -> bool {
+    pub(super) fn lasts(&self) -> bool {
         self.reason != "Gone" && now().0 - self.since.0 >= PATIENCE
     }
 }
