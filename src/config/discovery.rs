@@ -9,8 +9,10 @@ use mcdns_core::{
 };
 
 use super::{
-    layers::{Layers, Setting},
-    schema,
+    Fixed, Settings,
+    field::Field,
+    layers::{Layers, Origin, Row, Setting},
+    schema, selector,
 };
 
 /// `sources.discovery`, `sources.clusterSet`, `sources.karmada` and `sources.nacos`.
@@ -64,15 +66,36 @@ impl DiscoverySettings {
             cluster_set: self.cluster_set.clone(),
         }
     }
+
+    /// Resets everything to `running`, because watches and adapters are chosen at the start. Returns what differed.
+    pub(super) fn keep_fixed(&mut self, running: &Self, rows: &[Row]) -> Vec<Fixed> {
+        let changed = self.values().into_iter().zip(running.values()).filter(|(new, old)| new != old);
+        let fixed =
+            |((path, value), _)| Fixed { path, origin: origin_in(rows, path).unwrap_or(Origin::Default), value };
+        let changed = changed.map(fixed).collect();
+        self.clone_from(running);
+        changed
+    }
+
+    /// Each key or section with its value, for comparing.
+    fn values(&self) -> Vec<(&'static str, String)> {
+        let Self { domain, from, selector, cluster_set, karmada, nacos } = self;
+        vec![
+            ("sources.discovery.domain", format!("{:?}", domain.value)),
+            ("sources.discovery.from", format!("{:?}", from.value)),
+            ("sources.discovery.selector", format!("{:?}", selector.value)),
+            ("sources.clusterSet", format!("{cluster_set:?}")),
+            ("sources.karmada", format!("{karmada:?}")),
+            ("sources.nacos", format!("{nacos:?}")),
+        ]
+    }
 }
 
 pub(super) fn read(layers: &mut Layers<'_>, sources: &schema::Sources) -> DiscoverySettings {
     let schema::Sources { discovery, cluster_set, karmada, nacos, .. } = sources;
     let (domain, from) = (layers.optional(&discovery.domain, None), layers.values(&discovery.from, Vec::new(), None));
-    let selector = Setting { value: LabelSelector::default(), origin: layers.origin(&discovery.selector) };
-    let zone = layers.optional(&cluster_set.zone, None).value.or_else(|| OwnerName::parse("clusterset.local").ok());
-    let cluster = layers.optional(&cluster_set.cluster, None).value;
-    let cluster_set = zone.zip(cluster).map(|(zone, cluster)| ClusterSetOptions { zone, cluster: cluster.into() });
+    let selector = selector::read(layers, &discovery.selector, Vec::new());
+    let cluster_set = read_cluster_set(layers, cluster_set);
     let kubeconfig = layers.optional(&karmada.kubeconfig, None).value;
     let karmada = layers.mentions(karmada).then_some(KarmadaSettings { kubeconfig });
     let nacos = nacos.iter().map(|entry| NacosSettings {
@@ -82,4 +105,53 @@ pub(super) fn read(layers: &mut Layers<'_>, sources: &schema::Sources) -> Discov
         target_namespace: layers.file_value(&entry.target_namespace).unwrap_or_else(|| "default".to_owned()),
     });
     DiscoverySettings { domain, from, selector, cluster_set, karmada, nacos: nacos.collect() }
+}
+
+fn read_cluster_set(layers: &mut Layers<'_>, section: &Field<schema::ClusterSet>) -> Option<ClusterSetOptions> {
+    let zone = layers.value(&section.zone, OwnerName::parse("clusterset.local").ok()?).value;
+    let errors = layers.findings.len();
+    let cluster = layers.optional(&section.cluster, None).value;
+    if cluster.is_none() && layers.mentions(section) && layers.findings.len() == errors {
+        let help = "name the member whose ServiceImports are served by default, such as `cluster: ohio-1`";
+        refuse(layers, section, "needs `sources.clusterSet.cluster`", help);
+    }
+    Some(ClusterSetOptions { zone, cluster: cluster?.into() })
+}
+
+/// Refuses enabled sources that cannot work with the other settings.
+pub(super) fn check(layers: &mut Layers<'_>, sources: &schema::Sources, settings: &Settings) {
+    use SourceKind::{ClusterSet, Flomesh, Karmada, Labels, Nacos, ServiceExports};
+    let enabled = settings.discovery_options().sources;
+    let mut refuse_source = |source: SourceKind, problem: &str, help: &str| {
+        let message = format!("`{}` {problem}", source.as_str());
+        match source {
+            ClusterSet => refuse(layers, &sources.cluster_set, &message, help),
+            Karmada => refuse(layers, &sources.karmada, &message, help),
+            Nacos => refuse(layers, &sources.nacos, &message, help),
+            _ => refuse(layers, &sources.discovery.from, &message, help),
+        }
+    };
+    let has_levels = |source: &&SourceKind| matches!(source, Labels | ServiceExports | Flomesh | Karmada | Nacos);
+    if let Some(source) = enabled.iter().find(has_levels).filter(|_| settings.discovery.domain.value.is_none()) {
+        let help = "set it to the `metadata.name` of the Domain that the names belong to";
+        refuse_source(*source, "gives three-level names, which need `sources.discovery.domain`", help);
+    }
+    // A federation directory has members of its own.
+    if settings.kubernetes.host_only.value && settings.directory.value.is_none() {
+        for source in enabled.iter().filter(|source| !matches!(source, Karmada | Nacos)) {
+            let help = "disable the source, or leave out `sources.kubernetes.hostOnly` and --host-only";
+            refuse_source(*source, "reads members, which a host-only server does not contact", help);
+        }
+    }
+}
+
+/// Reports an error about a key or a section, at the place that sets it.
+fn refuse<T>(layers: &mut Layers<'_>, field: &Field<T>, message: &str, help: &str) {
+    let origin = origin_in(&layers.rows, layers.path(field)).unwrap_or_else(|| layers.origin(field));
+    layers.refuse_from(field, &origin, message, help);
+}
+
+/// The origin of the first value that is set at or below `path`.
+fn origin_in(rows: &[Row], path: &str) -> Option<Origin> {
+    rows.iter().find(|row| row.path.starts_with(path) && row.origin != Origin::Default).map(|row| row.origin.clone())
 }

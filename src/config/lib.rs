@@ -33,6 +33,8 @@ mod zones;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
+mod tests_discovery;
+#[cfg(test)]
 mod tests_faults;
 #[cfg(test)]
 mod tests_inputs;
@@ -287,6 +289,7 @@ impl Settings {
         layers.parse(&document.version);
         layers.findings.extend(findings);
         let settings = Self::read(&mut layers, &document, &source.flags);
+        discovery::check(&mut layers, &document.sources, &settings);
         layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
@@ -413,6 +416,7 @@ impl Settings {
         keep!(new, old, kubernetes.lease => lease_name = name, lease_identity = identity, lease_duration = duration);
         keep!(self.skydns, running.skydns, sources.skydns => endpoints, zones, prefix, min_lease_ttl, max_lease_ttl);
         keep!(self.skydns, running.skydns, sources.skydns => username, password_file, ca, certificate, key);
+        changed.extend(self.discovery.keep_fixed(&running.discovery, &self.rows));
         keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
         keep!(self, running, document.serve => listen);
         keep!(self.server, running.server, document.serve => query_log, dnstap, user, handover, workers);
@@ -475,7 +479,7 @@ impl Settings {
             zones: zones::read(layers, &serve.zones, &keys.names),
             publish: publish::read(layers, &document.publish),
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
-            member_selector: selector::read(layers, &document.member_selector),
+            member_selector: selector::read_members(layers, &document.member_selector),
             empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),
             status_entries: layers.value(&document.status_entries, StatusEntries::All),
             allow_loopback_targets: layers.value(&document.allow_loopback_targets, false),

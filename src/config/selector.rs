@@ -1,4 +1,4 @@
-//! `memberSelector`, a Kubernetes label selector; only the file can set it.
+//! Kubernetes label selectors, which only the file can set.
 
 use mcdns_core::model::{LabelOperator, LabelRequirement, LabelSelector};
 
@@ -11,12 +11,16 @@ use super::{
 };
 
 /// Reads `memberSelector`; the default is the label that KubeFed sets.
-pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Selector>) -> Setting<LabelSelector> {
-    let equals = |key: &str, value: &str| LabelRequirement {
-        key: key.to_owned(),
-        operator: LabelOperator::In,
-        values: vec![value.to_owned()],
-    };
+pub(super) fn read_members(layers: &mut Layers<'_>, section: &Field<schema::Selector>) -> Setting<LabelSelector> {
+    read(layers, section, vec![equals("kubefed.io/managed", "true")])
+}
+
+/// Reads a selector.
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    section: &Field<schema::Selector>,
+    default: Vec<LabelRequirement>,
+) -> Setting<LabelSelector> {
     let mut requirements = Vec::new();
     if let Some(Content::Map(labels)) = layers.node(&section.match_labels).map(|node| &node.content) {
         for (key, value) in labels {
@@ -31,8 +35,11 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Selector>) -
     requirements.extend(section.match_expressions.iter().filter_map(|entry| read_requirement(layers, entry)));
     let found = layers.has(section).then(|| Setting { value: requirements, origin: layers.origin(section) });
     let show = |all: &Vec<_>| if all.is_empty() { "everything".to_owned() } else { join(all, show_requirement) };
-    let default = vec![equals("kubefed.io/managed", "true")];
     layers.finish(section, found, default, show).map(|requirements| LabelSelector { requirements })
+}
+
+fn equals(key: &str, value: &str) -> LabelRequirement {
+    LabelRequirement { key: key.to_owned(), operator: LabelOperator::In, values: vec![value.to_owned()] }
 }
 
 fn read_requirement(layers: &mut Layers<'_>, entry: &Field<schema::Expression>) -> Option<LabelRequirement> {

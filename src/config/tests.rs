@@ -106,6 +106,12 @@ sources.skydns.passwordFile                 -                           default
 sources.skydns.ca                           -                           default
 sources.skydns.certificate                  -                           default
 sources.skydns.key                          -                           default
+sources.discovery.domain                    -                           default
+sources.discovery.from                      -                           default
+sources.discovery.selector                  everything                  default
+sources.clusterSet.zone                     clusterset.local            default
+sources.clusterSet.cluster                  -                           default
+sources.karmada.kubeconfig                  -                           default
 serve.advertise                             -                           default
 serve.listen                                127.0.0.1:5300              default
 serve.nsid                                  -                           default
