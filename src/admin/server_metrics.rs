@@ -154,7 +154,7 @@ mod tests {
             AnswerPool { name: format!("c{number}").into(), locations: Vec::new(), weight: 1, rrsets }
         };
         let stages = vec![Stage { percent: 100, pools: (0..1_000).map(pool).collect() }];
-        let steered = SteeredName { selection: Selection::default(), stages };
+        let steered = SteeredName::new(Selection::default(), stages);
         snapshot.steering_mut().set(apex.clone(), Some(steered.into()));
         let query = [&[0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], apex.as_wire(), &[0, 1, 0, 1]].concat();
         let client = Client { address: ([192, 0, 2, 1], 5353).into(), transport: Transport::Udp };

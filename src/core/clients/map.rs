@@ -102,6 +102,13 @@ impl ClientMap {
         Some(format!("{} (from {network} {source})", parts.collect::<Vec<_>>().join(", ")))
     }
 
+    /// Returns the cluster of a client, and the length of the prefix whose addresses all have that result.
+    #[inline]
+    pub fn cluster_of(&self, address: IpAddr) -> (Option<&ClusterName>, u8) {
+        let (index, prefix) = self.ranges.find(address);
+        (index.map(|index| &self.places[index].location.cluster).filter(|cluster| !cluster.is_empty()), prefix)
+    }
+
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
     pub(crate) fn locate(&self, address: IpAddr) -> Position<'_> {

@@ -1,9 +1,15 @@
 //! What adapters produce, and how that is merged into one record.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use super::SourceKind;
-use crate::model::{ClusterName, LoadBalancerItem, Object, ObjectKey};
+use crate::{
+    model::{ClusterName, LoadBalancerItem, Object, ObjectKey},
+    traffic::TrafficPolicy,
+};
 
 /// What one object contributes to one record in one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,6 +26,34 @@ pub(crate) struct Export {
     pub(crate) ttl: i64,
     /// The field that the name comes from, for findings.
     pub(crate) field: &'static str,
+    /// Set if the source weighs its exports unequally. One ready endpoint of another source counts as 100.
+    pub(crate) weight: Option<u32>,
+    /// Set if `cluster` names a pool outside the clusters.
+    pub(crate) outside: Option<Box<Outside>>,
+}
+
+/// Where a pool outside the clusters is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Outside {
+    pub(crate) region: Option<Arc<str>>,
+    pub(crate) availability_zone: Option<Arc<str>>,
+}
+
+/// How another system routes the clients of one cluster to a workload.
+#[derive(Debug)]
+pub(crate) struct ClientPolicy {
+    /// Describes the object that it comes from.
+    pub(crate) source: String,
+    /// Only its tiers and static weights apply.
+    pub(crate) policy: Arc<TrafficPolicy>,
+    /// The pools that the clients may get; `None` for all.
+    pub(crate) pools: Option<BTreeSet<ClusterName>>,
+}
+
+impl ClientPolicy {
+    pub(crate) fn allows(&self, pool: &ClusterName) -> bool {
+        self.pools.as_ref().is_none_or(|pools| pools.contains(pool))
+    }
 }
 
 /// The endpoints behind an export.
@@ -51,7 +85,17 @@ pub(crate) struct Discovered {
 impl Export {
     /// An export that is placed, needs no endpoint and has the default TTL.
     pub(crate) fn new(source: SourceKind, cluster: ClusterName, addresses: Vec<LoadBalancerItem>) -> Self {
-        Self { source, cluster, addresses, endpoints: None, is_placed: true, ttl: 0, field: "metadata.name" }
+        Self {
+            source,
+            cluster,
+            addresses,
+            endpoints: None,
+            is_placed: true,
+            ttl: 0,
+            field: "metadata.name",
+            weight: None,
+            outside: None,
+        }
     }
 }
 

@@ -34,6 +34,7 @@ pub(crate) struct Discovery {
 #[derive(Debug, Default)]
 struct Derived {
     records: Box<[(RecordKey, ClusterName)]>,
+    client_policies: Box<[(RecordKey, ClusterName)]>,
     findings: Box<[Finding]>,
     dependencies: Box<[Dependency]>,
     deadline: Option<Timestamp>,
@@ -120,6 +121,7 @@ impl Discovery {
             let mut records = self.withdraw(&key, model);
             if let Some((object, output)) = found {
                 records.extend(output.exports.iter().map(|(record, _)| record.clone()));
+                records.extend(output.client_policies.iter().map(|(record, ..)| record.clone()));
                 self.enter(&key, &object, output, model);
             }
             changed.extend(records.into_iter().map(|record| (record, cause.clone())));
@@ -133,7 +135,8 @@ impl Discovery {
     }
 
     fn withdraw(&mut self, key: &ObjectKey, model: &mut Model) -> Vec<RecordKey> {
-        let Derived { records, dependencies, deadline, .. } = self.derived.remove(key).unwrap_or_default();
+        let Derived { records, client_policies, dependencies, deadline, .. } =
+            self.derived.remove(key).unwrap_or_default();
         for dependency in &dependencies {
             remove(&mut self.readers, dependency, key);
         }
@@ -147,12 +150,19 @@ impl Discovery {
                 model.discovered.remove(record);
             }
         }
-        records.into_iter().map(|(record, _)| record).collect()
+        for (record, cluster) in &client_policies {
+            let policies = model.client_policies.get_mut(record);
+            if policies.is_some_and(|policies| policies.remove(cluster).is_some() && policies.is_empty()) {
+                model.client_policies.remove(record);
+            }
+        }
+        records.into_iter().chain(client_policies).map(|(record, _)| record).collect()
     }
 
     fn enter(&mut self, key: &ObjectKey, object: &Arc<Object>, output: Output, model: &mut Model) {
-        let Output { exports, findings, mut dependencies, deadline } = output;
-        if exports.is_empty() && findings.is_empty() && dependencies.is_empty() && deadline.is_none() {
+        let Output { exports, client_policies, findings, mut dependencies, deadline } = output;
+        let has_result = !exports.is_empty() || !client_policies.is_empty();
+        if !has_result && findings.is_empty() && dependencies.is_empty() && deadline.is_none() {
             return;
         }
         dependencies.sort_unstable();
@@ -170,8 +180,13 @@ impl Discovery {
             });
             discovered.insert(Exported { key: key.clone(), object: Arc::clone(object), export });
         }
+        let client_policies = client_policies.into_iter().map(|(record, cluster, policy)| {
+            model.client_policies.entry(record.clone()).or_default().insert(cluster.clone(), policy.into());
+            (record, cluster)
+        });
+        let client_policies = client_policies.collect();
         let (findings, dependencies) = (findings.into(), dependencies.into());
-        self.derived.insert(key.clone(), Derived { records, findings, dependencies, deadline });
+        self.derived.insert(key.clone(), Derived { records, client_policies, findings, dependencies, deadline });
     }
 }
 

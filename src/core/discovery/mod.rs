@@ -24,7 +24,7 @@ mod view;
 mod workloads;
 
 pub use builtin::*;
-pub(crate) use export::{Discovered, EndpointCount};
+pub(crate) use export::{ClientPolicy, Discovered, EndpointCount, Export};
 pub use flomesh::*;
 pub use gateway::*;
 pub(crate) use index::Discovery;
@@ -70,6 +70,7 @@ fn carry_over(new: &Extension, previous: &Extension, now: Option<Timestamp>) -> 
 fn parent(fact: &Extension) -> Option<&std::sync::Arc<str>> {
     match fact {
         Extension::Slice(slice) => Some(&slice.service),
+        Extension::Nacos(service) => service.label.as_ref(),
         _ => None,
     }
 }

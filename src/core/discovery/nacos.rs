@@ -1,18 +1,128 @@
-//! The adapter of Nacos.
+//! The adapter of Nacos. A service is the workload `Service TARGET-NAMESPACE/LABEL`.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::view::View;
-use crate::model::Timestamp;
+use super::{
+    EndpointCount, SourceKind, WorkloadKind, WorkloadRef,
+    export::{Export, Outside},
+    view::View,
+};
+use crate::{
+    check::{Finding, FindingCode, Severity, shorten},
+    model::{ClusterName, Extension, ExtensionKind, LoadBalancerItem, NamespacedName, Scope, Timestamp, level_label},
+};
 
-/// An object of Nacos.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum NacosFact {}
-
-pub(super) fn derive(_: &mut View<'_>, fact: &NacosFact) {
-    match *fact {}
+/// A service in Nacos. Its key has the target namespace.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NacosFact {
+    /// `NAMESPACE/GROUP/NAME` in Nacos.
+    pub id: Arc<str>,
+    /// Its name in Nacos.
+    pub name: Arc<str>,
+    /// The first label of its DNS names; `None` if the name gives none.
+    pub label: Option<Arc<str>>,
+    /// Its instances, sorted.
+    pub instances: Vec<NacosInstance>,
+    /// Since when Nacos reports no instance. `instances` then has the last ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub empty_since: Option<Timestamp>,
 }
 
-pub(super) fn carry_over(new: &NacosFact, _: &NacosFact, _: Option<Timestamp>) -> Option<NacosFact> {
-    match *new {}
+/// An instance of a service.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct NacosInstance {
+    /// `ip`.
+    pub address: IpAddr,
+    /// `weight` in hundredths; 0 if the instance is unhealthy or disabled.
+    pub weight: u32,
+    /// `clusterName`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<ClusterName>,
+    /// The region in its metadata.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<Arc<str>>,
+    /// The availability zone in its metadata.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub availability_zone: Option<Arc<str>>,
+}
+
+impl NacosFact {
+    /// A service that has these instances now.
+    pub fn new(namespace: &str, group: &str, name: &str, mut instances: Vec<NacosInstance>) -> Self {
+        instances.sort_unstable();
+        let label = level_label(&name.replace(['_', '.', ':'], "-")).map(Arc::from);
+        // In a key, `@` starts the family.
+        let id = format!("{namespace}/{group}/{name}").replace('%', "%25").replace('@', "%40").into();
+        Self { id, name: name.into(), label, instances, empty_since: None }
+    }
+
+    /// Whether it has instances, if only in their grace period.
+    fn is_in_use(&self, view: &mut View<'_>) -> bool {
+        !self.instances.is_empty() && self.empty_since.is_none_or(|since| view.is_in_grace(since))
+    }
+}
+
+pub(super) fn derive(view: &mut View<'_>, service: &NacosFact) {
+    if !view.options.has(SourceKind::Nacos) || !service.is_in_use(view) {
+        return;
+    }
+    let Some(label) = &service.label else {
+        let finding = Finding::new(FindingCode::NameLeftOut, "its name cannot be converted to a DNS label");
+        let help = "use at most 63 letters, digits and inner `-`, `_`, `.` or `:`";
+        return view.report(finding.help(help));
+    };
+    let name = NamespacedName { namespace: view.key.namespace.clone(), name: label.clone() };
+    if let Some(owner) = owner(view, &name).filter(|owner| owner.id != service.id) {
+        let message = format!("the name {name} belongs to the Nacos service {}", shorten(&owner.id));
+        let help = "rename one of them, or give their groups different values of targetNamespace";
+        return view.report(Finding::new(FindingCode::NameTaken, message).help(help));
+    }
+    if service.empty_since.is_some() {
+        let message = "Nacos reports no instance; the last ones stay in use for the grace period";
+        let finding = Finding { severity: Severity::Warning, ..Finding::new(FindingCode::NoTargets, message) };
+        view.report(finding.help("after a restart of Nacos, instances register again by themselves"));
+    }
+
+    let mut weights = service.instances.iter().map(|instance| instance.weight).filter(|weight| *weight > 0);
+    let is_weighted = weights.next().is_some_and(|first| weights.any(|weight| weight != first));
+    // One pool for each member, and one for each address outside the members.
+    let mut pools: BTreeMap<(ClusterName, bool), Vec<&NacosInstance>> = BTreeMap::new();
+    for instance in &service.instances {
+        let member = instance.cluster.as_ref().filter(|cluster| view.cluster(cluster).is_some());
+        let pool = member.map_or_else(|| (instance.address.to_string().into(), true), |member| (member.clone(), false));
+        pools.entry(pool).or_default().push(instance);
+    }
+    let workload = WorkloadRef { kind: WorkloadKind::Service, name };
+    for ((pool, is_outside), instances) in pools {
+        let ready = instances.iter().filter(|instance| instance.weight > 0);
+        let listed = instances.iter().filter(|instance| is_outside || instance.weight > 0);
+        let addresses = listed.map(|one| LoadBalancerItem { ip: Some(one.address.to_string().into()), hostname: None });
+        let outside = instances.first().filter(|_| is_outside).map(|instance| {
+            Box::new(Outside { region: instance.region.clone(), availability_zone: instance.availability_zone.clone() })
+        });
+        let export = Export {
+            endpoints: Some(EndpointCount { ready: ready.clone().count(), total: instances.len() }),
+            weight: is_weighted.then(|| ready.map(|instance| instance.weight).fold(0, u32::saturating_add)),
+            outside,
+            ..Export::new(SourceKind::Nacos, pool, addresses.collect())
+        };
+        view.export(&workload, export);
+    }
+}
+
+/// Of the services in use that map to a name, returns the one that is spelt like it, or else the first by ID. Unlike
+/// age, that is the same on all replicas.
+fn owner<'a>(view: &mut View<'a>, name: &NamespacedName) -> Option<&'a NacosFact> {
+    let rivals = view.children(ExtensionKind::NacosService, &Scope::Host, name).into_iter();
+    let rivals = rivals.filter_map(|fact| if let Extension::Nacos(rival) = fact { Some(&**rival) } else { None });
+    rivals.filter(|rival| rival.is_in_use(view)).min_by_key(|rival| (rival.name != name.name, &rival.id))
+}
+
+/// A server that has restarted reports no instances until they register again.
+pub(super) fn carry_over(new: &NacosFact, previous: &NacosFact, now: Option<Timestamp>) -> Option<NacosFact> {
+    let since = previous.empty_since.or(now).filter(|_| new.instances.is_empty() && !previous.instances.is_empty())?;
+    Some(NacosFact { empty_since: Some(since), ..previous.clone() })
 }

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{DiscoveryOptions, WorkloadKind, WorkloadRef, export::Export};
+use super::{ClientPolicy, DiscoveryOptions, WorkloadKind, WorkloadRef, export::Export};
 use crate::{
     check::Finding,
     model::{
@@ -31,6 +31,7 @@ pub(super) type Children = BTreeMap<Dependency, BTreeSet<Arc<str>>>;
 #[derive(Debug, Default)]
 pub(super) struct Output {
     pub(super) exports: Vec<(RecordKey, Export)>,
+    pub(super) client_policies: Vec<(RecordKey, ClusterName, ClientPolicy)>,
     pub(super) findings: Vec<Finding>,
     pub(super) dependencies: Vec<Dependency>,
     /// When the result changes without any input.
@@ -117,6 +118,11 @@ impl<'a> View<'a> {
     pub(super) fn export_host(&mut self, workload: &WorkloadRef, host: &str, export: Export) {
         let host = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
         self.output.exports.push((workload.record(Some(&host)), export));
+    }
+
+    /// Sets the policy for the clients in a cluster at the global name of a workload. Only one object may do so.
+    pub(super) fn route_clients(&mut self, workload: &WorkloadRef, cluster: &ClusterName, policy: ClientPolicy) {
+        self.output.client_policies.push((workload.record(None), cluster.clone(), policy));
     }
 
     /// Reports a finding about the object.

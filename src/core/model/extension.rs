@@ -80,6 +80,8 @@ pub enum ExtensionKind {
     MultiClusterIngress,
     /// A Cluster of ErieCanal or FSM.
     FlomeshCluster,
+    /// The gateway of such a Cluster.
+    FlomeshGateway,
     /// A ServiceExport of ErieCanal or FSM.
     FlomeshExport,
     /// A ServiceImport of ErieCanal or FSM.
@@ -133,7 +135,7 @@ pub enum Extension {
 pub(super) type Extensions = BTreeMap<NamespacedName, (Arc<Object>, Option<Extension>)>;
 
 /// Each kind with its family and the words that users know it by.
-const KINDS: [(ExtensionKind, &str, &str); 31] = [
+const KINDS: &[(ExtensionKind, &str, &str)] = &[
     (ExtensionKind::TrafficPolicy, "mcdns.io/policy", "TrafficPolicy"),
     (ExtensionKind::PolicyStatus, "mcdns.io/policy-status", "status of TrafficPolicy"),
     (ExtensionKind::Drain, "mcdns.io/drain", "Drain"),
@@ -161,6 +163,7 @@ const KINDS: [(ExtensionKind, &str, &str); 31] = [
     (ExtensionKind::MultiClusterService, "mcdns.io/karmada-mcs", "MultiClusterService"),
     (ExtensionKind::MultiClusterIngress, "mcdns.io/karmada-mci", "MultiClusterIngress"),
     (ExtensionKind::FlomeshCluster, "mcdns.io/flomesh-cluster", "Cluster"),
+    (ExtensionKind::FlomeshGateway, "mcdns.io/flomesh-gateway", "Cluster"),
     (ExtensionKind::FlomeshExport, "mcdns.io/flomesh-export", "ServiceExport"),
     (ExtensionKind::FlomeshImport, "mcdns.io/flomesh-import", "ServiceImport"),
     (ExtensionKind::FlomeshPolicy, "mcdns.io/flomesh-policy", "GlobalTrafficPolicy"),

@@ -12,7 +12,7 @@ use super::{
     ClusterName, ExtensionKind, Fact, HostAddressesFact, Kind, NodeFact, Object, ObjectKey, Observation, Origin, Scope,
     extension::Extensions,
 };
-use crate::discovery::Discovered;
+use crate::discovery::{ClientPolicy, Discovered};
 
 /// Namespace and name of a namespaced object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -96,6 +96,8 @@ pub struct Model {
     pub(super) extensions: BTreeMap<(ExtensionKind, Scope), Extensions>,
     /// Derived from the extensions; see [`crate::discovery`].
     pub(crate) discovered: BTreeMap<RecordKey, Discovered>,
+    /// Derived likewise, by the cluster of the clients.
+    pub(crate) client_policies: BTreeMap<RecordKey, BTreeMap<ClusterName, Arc<ClientPolicy>>>,
     /// Service of each EndpointSlice, to find where it was when its label changes.
     slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
 }

@@ -1,18 +1,21 @@
 //! What a query chooses from.
 
-use std::num::NonZeroU16;
+use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc};
 
 use super::{Affinity, Location, TrafficPolicy};
 use crate::{dns::Rrset, model::ClusterName};
 
 /// This server's answers to A and AAAA queries at one name. They take precedence over the zone's content.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SteeredName {
     /// How an answer is chosen among the pools of a stage.
     pub selection: Selection,
     /// The alternatives that a drain moves traffic between; otherwise there is one. Their shares add up to 100. The
     /// most drained comes first, so a client with a fixed position among the shares moves only once.
     pub stages: Vec<Stage>,
+    /// The answers that the clients in some clusters get instead; no data if they have no stage. A name that has such
+    /// answers has no affinity.
+    pub by_cluster: BTreeMap<ClusterName, Arc<Self>>,
 }
 
 /// The steps that run for each query, among the pools that have the queried family.
@@ -48,6 +51,13 @@ pub struct AnswerPool {
     pub weight: u32,
     /// A and AAAA, or one CNAME.
     pub rrsets: Vec<Rrset>,
+}
+
+impl SteeredName {
+    /// Answers that do not depend on the client's cluster, except through proximity.
+    pub fn new(selection: Selection, stages: Vec<Stage>) -> Self {
+        Self { selection, stages, by_cluster: BTreeMap::new() }
+    }
 }
 
 impl Selection {

@@ -156,7 +156,7 @@ impl Weights {
     /// The key of [`Weights::Static`] for all pools that are not listed.
     pub const OTHERS: &str = "*";
     /// The weight of one ready endpoint, and the default of an external target beside them.
-    const PER_ENDPOINT: u32 = 10;
+    pub(crate) const PER_ENDPOINT: u32 = 10;
 
     /// Returns the weight of a cluster. `ready` is `None` if its endpoints cannot be counted.
     pub(crate) fn of_cluster(&self, name: &str, ready: Option<u32>, addresses: usize) -> u32 {

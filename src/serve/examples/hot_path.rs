@@ -160,7 +160,7 @@ fn steer(mut snapshot: Snapshot, services: usize, case: &str) -> io::Result<Snap
     for service in steered {
         let stages = vec![Stage { percent: 100, pools: (0..4).map(pool).collect() }];
         let owner = name(&format!("{}.{APEX}", prefix(service)));
-        snapshot.steering_mut().set(owner, Some(Arc::new(SteeredName { selection, stages })));
+        snapshot.steering_mut().set(owner, Some(Arc::new(SteeredName::new(selection, stages))));
     }
     let (mut options, mut geoip) = (ClientOptions::default(), GeoTableBuilder::default());
     for number in 0..256 {

@@ -79,7 +79,7 @@ pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, 
         }
     };
     let stage = |&(percent, pools): &(u8, &str)| Stage { percent, pools: pools.split(',').map(pool).collect() };
-    let steered = SteeredName { selection, stages: stages.iter().map(stage).collect() };
+    let steered = SteeredName::new(selection, stages.iter().map(stage).collect());
     snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
 }
 

@@ -5,13 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 use super::{
     Steered,
     draw::{GOLDEN, below, mix, score, subnet_hash},
-    encoded::{Candidates, EncodedName, EncodedPool, EncodedStage, record_length},
+    encoded::{ByCluster, Candidates, EncodedName, EncodedPool, EncodedStage, record_length},
 };
 use crate::{
     answer::{EncodedRrset, Snapshot},
     clients::{Nearest, Position, Proximity},
     dns::RecordType,
-    traffic::Affinity,
+    traffic::{Affinity, Selection},
 };
 
 /// Octets of an encoded A and AAAA record.
@@ -113,13 +113,19 @@ impl Chooser {
         mut count: impl FnMut(&EncodedPool),
     ) -> Chosen<'a> {
         let Some(name) = steered.0 else { return Chosen::NoData };
-        let selection = &name.selection;
+        let mut selection = &name.selection;
         let subnet = (selection.affinity == Affinity::ClientSubnet).then(|| subnet_hash(requester.address()));
         let stage = match &*name.stages {
             [only] => Some(only),
             _ => name.stage_at(subnet.map_or_else(|| draw(&mut self.draws), |(hash, _)| hash)),
         };
-        let Some(stage) = stage else { return Chosen::NoData };
+        let stage = if let Some(stage) = stage {
+            stage
+        } else {
+            let Some((own, stage)) = self.stage_by_cluster(snapshot, name, requester) else { return Chosen::NoData };
+            selection = own;
+            stage
+        };
         let Some(mut candidates) = stage.candidates(record_type) else { return Chosen::NoData };
         // A fallback that all clients get leaves the scope to the rest of the chain.
         if let Some((_, prefix)) = subnet.filter(|_| !stage.is_alias || name.stages.len() + candidates.pools.len() > 2)
@@ -163,6 +169,22 @@ impl Chooser {
         let (last, first) = octets.split_at(if moves { next_turn(turn, records) * length } else { 0 });
         let first = &first[..first.len().min(usize::from(kept) * length)];
         Chosen::Addresses(Window { parts: [first, &last[..usize::from(kept) * length - first.len()]], records: kept })
+    }
+
+    /// Returns the selection and the stage at a name whose answers depend on the client's cluster.
+    #[cold]
+    #[inline(never)]
+    fn stage_by_cluster<'a>(
+        &mut self,
+        snapshot: &Snapshot,
+        name: &'a EncodedName,
+        requester: Requester<'_>,
+    ) -> Option<(&'a Selection, &'a EncodedStage)> {
+        let ByCluster { clusters, others } = name.by_cluster.as_deref()?;
+        let (cluster, prefix) = snapshot.clients().cluster_of(requester.address());
+        self.scope = self.scope.max(prefix);
+        let name = cluster.and_then(|cluster| clusters.get(cluster)).unwrap_or(others);
+        Some((&name.selection, name.stage_at(draw(&mut self.draws))?))
     }
 }
 

@@ -1,6 +1,9 @@
 //! The pools of a steered name, prepared for queries.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use crate::{
     answer::{EncodedRrset, node::encode_record},
@@ -15,7 +18,16 @@ use crate::{
 pub(super) struct EncodedName {
     pub(super) source: Arc<SteeredName>,
     pub(super) selection: Selection,
+    /// Empty with `by_cluster`, so that other names need no test for that.
     pub(super) stages: Box<[EncodedStage]>,
+    pub(super) by_cluster: Option<Box<ByCluster>>,
+}
+
+/// The answers of a name that depend on the client's cluster.
+#[derive(Debug, Clone)]
+pub(super) struct ByCluster {
+    pub(super) clusters: BTreeMap<ClusterName, EncodedName>,
+    pub(super) others: EncodedName,
 }
 
 #[derive(Debug, Clone)]
@@ -51,6 +63,18 @@ pub struct EncodedPool {
 
 impl EncodedName {
     pub(super) fn new(source: Arc<SteeredName>) -> Self {
+        if source.by_cluster.is_empty() {
+            return Self::general(source);
+        }
+        let clusters = source.by_cluster.iter().map(|(cluster, own)| (cluster.clone(), Self::general(own.clone())));
+        let by_cluster = ByCluster { clusters: clusters.collect(), others: Self::general(source.clone()) };
+        // As with proximity, the answer depends on where the client is.
+        let selection = Selection { proximity: true, ..Selection::default() };
+        Self { source, selection, stages: Box::default(), by_cluster: Some(by_cluster.into()) }
+    }
+
+    /// Encodes the answers for the clients that have none of their own.
+    pub(super) fn general(source: Arc<SteeredName>) -> Self {
         let mut end = 0;
         let stages = source.stages.iter().map(|stage| {
             end += u32::from(stage.percent);
@@ -61,7 +85,7 @@ impl EncodedName {
                 if is_alias { [aliases, Candidates::default()] } else { [RecordType::A, RecordType::AAAA].map(of) };
             EncodedStage { end, candidates, is_alias }
         });
-        Self { selection: source.selection, stages: stages.collect(), source }
+        Self { selection: source.selection, stages: stages.collect(), by_cluster: None, source }
     }
 }
 

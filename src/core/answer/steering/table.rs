@@ -145,14 +145,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::traffic::Selection;
 
     proptest! {
         #[test]
         fn the_table_has_the_steered_names_and_those_above_them(
             changes in prop::collection::vec(("(\\*\\.)?([ab]\\.){0,2}test", any::<bool>()), 1..30),
         ) {
-            let steered = Arc::new(SteeredName { selection: Selection::default(), stages: Vec::new() });
+            let steered = Arc::new(SteeredName::default());
             let changes: Vec<(OwnerName, _)> = changes.iter().map(|(name, is)| (name.parse().unwrap(), *is)).collect();
             let (mut table, mut expected, mut versions) = (SteeringTable::default(), BTreeSet::new(), Vec::new());
             for (name, is_set) in &changes {

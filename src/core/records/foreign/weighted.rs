@@ -57,5 +57,5 @@ pub(super) fn steered(mut pools: Vec<AnswerPool>, served: Vec<Rrset>) -> Option<
         }
     }
     let selection = Selection { one_pool: true, ..Selection::default() };
-    Some(SteeredName { selection, stages: vec![Stage { percent: 100, pools }] })
+    Some(SteeredName::new(selection, vec![Stage { percent: 100, pools }]))
 }

@@ -8,6 +8,7 @@ use std::{
 
 use super::{names::Coverage, policies::Governing};
 use crate::{
+    discovery::ClientPolicy,
     dns::{OwnerName, Ttl},
     model::{
         ClusterName, Extension, ExtensionKind, NameClaim, Names, NamespacedName, RecordKey, Scope, Timestamp, Workload,
@@ -17,12 +18,12 @@ use crate::{
     records::{ClusterState, engine::Context},
     steering::{Choice, Chosen, Contribution, Target},
     traffic::{
-        AddressVerdict, Decision, DrainEffect, DrainPhase, Eligibility, ExternalTarget, HealthCheck, HealthView,
+        AddressVerdict, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, HealthCheck, HealthView,
         Location, Pool, ProbeKey, Protocol, ReadyEndpoints, ReportedPool, TrafficPolicy, Weights, after,
     },
 };
 
-/// Traffic management of a record that has a policy, or is in a cluster that is being drained.
+/// Traffic management of a record that has a policy, implies one, or is in a cluster that is being drained.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Evaluation {
     /// The TrafficPolicy that governs the record.
@@ -47,6 +48,10 @@ pub(crate) struct Evaluation {
     pub(crate) effects: Vec<(Arc<str>, DrainEffect)>,
     /// The limit that drains put on the TTL.
     pub(crate) ttl_limit: Option<Ttl>,
+    /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
+    pub(super) clients: BTreeMap<ClusterName, Self>,
+    /// Set in the values of `clients`, which have no view and no published decision.
+    pub(super) client_policy: Option<Arc<ClientPolicy>>,
     /// The Services whose endpoints are counted for an ingress record.
     pub(super) backends: BTreeSet<NamespacedName>,
     /// When the result changes without any input.
@@ -103,7 +108,8 @@ impl<'a> Context<'a> {
         let key = workload.record_key()?;
         let governing = self.governing(&key);
         let mut drains = self.traffic.drains.covering(&key);
-        if governing.is_none() && !drains.iter().any(|drain| workload.is_in(&drain.spec.cluster)) {
+        let is_implied = workload.exports().is_some_and(|discovered| self.implies_traffic(&key, discovered));
+        if governing.is_none() && !is_implied && !drains.iter().any(|drain| workload.is_in(&drain.spec.cluster)) {
             return None;
         }
         let mut evaluation = Evaluation::default();
@@ -115,6 +121,9 @@ impl<'a> Context<'a> {
         let policy = Arc::clone(&evaluation.policy);
         let external = policy.external_targets.iter().filter(|one| !self.clusters.states.contains_key(&one.name));
         evaluation.pools.extend(external.map(|target| self.external_pool(target, &policy)));
+        if let Some(discovered) = workload.exports().filter(|_| is_implied) {
+            self.add_exports(&mut evaluation, discovered);
+        }
 
         let published = governing.as_ref().and_then(|governing| governing.published);
         evaluation.view = self.own_view(&key, &evaluation, published);
@@ -124,18 +133,20 @@ impl<'a> Context<'a> {
 
         let pools = &evaluation.pools;
         drains.retain(|drain| pools.iter().any(|pool| pool.name == drain.spec.cluster));
-        let decide = |view: &HealthView, applies: &dyn Fn(Option<DrainPhase>, u8) -> bool| {
-            let applied = drains.iter().filter(|drain| applies(drain.phase(), drain.percent));
-            Decision::new(pools, &policy, view, &applied.map(|drain| &*drain.spec).collect::<Vec<_>>())
+        let applied = |applies: &dyn Fn(Option<DrainPhase>, u8) -> bool| -> Vec<&Drain> {
+            drains.iter().filter(|drain| applies(drain.phase(), drain.percent)).map(|drain| &*drain.spec).collect()
         };
-        let mut below = 0;
+        let decide = |view: &HealthView, drains: &[&Drain]| Decision::new(pools, &policy, view, drains);
+        let (mut below, mut by_stage) = (0, Vec::new());
         let limits: BTreeSet<u8> = drains.iter().map(|drain| drain.percent).chain([100]).collect();
         for limit in limits.into_iter().filter(|limit| *limit > 0) {
-            evaluation.stages.push((limit - below, decide(&evaluation.view, &|_, percent| percent >= limit)));
+            let drains = applied(&|_, percent| percent >= limit);
+            evaluation.stages.push((limit - below, decide(&evaluation.view, &drains)));
+            by_stage.push(drains);
             below = limit;
         }
         if !drains.is_empty() {
-            let effects = decide(&evaluation.view, &|_, _| true).drains;
+            let effects = decide(&evaluation.view, &applied(&|_, _| true)).drains;
             evaluation.effects = drains.iter().map(|drain| drain.name.clone()).zip(effects).collect();
         }
         let is_running = |phase: Option<DrainPhase>| phase.is_some_and(|phase| phase != DrainPhase::Drained);
@@ -146,7 +157,10 @@ impl<'a> Context<'a> {
             _ => evaluation.view.clone(),
         };
         evaluation.published =
-            decide(&evaluation.published_view, &|phase, _| phase.is_some_and(DrainPhase::is_withdrawn));
+            decide(&evaluation.published_view, &applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn)));
+        if is_implied && evaluation.source.is_none() {
+            evaluation.clients = self.evaluate_clients(&key, &evaluation, &by_stage);
+        }
         Some(evaluation)
     }
 
@@ -219,7 +233,7 @@ impl<'a> Context<'a> {
         })
     }
 
-    fn external_pool(&self, target: &ExternalTarget, policy: &TrafficPolicy) -> Pool {
+    pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &TrafficPolicy) -> Pool {
         let name = &target.name;
         let addresses: BTreeSet<IpAddr> =
             target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).collect();
@@ -252,6 +266,13 @@ impl<'a> Context<'a> {
     ) -> ReadyEndpoints {
         let count = |ready: usize| u32::try_from(ready).unwrap_or(u32::MAX);
         let mut ready = ReadyEndpoints::default();
+        if workload.exports().is_some() {
+            let found = workload.backends(cluster);
+            return ReadyEndpoints {
+                total: found.requires_ready_endpoint.then(|| count(found.ready_endpoints)),
+                ..ready
+            };
+        }
         let Names::Hosts(hosts) = claim.names else {
             let found = workload.backends(cluster);
             return ReadyEndpoints { total: found.addresses.map(|_| count(found.ready_endpoints)), ..ready };

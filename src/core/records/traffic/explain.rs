@@ -38,7 +38,7 @@ pub struct TrafficExplanation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StepExplanation {
-    /// `eligibility`, `health`, `drain`, `failover`, `proximity`, `weights` or `maxAddresses`.
+    /// `clients`, `eligibility`, `health`, `drain`, `failover`, `proximity`, `weights` or `maxAddresses`.
     pub step: String,
     /// What it does here.
     pub summary: String,
@@ -126,14 +126,18 @@ impl Engine {
     ) -> Option<TrafficExplanation> {
         let (key, name, coverage) = self.traffic_subject(name)?;
         let evaluation = self.context().compute(&key, false)?.traffic?;
+        let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
+        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
         let steered = self.snapshot().steering().get(&name);
+        let steered = steered.map(|all| cluster.and_then(|cluster| all.by_cluster.get(cluster)).unwrap_or(all));
         let shares = steered.map(|steered| explain_steering(steered, clients, client)).unwrap_or_default();
-        let subject = Subject { engine: self, evaluation: &evaluation, coverage: &coverage, shares };
+        let general = Subject { engine: self, evaluation: &evaluation, coverage: &coverage, shares: Vec::new() };
+        let subject = Subject { evaluation: own.unwrap_or(&evaluation), shares, ..general };
         Some(TrafficExplanation {
             policy: evaluation.source.as_ref().map(ToString::to_string),
-            steps: subject.steps(&key, clients, client),
+            steps: subject.client_step(&key).into_iter().chain(subject.steps(&key, clients, client)).collect(),
             pools: subject.pools().map(|(_, pool)| subject.explain_pool(pool)).collect(),
-            differences: subject.differences(),
+            differences: general.differences(),
         })
     }
 }
@@ -143,6 +147,9 @@ impl Evaluation {
     pub(crate) fn removal(&self, index: usize, coverage: &Coverage) -> Option<(&'static str, String)> {
         if self.answering(coverage).contains(&self.pools[index].name) {
             return None;
+        }
+        if self.client_policy.as_ref().is_some_and(|policy| !policy.allows(&self.pools[index].name)) {
+            return Some(("eligibility", "the policy of the client's cluster does not list it".to_owned()));
         }
         let decided = &self.own().pools[index];
         let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
@@ -162,6 +169,19 @@ impl Evaluation {
 impl Subject<'_> {
     fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
         self.evaluation.pools.iter().enumerate().filter(|(_, pool)| self.coverage.includes(pool))
+    }
+
+    /// Says which policy for the clients of a cluster applies, if the record has any.
+    fn client_step(&self, record: &RecordKey) -> Option<StepExplanation> {
+        let all: Vec<&str> = self.engine.context().client_policies(record).map(|(_, one)| &*one.source).collect();
+        let all = Some(all.join(", ")).filter(|all| !all.is_empty())?;
+        let summary = match &self.evaluation.client_policy {
+            Some(policy) => format!("{} applies to this client", policy.source),
+            None if self.evaluation.source.is_some() => format!("the TrafficPolicy takes precedence over {all}"),
+            None if *self.coverage != Coverage::Global => format!("only the global name follows {all}"),
+            None => format!("only clients in its cluster follow {all}"),
+        };
+        Some(StepExplanation { step: "clients".to_owned(), summary, removed: BTreeMap::new() })
     }
 
     fn steps(&self, record: &RecordKey, clients: &ClientMap, client: Option<IpAddr>) -> Vec<StepExplanation> {

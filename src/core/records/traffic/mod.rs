@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `policies.rs` | which policy governs a record; findings and status of policies |
 //! | `evaluate.rs` | the pools, views and decisions of one record |
+//! | `implied.rs` | the pools, weights and policies that discovered names bring along |
 //! | `names.rs` | what those decisions put at each name |
 //! | `probes.rs` | which probes are wanted, and their results |
 //! | `drains.rs` | which drains are in force, and their progress |
@@ -15,6 +16,7 @@ mod clients;
 mod drains;
 mod evaluate;
 mod explain;
+mod implied;
 mod names;
 mod policies;
 mod probes;

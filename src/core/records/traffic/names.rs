@@ -145,7 +145,10 @@ impl Evaluation {
             earlier.percent += if is_same { later.percent } else { 0 };
             is_same
         });
-        stages.iter().all(|stage| !stage.pools.is_empty()).then_some(SteeredName { selection, stages })
+        let clients = self.clients.iter().filter(|_| *coverage == Coverage::Global);
+        let own = |evaluation: &Self| Arc::new(evaluation.steered(coverage, ttl, false).unwrap_or_default());
+        let by_cluster = clients.map(|(cluster, evaluation)| (cluster.clone(), own(evaluation))).collect();
+        stages.iter().all(|stage| !stage.pools.is_empty()).then_some(SteeredName { selection, stages, by_cluster })
     }
 }
 

@@ -1,0 +1,106 @@
+//! The pools, weights and policies that sources of discovered names imply without a TrafficPolicy.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use super::Evaluation;
+use crate::{
+    discovery::{ClientPolicy, Discovered, Export},
+    model::{ClusterName, RecordKey},
+    records::engine::Context,
+    steering::Choice,
+    traffic::{Decision, Drain, DrainEffect, ExternalTarget, Pool, TrafficPolicy, Weights},
+};
+
+/// The value of [`Export::weight`] that equals one ready endpoint.
+const ENDPOINT_WEIGHT: u32 = 100;
+
+impl<'a> Context<'a> {
+    /// Whether a discovered record needs an evaluation even without a TrafficPolicy or a drain.
+    pub(super) fn implies_traffic(&self, key: &RecordKey, discovered: &Discovered) -> bool {
+        self.client_policies(key).next().is_some()
+            || discovered.exports().any(|one| one.export.outside.is_some() || one.export.weight.is_some())
+    }
+
+    /// Returns the policies for the clients of single clusters.
+    pub(super) fn client_policies(
+        &self,
+        key: &RecordKey,
+    ) -> impl Iterator<Item = (&'a ClusterName, &'a Arc<ClientPolicy>)> + use<'a> {
+        self.model.client_policies.get(key).into_iter().flatten()
+    }
+
+    /// Adds a pool for each export outside the clusters. The weights of exports apply unless the policy has its own.
+    pub(super) fn add_exports(&self, evaluation: &mut Evaluation, discovered: &Discovered) {
+        let export = |pool: &ClusterName| discovered.in_cluster(pool).map(|found| &found.export);
+        for export in discovered.clusters.keys().filter_map(export) {
+            let is_taken = evaluation.policy.external_targets.iter().any(|target| target.name == export.cluster);
+            evaluation.pools.extend(self.outside_pool(export, &evaluation.policy).filter(|_| !is_taken));
+        }
+        let is_weighted = |pool: &Pool| export(&pool.name).is_some_and(|export| export.weight.is_some());
+        if evaluation.policy.weights.is_some() || !evaluation.pools.iter().any(is_weighted) {
+            return;
+        }
+        for pool in &mut evaluation.pools {
+            let (weight, endpoints) = export(&pool.name).map_or((None, None), |one| (one.weight, one.endpoints));
+            let ready = endpoints.map_or(1, |count| u32::try_from(count.ready).unwrap_or(u32::MAX));
+            pool.weight = weight.unwrap_or(ready.saturating_mul(ENDPOINT_WEIGHT));
+        }
+        let weights = evaluation.pools.iter().map(|pool| (pool.name.clone(), pool.weight)).collect();
+        Arc::make_mut(&mut evaluation.policy).weights = Some(Weights::Static(weights));
+    }
+
+    fn outside_pool(&self, export: &Export, policy: &TrafficPolicy) -> Option<Pool> {
+        let outside = export.outside.as_ref()?;
+        let endpoints = export.endpoints.unwrap_or_default();
+        let weight = export.weight.unwrap_or(ENDPOINT_WEIGHT).div_ceil(ENDPOINT_WEIGHT / Weights::PER_ENDPOINT);
+        let target = ExternalTarget {
+            name: export.cluster.clone(),
+            addresses: export.addresses.iter().filter_map(|item| item.ip.as_ref()?.parse().ok()).collect(),
+            region: outside.region.clone(),
+            availability_zone: outside.availability_zone.clone(),
+            weight: (policy.weights == Some(Weights::ReadyEndpoints)).then_some(weight),
+        };
+        let mut pool = self.external_pool(&target, policy);
+        if endpoints.ready == 0 {
+            pool.eligibility.choice = Choice::NoReadyEndpoint { endpoints: endpoints.total };
+        }
+        Some(pool)
+    }
+
+    /// Evaluates a record for the clients of each cluster that has a policy. `drains` has those of each stage.
+    pub(super) fn evaluate_clients(
+        &self,
+        key: &RecordKey,
+        general: &Evaluation,
+        drains: &[Vec<&Drain>],
+    ) -> BTreeMap<ClusterName, Evaluation> {
+        let policies = self.client_policies(key);
+        policies.map(|(cluster, policy)| (cluster.clone(), general.for_clients(policy, drains))).collect()
+    }
+}
+
+impl Evaluation {
+    /// Applies a policy to the same pools.
+    fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &[Vec<&Drain>]) -> Self {
+        let (policy, mut pools) = (Arc::clone(&implied.policy), self.pools.clone());
+        for pool in &mut pools {
+            pool.tier = policy.failover.tier_of(&pool.name, pool.location.region.as_deref(), None);
+            pool.weight = policy.weights.as_ref().map_or(1, |weights| weights.of_cluster(&pool.name, None, 0));
+            if !implied.allows(&pool.name) {
+                pool.eligibility.choice = Choice::NotPlaced;
+            }
+        }
+        let stage = |((percent, general), drains): (&(u8, Decision), &Vec<&Drain>)| {
+            let own = Decision::new(&pools, &policy, &self.view, drains);
+            // A drain must move these clients too, even if their policy allows no other pool.
+            let mut effects = own.drains.iter().zip(&general.drains);
+            let is_blocked = effects.any(|effects| {
+                matches!(effects, (DrainEffect::LastPool | DrainEffect::DestinationUnhealthy, DrainEffect::Moved))
+            });
+            (*percent, if is_blocked { general.clone() } else { own })
+        };
+        let stages = self.stages.iter().zip(drains).map(stage).collect();
+        let (effects, client_policy) = (self.effects.clone(), Some(Arc::clone(implied)));
+        Self { policy, pools, stages, effects, client_policy, ..Self::default() }
+    }
+}
