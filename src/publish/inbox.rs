@@ -167,6 +167,10 @@ impl WantedSource for Informed {
         self.source.withdrawn_names(owners)
     }
 
+    fn incomplete(&self) -> Option<String> {
+        self.source.incomplete()
+    }
+
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {
         self.inbox.lock().names.clone()
     }

@@ -213,6 +213,13 @@ impl Publishing {
         }
     }
 
+    /// Compares every zone soon.
+    pub fn compare(&self) {
+        for (_, _, handle) in &self.zones {
+            handle.compare();
+        }
+    }
+
     /// The plan of every zone, or of the publisher of this name, from new readings, and the zones that cannot be read.
     pub async fn plans(&self, only: Option<&str>) -> (Vec<Plan>, Vec<(String, OwnerName, PublishError)>) {
         let (mut plans, mut failed) = (Vec::new(), Vec::new());

@@ -42,6 +42,8 @@ pub struct Publishers {
     leadership: Arc<dyn Leadership>,
     /// The leadership without an election: true unless a successor is taking over.
     active: watch::Sender<bool>,
+    /// Why names may be missing; see [`WantedSource::incomplete`].
+    incomplete: watch::Sender<Option<String>>,
     changes: Option<ReportChanges>,
     /// Before the start, when to stop waiting for host names; afterwards, when to read the reports.
     deadline: Option<Instant>,
@@ -68,6 +70,7 @@ impl Publishers {
             manager,
             leadership,
             active,
+            incomplete: watch::Sender::default(),
             changes: None,
             deadline: None,
             skipped: BTreeMap::new(),
@@ -85,7 +88,9 @@ impl Publishers {
         if !state.engine().knows_host_names() && Instant::now() < deadline {
             return false;
         }
-        let source = |levels| -> Arc<dyn WantedSource> { Arc::new(DesiredNames(self.runtime.clone(), levels)) };
+        let source = |levels| -> Arc<dyn WantedSource> {
+            Arc::new(DesiredNames(self.runtime.clone(), levels, self.incomplete.subscribe()))
+        };
         let (destinations, guard) = (std::mem::take(&mut self.destinations), GuardOptions::default());
         let publishing =
             Publishing::start_with(destinations, &self.manager, source, &self.leadership, guard, Timing::default());
@@ -131,10 +136,17 @@ impl Subscriber for Publishers {
     fn commit(&mut self, commit: &Commit, state: &State) {
         let (engine, active) = (state.engine(), !state.is_paused());
         self.active.send_if_modified(|was| std::mem::replace(was, active) != active);
+        let unread = state.unread().collect::<Vec<_>>().join(", ");
+        let incomplete =
+            (!unread.is_empty()).then(|| format!("the name may come from {unread}, which could not be read yet"));
+        let was_incomplete = self.incomplete.send_replace(incomplete).is_some();
         let (domains_changed, started) = (self.track_releases(commit, engine), self.start(state));
         let Some(publishing) = self.runtime.publishing() else { return };
         if !started {
             commit.updates.iter().for_each(|update| publishing.observed(engine, update));
+        }
+        if was_incomplete && unread.is_empty() {
+            publishing.compare();
         }
         self.confirmations.update(engine, publishing, &self.leadership, &self.runtime);
         if domains_changed || started {
@@ -166,7 +178,7 @@ impl Subscriber for Publishers {
 }
 
 /// The engine's names, read through views.
-struct DesiredNames(RuntimeHandle, EmptyLevels);
+struct DesiredNames(RuntimeHandle, EmptyLevels, watch::Receiver<Option<String>>);
 
 impl WantedSource for DesiredNames {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
@@ -191,6 +203,10 @@ impl WantedSource for DesiredNames {
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
         self.0.blocking_view(move |state| state.engine().withdrawn_levels(&owners)).unwrap_or_default()
+    }
+
+    fn incomplete(&self) -> Option<String> {
+        self.2.borrow().clone()
     }
 }
 

@@ -95,6 +95,8 @@ pub struct SourceStatus {
     pub lost: bool,
     /// One line for each part that is out of date.
     pub stale: Vec<String>,
+    /// The parts that may have names, but were never read, such as `member ohio`. Publishers delete no name meanwhile.
+    pub unread: Vec<String>,
     /// All current findings.
     pub findings: Vec<Diagnostic>,
 }

@@ -311,6 +311,11 @@ impl State {
         self.catalog.is_incomplete()
     }
 
+    /// The parts of sources that may have names, but were never read.
+    pub fn unread(&self) -> impl Iterator<Item = &str> {
+        self.sources.by_id.values().flat_map(|status| &status.unread).map(String::as_str)
+    }
+
     /// True while a successor is taking over.
     pub fn is_paused(&self) -> bool {
         self.paused

@@ -48,6 +48,12 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
+    /// Why names may be missing although they exist, if that is so. No name is then deleted, except those in
+    /// [`WantedSource::withdrawn_names`].
+    fn incomplete(&self) -> Option<String> {
+        None
+    }
+
     /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
     /// names: a comparison also finds changes made since it was requested, and the guard must count them under their
     /// cause.
@@ -91,6 +97,8 @@ impl PublishedZone {
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
     ) -> Result<(Plan, Wishes), PublishError> {
+        // Asked first: the source may become complete after it has returned the names.
+        let incomplete = source.incomplete();
         let wanted = source.routed_names(&self.apex, names);
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         self.translate(wanted.unwrap_or_default(), current, &mut wishes).await?;
@@ -107,7 +115,12 @@ impl PublishedZone {
         if !deleted.is_empty() {
             wishes.withdrawn = source.withdrawn_names(&deleted);
         }
-        Ok((plan, wishes))
+        let Some(why) = incomplete else { return Ok((plan, wishes)) };
+        let Plan { publisher, zone, mut changes, mut skipped, .. } = plan;
+        let kept = &deleted - &wishes.withdrawn;
+        changes.retain(|change| !kept.contains(change.owner()));
+        skipped.extend(kept.into_iter().map(|owner| Skipped { owner, why: SkipReason::Unsettled(why.clone()) }));
+        Ok((Plan::new(&publisher, zone, changes, skipped), wishes))
     }
 
     /// True if the system is known to hold the addresses that are wanted at these names now.

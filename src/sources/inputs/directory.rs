@@ -64,7 +64,7 @@ fn event((batch, findings): (Batch, Vec<Diagnostic>)) -> SourceEvent {
         "some files of the federation directory cannot be read; their last good objects, if any, stay in use"
     };
     let stale = (batch.lost || !batch.complete).then(|| stale.to_owned()).into_iter().collect();
-    let status = SourceStatus { sync: None, lost: batch.lost, stale, findings };
+    let status = SourceStatus { lost: batch.lost, stale, findings, ..SourceStatus::default() };
     SourceEvent::new(DirectorySource::ID, vec![Change::Objects(batch.observations, None)], Some(status))
 }
 

@@ -1,16 +1,19 @@
 //! A host cluster and its members.
 
-use std::{mem::take, sync::Arc};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_api::StandingKind;
 use mcdns_config::Settings;
-use mcdns_core::model::Kind;
+use mcdns_core::model::{ClusterName, Kind};
 use mcdns_runtime::{Change, InitialSync, Published, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
 use tokio::sync::{mpsc, watch};
 
 use super::{QUEUE, RecoveredObjects};
-use crate::kubernetes::{Batch, Handle, HealthMode, HealthOptions, Kubernetes, Options, Report};
+use crate::{
+    kubernetes::{Batch, Handle, HealthMode, HealthOptions, Kubernetes, Options, Report},
+    objects::discovery_resources,
+};
 
 type Listener = dyn Fn(Option<Batch>, &Report) + Send + Sync;
 
@@ -23,6 +26,9 @@ pub struct KubernetesSource {
     system_namespace: String,
     has_first_batch: bool,
     knows_names: bool,
+    /// Members whose discovered names are unknown. `None` without discovery, and once all have been read: a member that
+    /// joins later has no published names.
+    unread: Option<BTreeSet<ClusterName>>,
 }
 
 impl KubernetesSource {
@@ -55,13 +61,23 @@ impl KubernetesSource {
             endpoint_groups: settings.endpoint_groups(),
         };
         let system_namespace = options.system_namespace.clone();
-        let mut watches = Kubernetes::new(client, options).with_discovery(settings.discovery_options());
+        let discovery = settings.discovery_options();
+        let unread = (!discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
+        let mut watches = Kubernetes::new(client, options).with_discovery(discovery);
         watches.adopt(recovered);
         let (sender, batches) = mpsc::channel(QUEUE);
         let handle = Arc::new(watches.spawn(sender));
         let (reports, listener) = (handle.reports(), Arc::new(listener));
-        let source =
-            Self { handle, batches, reports, listener, system_namespace, has_first_batch: false, knows_names: false };
+        let source = Self {
+            handle,
+            batches,
+            reports,
+            listener,
+            system_namespace,
+            has_first_batch: false,
+            knows_names: false,
+            unread,
+        };
         let first = SourceEvent::new(Self::ID, Vec::new(), Some(source.status(&source.reports.borrow().clone())));
         (source, first)
     }
@@ -74,7 +90,13 @@ impl KubernetesSource {
     fn event(&mut self, mut batch: Option<Batch>) -> SourceEvent {
         let mut event = SourceEvent::new(Self::ID, Vec::new(), None);
         let before = (self.has_first_batch, self.knows_names);
+        let mut has_read_more = false;
         if let Some(batch) = &mut batch {
+            if let Some(unread) = self.unread.take() {
+                has_read_more = unread != batch.progress.unread;
+                let is_complete = batch.progress.whole && batch.progress.unread.is_empty();
+                self.unread = (!is_complete).then(|| batch.progress.unread.clone());
+            }
             self.has_first_batch |= batch.first;
             self.knows_names |= batch.progress.names;
             event.read_at = batch.since;
@@ -83,7 +105,7 @@ impl KubernetesSource {
         }
         let (report, listener) = (self.reports.borrow().clone(), self.listener.clone());
         // The cost of a status grows with the number of members, so an ordinary batch has none.
-        if batch.is_none() || before != (self.has_first_batch, self.knows_names) {
+        if batch.is_none() || has_read_more || before != (self.has_first_batch, self.knows_names) {
             event.status = Some(self.status(&report));
         }
         SourceEvent { on_applied: Some(Box::new(move |_| listener(batch, &report))), ..event }
@@ -116,7 +138,8 @@ impl KubernetesSource {
         let domains = report.host.kinds.iter().find(|kind| kind.name == Kind::Domain.as_str());
         let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
-        SourceStatus { sync, lost: report.host.is_lost(), stale, findings: self.handle.diagnostics() }
+        let unread = self.unread.iter().flatten().map(|name| format!("member {name}")).collect();
+        SourceStatus { sync, lost: report.host.is_lost(), stale, unread, findings: self.handle.diagnostics() }
     }
 }
 

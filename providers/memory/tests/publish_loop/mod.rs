@@ -529,3 +529,19 @@ async fn a_release_that_came_while_nobody_wrote_counts_for_the_first_comparison_
     next.until("in sync", |report| report.in_sync).await;
     assert_eq!(next.addresses().len(), 5);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_incomplete_source_changes_names_but_deletes_none() {
+    let setup = Setup::new(&["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
+    setup.until("in sync", |report| report.in_sync).await;
+    *setup.world.incomplete.lock().expect("whole") = Some("ohio is unread".to_owned());
+    setup.want(&["www 60 A 192.0.2.9"], &["www", "b"]);
+    let report = setup.until("changed", |report| report.changes == 3).await;
+    assert_eq!(report.skipped[0].why.to_string(), "the existing records stay for now: ohio is unread");
+    assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.9"]);
+    assert_eq!(setup.addresses()["b.example.com"], ["192.0.2.2"]);
+    *setup.world.incomplete.lock().expect("whole") = None;
+    setup.handle.compare();
+    setup.until("deleted", |report| report.changes == 4).await;
+    assert!(!setup.addresses().contains_key("b.example.com"));
+}

@@ -32,6 +32,8 @@ pub(crate) struct World {
     pub(crate) wishes: Mutex<Option<Wishes>>,
     /// What happens just before all names are asked for the next time.
     pub(crate) late: Mutex<Option<Event>>,
+    /// Why names may be missing.
+    pub(crate) incomplete: Mutex<Option<String>>,
 }
 
 pub(crate) type Event = Box<dyn FnOnce(&World) + Send>;
@@ -53,6 +55,10 @@ impl WantedSource for World {
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
         self.wishes.lock().expect("whole").as_ref()?.wanted_name(apex, owner)
+    }
+
+    fn incomplete(&self) -> Option<String> {
+        self.incomplete.lock().expect("whole").clone()
     }
 }
 
