@@ -12,8 +12,8 @@
 //! longer to start than most scenarios take to play. Nothing outlives the process that runs the tests, however it ends:
 //! see [`keeper`]. Nobody sleeps to be in time: [`wait_for`] asks until something is so, and says what was seen last.
 //!
-//! There is no controller manager: nobody makes EndpointSlices, collects garbage or finishes deleting a namespace, and
-//! scenarios write the status of load balancers themselves.
+//! Unless a scenario starts [`controllers`], nobody makes EndpointSlices. Nobody collects garbage or finishes deleting a
+//! namespace, and scenarios write the status of load balancers themselves.
 
 #![allow(clippy::panic, clippy::missing_panics_doc, reason = "a test fails by a panic")]
 #![allow(clippy::print_stderr, reason = "a test that fails says what it saw, where its runner collects it")]
@@ -24,6 +24,7 @@ pub mod authority;
 pub mod backend;
 pub mod client;
 pub mod collector;
+pub mod controllers;
 pub mod dns;
 pub mod keeper;
 pub mod manifests;

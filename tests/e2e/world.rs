@@ -27,7 +27,8 @@ use crate::{
 static POOL: Mutex<Vec<Inner>> = Mutex::new(Vec::new());
 
 /// What scenarios leave behind in a host, and what they leave in a member.
-const LEFT_BEHIND: [Kind; 19] = [
+const LEFT_BEHIND: [Kind; 20] = [
+    crate::controllers::POD,
     kinds::TRAFFIC_POLICY,
     kinds::DRAIN,
     kinds::CLUSTER,
