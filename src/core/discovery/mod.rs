@@ -10,6 +10,7 @@
 //! time. Whatever must outlast a change of the object, such as addresses in their grace period, is carried over into the
 //! new fact before that is stored, and so survives a restart.
 
+mod annotations;
 mod builtin;
 mod export;
 mod flomesh;
@@ -23,6 +24,7 @@ mod target;
 mod view;
 mod workloads;
 
+pub use annotations::Annotations;
 pub use builtin::*;
 pub(crate) use export::{ClientPolicy, Discovered, EndpointCount, Export};
 pub use flomesh::*;

@@ -1,24 +1,71 @@
-//! The adapters of Services and Ingresses.
+//! The adapters of Services and Ingresses, for the sources `labels` and `annotations`.
 
-use super::{IngressFact, ServiceFact, SourceKind, WorkloadKind, export::Export, view::View};
+mod annotated;
+
+use std::collections::BTreeMap;
+
+use super::{IngressFact, ServiceFact, ServiceType, SourceKind, WorkloadKind, export::Export, view::View};
+use crate::check::{Finding, FindingCode};
 
 pub(super) fn service(view: &mut View<'_>, service: &ServiceFact) {
     let Some(cluster) = view.member() else { return };
     if service.is_labelled && view.options.has(SourceKind::Labels) {
         let workload = view.workload(WorkloadKind::Service);
-        let endpoints = Some(view.endpoints(&view.key.scope, &workload.name));
-        let export = Export::new(SourceKind::Labels, cluster.clone(), service.load_balancer.clone());
+        let export = Export::new(SourceKind::Labels, cluster.clone(), service.external_addresses());
+        if export.addresses.is_empty() {
+            report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
+        }
+        let has_pods = service.kind != ServiceType::ExternalName;
+        let endpoints = has_pods.then(|| view.endpoints(&view.key.scope, &workload.name));
         view.export(&workload, Export { endpoints, ..export });
+    }
+    if let Some(details) = &service.annotated
+        && view.reads_annotations(&details.labels, &details.annotations)
+    {
+        annotated::service(view, cluster, service, details);
     }
 }
 
 pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
     let Some(cluster) = view.member() else { return };
-    if ingress.is_labelled && view.options.has(SourceKind::Labels) {
-        let workload = view.workload(WorkloadKind::Ingress);
-        for host in &ingress.hosts {
-            let export = Export::new(SourceKind::Labels, cluster.clone(), ingress.load_balancer.clone());
-            view.export_host(&workload, host, Export { field: "spec.rules[].host", ..export });
-        }
+    let IngressFact { hosts, annotations, load_balancer, .. } = ingress;
+    let is_labelled = ingress.is_labelled && view.options.has(SourceKind::Labels);
+    let export =
+        |source, addresses| Export { field: "spec.rules[].host", ..Export::new(source, cluster.clone(), addresses) };
+    // Where both sources give a host, the annotations apply.
+    let mut exports = BTreeMap::new();
+    if is_labelled {
+        exports.extend(hosts.iter().map(|host| (host.clone(), export(SourceKind::Labels, load_balancer.clone()))));
     }
+    if view.reads_annotations(&ingress.labels, annotations) {
+        annotations.report_ignored(view);
+        let addresses = annotations.targets().unwrap_or_else(|| load_balancer.clone());
+        let export = Export { ttl: annotations.ttl(view), ..export(SourceKind::Annotations, addresses) };
+        let (uses_spec, annotated) = annotations.host_sources(view, "ingress-hostname-source");
+        let defined = hosts.iter().chain(&ingress.tls_wildcards).filter(|_| uses_spec);
+        exports.extend(defined.map(|host| (host.clone(), export.clone())));
+        let export = Export { field: "metadata.annotations", ..export };
+        exports.extend(annotated.into_iter().map(|host| (host, export.clone())));
+    }
+    if is_labelled && exports.is_empty() {
+        let finding = Finding::new(FindingCode::NoTargets, "the Ingress is labelled for publication, but has no host");
+        view.report(finding.field("spec.rules[].host").help("give a rule a host, such as www.example.com"));
+    }
+    let workload = view.workload(WorkloadKind::Ingress);
+    for (host, export) in exports {
+        view.export_host(&workload, &host, export);
+    }
+}
+
+/// Reports a Service whose type gives it no address outside its cluster. A load balancer may still get one.
+fn report_no_address(view: &mut View<'_>, kind: ServiceType, help: &str) {
+    let service = match kind {
+        ServiceType::LoadBalancer => return,
+        ServiceType::ClusterIp => "a ClusterIP Service",
+        ServiceType::Headless => "a headless Service",
+        ServiceType::NodePort => "a NodePort Service",
+        ServiceType::ExternalName => "an ExternalName Service without spec.externalName",
+    };
+    let finding = Finding::new(FindingCode::NoTargets, format!("{service} has no external address"));
+    view.report(finding.field("spec.type").help(help));
 }

@@ -49,6 +49,7 @@ mod traffic;
 mod unsettled;
 mod update;
 mod wanted;
+mod wildcards;
 mod wire;
 mod zones;
 

@@ -1,73 +1,287 @@
 //! The built-in kinds that several sources share.
 
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
 use mcdns_core::{
-    discovery::{DiscoveryOptions, IngressFact, PUBLISH_LABEL, ServiceFact, SliceFact, SourceKind},
-    model::{Extension, ExtensionKind, Fact, LabelOperator, LabelRequirement, LabelSelector},
+    check::shorten,
+    discovery::{
+        AnnotatedService, Annotations, DiscoveryOptions, HeadlessPod, IngressFact, NodeAddresses, PUBLISH_LABEL,
+        ServiceFact, ServiceType, SliceFact, SourceKind, normal_host,
+    },
+    model::{Extension, ExtensionKind, LabelOperator, LabelRequirement, LabelSelector},
 };
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use crate::objects::{
-    ResourceType, builtin,
-    facts::{Input, Parsed, load_balancer},
+    Location, ResourceType,
+    facts::{Input, Parsed, load_balancer, shared},
+    field::{FieldError, Node},
     kinds::{INGRESS_VERSIONS, SLICE_VERSIONS, discovery_row},
-    wire,
+    wire::{self, Text},
 };
 
 pub(super) static ROWS: &[ResourceType] = &[
     discovery_row(ExtensionKind::Service, "services", &["v1"], service, services),
-    discovery_row(ExtensionKind::Slice, "endpointslices", SLICE_VERSIONS, slice, services),
-    discovery_row(ExtensionKind::Ingress, "ingresses", INGRESS_VERSIONS, ingress, ingresses),
+    // At most one row for slices is selected. Only `annotations` needs more than their counts.
+    discovery_row(
+        ExtensionKind::Slice,
+        "endpointslices",
+        SLICE_VERSIONS,
+        |input| slice(input, false),
+        |options| services(options).filter(|_| !options.has(SourceKind::Annotations)),
+    ),
+    discovery_row(
+        ExtensionKind::Slice,
+        "endpointslices",
+        SLICE_VERSIONS,
+        |input| slice(input, true),
+        |options| services(options).filter(|_| options.has(SourceKind::Annotations)),
+    ),
+    discovery_row(ExtensionKind::Ingress, "ingresses", INGRESS_VERSIONS, ingress, labelled_or_annotated),
+    ResourceType {
+        location: Location::MemberClusterScoped,
+        ..discovery_row(ExtensionKind::NodeAddresses, "nodes", &["v1"], node, |options| {
+            options.has(SourceKind::Annotations).then(LabelSelector::default)
+        })
+    },
 ];
+
+/// The `metadata` of an object, for its annotations.
+#[derive(Default, Deserialize)]
+pub(super) struct Metadata<'a> {
+    #[serde(borrow)]
+    annotations: Option<BTreeMap<String, &'a RawValue>>,
+}
+
+impl Metadata<'_> {
+    /// Returns the annotations of external-dns.
+    pub(super) fn external_dns(&self) -> Result<Annotations, FieldError> {
+        let all = self.annotations.iter().flatten();
+        let entries = all.filter(|(key, _)| Annotations::short_key(key).is_some()).map(|(key, value)| {
+            let value: Option<String> = Node(value.get()).read(&format!("metadata.annotations[{key}]"))?;
+            Ok((key.clone(), value.unwrap_or_default()))
+        });
+        entries.collect::<Result<_, _>>().map(Annotations)
+    }
+}
+
+/// Returns the labels of an object.
+pub(super) fn labels(input: &Input<'_>) -> BTreeMap<String, String> {
+    let labels = input.meta.labels.iter().flat_map(|labels| &labels.0);
+    labels.map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect()
+}
 
 /// Selects Services, and their slices, which inherit their labels.
 fn services(options: &DiscoveryOptions) -> Option<LabelSelector> {
-    use SourceKind::{Annotations, Flomesh, GatewayRoutes, Karmada, ServiceExports};
-    let needs_all = options.has_any(&[Annotations, GatewayRoutes, ServiceExports, Flomesh, Karmada]);
-    needs_all.then(LabelSelector::default).or_else(|| labelled(options))
+    use SourceKind::{Flomesh, GatewayRoutes, Karmada, ServiceExports};
+    let needs_all = options.has_any(&[GatewayRoutes, ServiceExports, Flomesh, Karmada]);
+    needs_all.then(LabelSelector::default).or_else(|| labelled_or_annotated(options))
 }
 
-fn ingresses(options: &DiscoveryOptions) -> Option<LabelSelector> {
-    options.has(SourceKind::Annotations).then(LabelSelector::default).or_else(|| labelled(options))
+/// A selector cannot express a union, so with both sources all objects are read and the adapters select.
+fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
+    match (options.has(SourceKind::Labels), options.has(SourceKind::Annotations)) {
+        (true, true) => Some(LabelSelector::default()),
+        (false, true) => Some(options.selector.clone()),
+        (true, false) => {
+            let (key, values) = (PUBLISH_LABEL.to_owned(), vec!["true".to_owned()]);
+            Some(LabelSelector { requirements: vec![LabelRequirement { key, operator: LabelOperator::In, values }] })
+        }
+        (false, false) => None,
+    }
 }
 
-fn labelled(options: &DiscoveryOptions) -> Option<LabelSelector> {
-    let (key, values) = (PUBLISH_LABEL.to_owned(), vec!["true".to_owned()]);
-    let requirements = vec![LabelRequirement { key, operator: LabelOperator::In, values }];
-    options.has(SourceKind::Labels).then_some(LabelSelector { requirements })
-}
-
-fn service(input: &mut Input<'_>) -> Parsed {
-    let object: wire::Balanced<'_> = input.body.read("")?;
-    let is_labelled = input.label(PUBLISH_LABEL) == Some("true");
-    let fact = ServiceFact { is_labelled, load_balancer: load_balancer(object.status) };
+pub(super) fn service(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    struct Service<'a> {
+        #[serde(borrow)]
+        metadata: Option<Metadata<'a>>,
+        spec: Option<Spec>,
+        #[serde(borrow)]
+        status: Option<wire::BalancedStatus<'a>>,
+    }
+    #[derive(Default, Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        #[serde(rename = "type")]
+        kind: Option<String>,
+        #[serde(rename = "clusterIP")]
+        cluster_ip: Option<Arc<str>>,
+        #[serde(rename = "clusterIPs")]
+        cluster_ips: Option<Vec<Arc<str>>>,
+        #[serde(rename = "externalIPs")]
+        external_ips: Option<Vec<Arc<str>>>,
+        external_name: Option<Arc<str>>,
+        external_traffic_policy: Option<String>,
+        selector: Option<BTreeMap<String, serde_json::Value>>,
+    }
+    let Service { metadata, spec, status } = input.body.read("")?;
+    let spec = spec.unwrap_or_default();
+    let mut cluster_ips = spec.cluster_ips.unwrap_or_default();
+    if cluster_ips.is_empty() {
+        cluster_ips.extend(spec.cluster_ip.filter(|address| !address.is_empty()));
+    }
+    let kind = match spec.kind.as_deref().unwrap_or_default() {
+        "" | "ClusterIP" if cluster_ips.iter().any(|address| &**address == "None") => ServiceType::Headless,
+        "" | "ClusterIP" => ServiceType::ClusterIp,
+        "NodePort" => ServiceType::NodePort,
+        "LoadBalancer" => ServiceType::LoadBalancer,
+        "ExternalName" => ServiceType::ExternalName,
+        other => {
+            let error = FieldError::about("spec.type", format!("`{}` is not a type of Service", shorten(other)));
+            return Err(error.help("write ClusterIP, NodePort, LoadBalancer or ExternalName"));
+        }
+    };
+    let annotations = metadata.unwrap_or_default().external_dns()?;
+    let annotated = (!annotations.0.is_empty()).then(|| AnnotatedService {
+        annotations,
+        labels: labels(input),
+        cluster_ips,
+        has_selector: spec.selector.is_some_and(|selector| !selector.is_empty()),
+        is_local: spec.external_traffic_policy.as_deref() == Some("Local"),
+    });
+    let fact = ServiceFact {
+        is_labelled: input.label(PUBLISH_LABEL) == Some("true"),
+        kind,
+        load_balancer: load_balancer(status),
+        external_ips: spec.external_ips.unwrap_or_default(),
+        external_name: spec.external_name.filter(|name| kind == ServiceType::ExternalName && !name.is_empty()),
+        annotated: annotated.map(Box::new),
+    };
     Ok(Some(Extension::Service(fact.into()).to_fact()))
 }
 
-fn slice(input: &mut Input<'_>) -> Parsed {
-    let Some(Fact::Endpoints(slice)) = builtin::endpoint_slice(input)? else { return Ok(None) };
-    let ready = slice.endpoints.iter().filter(|endpoint| endpoint.ready).count();
-    let fact = SliceFact { service: slice.service, ready, total: slice.endpoints.len() };
+/// Parses an EndpointSlice. One that belongs to no Service, or has the endpoints of another cluster, is ignored.
+fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Slice<'a> {
+        #[serde(borrow)]
+        metadata: Option<Metadata<'a>>,
+        #[serde(borrow)]
+        address_type: Option<Text<'a>>,
+        #[serde(borrow)]
+        endpoints: Option<Vec<Endpoint<'a>>>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Endpoint<'a> {
+        #[serde(borrow)]
+        addresses: Option<Vec<Text<'a>>>,
+        conditions: Option<wire::SliceConditions>,
+        #[serde(borrow)]
+        hostname: Option<Text<'a>>,
+        #[serde(borrow)]
+        node_name: Option<Text<'a>>,
+    }
+    let is_imported = input.label("multicluster.kubernetes.io/service-name").is_some();
+    let Some(service) = input.label("kubernetes.io/service-name").filter(|_| !is_imported) else { return Ok(None) };
+    let Slice { metadata, address_type, endpoints } = input.body.read("")?;
+    let annotations = metadata.and_then(|metadata| metadata.annotations).unwrap_or_default();
+    if annotations.contains_key("endpointslice.karmada.io/provision-cluster") {
+        return Ok(None);
+    }
+    let endpoints = endpoints.unwrap_or_default();
+    let ready = || endpoints.iter().filter(|one| one.conditions.as_ref().and_then(|all| all.ready).unwrap_or(true));
+    let mut fact = SliceFact {
+        service: service.into(),
+        ready: ready().count(),
+        total: endpoints.len(),
+        is_ipv6: address_type.is_some_and(|kind| kind.as_str() == "IPv6"),
+        ..SliceFact::default()
+    };
+    if needs_details && input.label("service.kubernetes.io/headless").is_some() {
+        let pod = |endpoint: &Endpoint<'_>| {
+            // All addresses of an endpoint are equivalent.
+            let address = shared(endpoint.addresses.as_ref()?.first()?)?;
+            let [hostname, node] = [&endpoint.hostname, &endpoint.node_name].map(|text| text.as_ref().and_then(shared));
+            Some(HeadlessPod { address, hostname, node })
+        };
+        fact.pods = ready().filter_map(pod).collect();
+    } else if needs_details {
+        let nodes: BTreeSet<&str> = ready().filter_map(|one| one.node_name.as_ref()).map(Text::as_str).collect();
+        fact.nodes = nodes.into_iter().map(Arc::from).collect();
+    }
     Ok(Some(Extension::Slice(fact.into()).to_fact()))
 }
 
-fn ingress(input: &mut Input<'_>) -> Parsed {
+pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
     #[derive(Deserialize)]
-    struct Ingress {
+    struct Ingress<'a> {
+        #[serde(borrow)]
+        metadata: Option<Metadata<'a>>,
         spec: Option<Spec>,
+        #[serde(borrow)]
+        status: Option<wire::BalancedStatus<'a>>,
     }
-    #[derive(Deserialize)]
+    #[derive(Default, Deserialize)]
     struct Spec {
         rules: Option<Vec<Rule>>,
+        tls: Option<Vec<Tls>>,
     }
     #[derive(Deserialize)]
     struct Rule {
         host: Option<String>,
     }
-    let rules = input.body.read::<Ingress>("")?.spec.and_then(|spec| spec.rules).unwrap_or_default();
+    #[derive(Deserialize)]
+    struct Tls {
+        hosts: Option<Vec<String>>,
+    }
+    let Ingress { metadata, spec, status } = input.body.read("")?;
+    let Spec { rules, tls } = spec.unwrap_or_default();
+    let normal = |host: String| (!host.is_empty()).then(|| normal_host(&host));
+    let mut hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| normal(rule.host?)).collect();
+    let tls = tls.into_iter().flatten().flat_map(|tls| tls.hosts.unwrap_or_default()).filter_map(normal);
+    let (wildcards, plain): (BTreeSet<String>, _) = tls.partition(|host| host.starts_with('*'));
+    hosts.extend(plain);
     let fact = IngressFact {
         is_labelled: input.label(PUBLISH_LABEL) == Some("true"),
-        hosts: rules.into_iter().filter_map(|rule| rule.host).collect(),
-        load_balancer: load_balancer(input.body.read::<wire::Balanced<'_>>("")?.status),
+        tls_wildcards: wildcards.difference(&hosts).cloned().collect(),
+        hosts: hosts.into_iter().collect(),
+        load_balancer: load_balancer(status),
+        annotations: metadata.unwrap_or_default().external_dns()?,
+        labels: labels(input),
     };
     Ok(Some(Extension::Ingress(fact.into()).to_fact()))
+}
+
+/// Parses a Node. Nothing in the fact changes with a heartbeat.
+fn node(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    struct Object<'a> {
+        spec: Option<Spec>,
+        #[serde(borrow)]
+        status: Option<Status<'a>>,
+    }
+    #[derive(Deserialize)]
+    struct Spec {
+        unschedulable: Option<bool>,
+    }
+    #[derive(Default, Deserialize)]
+    struct Status<'a> {
+        addresses: Option<Vec<Address>>,
+        #[serde(borrow)]
+        conditions: Option<Vec<wire::Condition<'a>>>,
+    }
+    #[derive(Deserialize)]
+    struct Address {
+        #[serde(rename = "type")]
+        kind: String,
+        address: Arc<str>,
+    }
+    let Object { spec, status } = input.body.read("")?;
+    let Status { addresses, conditions } = status.unwrap_or_default();
+    let of_type = |kind: &str| -> Vec<Arc<str>> {
+        addresses.iter().flatten().filter(|one| one.kind == kind).map(|one| one.address.clone()).collect()
+    };
+    let ready = conditions.into_iter().flatten().find(|condition| condition.kind.as_str() == "Ready");
+    let is_unready = ready.and_then(|ready| ready.status).is_some_and(|status| status.as_str() != "True");
+    let is_unavailable = is_unready || spec.is_some_and(|spec| spec.unschedulable == Some(true));
+    let fact = NodeAddresses { external: of_type("ExternalIP"), internal: of_type("InternalIP"), is_unavailable };
+    let has_addresses = !fact.external.is_empty() || !fact.internal.is_empty();
+    Ok(has_addresses.then(|| Extension::NodeAddresses(fact.into()).to_fact()))
 }

@@ -1,1 +1,216 @@
 //! The source `annotations`.
+
+use mcdns_core::{
+    discovery::{DiscoveryOptions, SourceKind},
+    dns::OwnerName,
+    model::{LabelOperator, LabelRequirement, LabelSelector},
+};
+use rstest::rstest;
+
+use super::files::{Files, slice};
+
+const WEB: &str = "members/ohio/web.yaml";
+const HOST: &str = "web.example.com";
+
+/// Expands `new/` and `old/` to the two prefixes.
+pub(super) fn prefixed(annotations: &str) -> String {
+    annotations.replace("new/", "external-dns.kubernetes.io/").replace("old/", "external-dns.alpha.kubernetes.io/")
+}
+
+/// The Service `shop/web`. If it is a load balancer, it has the address 192.0.2.1.
+pub(super) fn service(annotations: &str, spec: &str) -> String {
+    let status = if spec.contains("LoadBalancer") { "{loadBalancer: {ingress: [{ip: 192.0.2.1}]}}" } else { "{}" };
+    format!(
+        "{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: shop, annotations: {{{}}}}},
+          spec: {{{spec}}}, status: {status}}}",
+        prefixed(annotations)
+    )
+}
+
+pub(super) fn ingress(annotations: &str) -> String {
+    format!(
+        "{{apiVersion: networking.k8s.io/v1, kind: Ingress,
+          metadata: {{name: web, namespace: shop, annotations: {{{}}}}},
+          spec: {{rules: [{{host: rule.example.com}}], tls: [{{hosts: ['*.tls.example.com']}}]}},
+          status: {{loadBalancer: {{ingress: [{{ip: 192.0.2.1}}]}}}}}}",
+        prefixed(annotations)
+    )
+}
+
+/// The Node `nNUMBER` with the addresses 10.1.0.NUMBER and 203.0.113.NUMBER.
+pub(super) fn node(number: u8, is_ready: bool) -> String {
+    let ready = if is_ready { "True" } else { "Unknown" };
+    format!(
+        "{{apiVersion: v1, kind: Node, metadata: {{name: n{number}}}, spec: {{unschedulable: false}},
+          status: {{conditions: [{{type: Ready, status: '{ready}'}}], addresses: [{{type: Hostname, address: n{number}}},
+            {{type: InternalIP, address: 10.1.0.{number}}}, {{type: ExternalIP, address: 203.0.113.{number}}}]}}}}"
+    )
+}
+
+/// A slice of `shop/web` with the pods `web-1` on `n1` and `web-2` on `n2`.
+pub(super) fn pods(is_headless: bool, ready: [bool; 2]) -> String {
+    let label = if is_headless { "service.kubernetes.io/headless: ''" } else { "" };
+    let [one, two] = [1, 2].map(|n| {
+        let ready = ready[n - 1];
+        format!("{{addresses: [10.0.0.{n}], hostname: web-{n}, nodeName: n{n}, conditions: {{ready: {ready}}}}}")
+    });
+    format!(
+        "{{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, endpoints: [{one}, {two}],
+          metadata: {{name: web-1, namespace: shop, labels: {{kubernetes.io/service-name: web, {label}}}}}}}"
+    )
+}
+
+/// Has two nodes in `ohio`, of which only the first has a ready pod.
+fn cluster(is_headless: bool) -> Files {
+    let mut files = Files::new(&[SourceKind::Annotations]);
+    files.put("members/ohio/n1.yaml", &node(1, true));
+    files.put("members/ohio/n2.yaml", &node(2, true));
+    files.put("members/ohio/slice.yaml", &pods(is_headless, [true, false]));
+    files
+}
+
+fn ttl(files: &Files, name: &str) -> Option<u32> {
+    let name = OwnerName::parse(name).expect("a name");
+    Some(files.engine.snapshot().zones().find_map(|zone| zone.entry(&name))?.rrsets.first()?.ttl)
+}
+
+#[rstest]
+#[case::load_balancer("", "type: LoadBalancer", "192.0.2.1", "10.96.0.1")]
+#[case::external_ips_win("", "type: LoadBalancer, externalIPs: [192.0.2.7]", "192.0.2.7", "10.96.0.1")]
+#[case::cluster_ip_with_external_ips("", "externalIPs: [192.0.2.7]", "192.0.2.7", "10.96.0.1")]
+#[case::target(
+    "old/target: '192.0.2.8, 192.0.2.9,'",
+    "type: LoadBalancer",
+    "192.0.2.8 192.0.2.9",
+    "192.0.2.8 192.0.2.9"
+)]
+#[case::empty_target("old/target: ''", "type: LoadBalancer", "192.0.2.1", "10.96.0.1")]
+#[case::node_port("", "type: NodePort", "203.0.113.1 203.0.113.2", "10.96.0.1")]
+#[case::private_nodes("new/access: private", "type: NodePort", "10.1.0.1 10.1.0.2", "10.96.0.1")]
+#[case::local_nodes("", "type: NodePort, externalTrafficPolicy: Local", "203.0.113.1", "10.96.0.1")]
+#[case::external_name("", "type: ExternalName, externalName: 192.0.2.6", "192.0.2.6", "192.0.2.6")]
+#[case::own_controller("new/controller: dns-controller", "type: LoadBalancer", "192.0.2.1", "10.96.0.1")]
+#[case::other_controller("new/controller: other", "type: LoadBalancer", "", "")]
+fn a_service_has_the_targets_of_its_type(
+    #[case] annotations: &str,
+    #[case] spec: &str,
+    #[case] public: &str,
+    #[case] internal: &str,
+) {
+    let mut files = cluster(false);
+    let names = "old/hostname: 'WEB.example.com., www.example.com', new/internal-hostname: in.example.com";
+    files.put(WEB, &service(&format!("{names}, {annotations}"), &format!("clusterIP: 10.96.0.1, {spec}")));
+    let found = [HOST, "www.example.com", "in.example.com"].map(|name| files.addresses(name).join(" "));
+    assert_eq!(found, [public, public, internal]);
+    assert_eq!(files.findings(), "");
+}
+
+#[rstest]
+#[case::pods("", "10.0.0.")]
+#[case::hosts("new/endpoints-type: HostIP", "10.1.0.")]
+#[case::nodes("new/endpoints-type: NodeExternalIP", "203.0.113.")]
+fn a_headless_service_has_a_name_for_each_ready_pod(#[case] annotation: &str, #[case] network: &str) {
+    let mut files = cluster(true);
+    files.put(WEB, &service(&format!("new/hostname: {HOST}, {annotation}"), "clusterIP: None"));
+    let found = |files: &Files| ["", "web-1.", "web-2."].map(|pod| files.addresses(&format!("{pod}{HOST}")).join(" "));
+    let [one, two] = [1, 2].map(|number| format!("{network}{number}"));
+    assert_eq!(found(&files), [&one, &one, ""]);
+    files.put("members/ohio/slice.yaml", &pods(true, [true, true]));
+    assert_eq!(found(&files), [format!("{one} {two}"), one, two]);
+    files.put("members/ohio/slice.yaml", &pods(false, [true, true]));
+    assert!(files.findings().contains("is not labelled as headless"), "{}", files.findings());
+}
+
+#[test]
+fn a_node_port_avoids_unavailable_nodes_unless_all_are() {
+    let mut files = cluster(false);
+    files.put(WEB, &service("new/hostname: web.example.com", "type: NodePort"));
+    files.put("members/ohio/n2.yaml", &node(2, true).replace("false", "true"));
+    assert_eq!(files.addresses(HOST), ["203.0.113.1"]);
+    files.put("members/ohio/n1.yaml", &node(1, false));
+    assert_eq!(files.addresses(HOST), ["203.0.113.1", "203.0.113.2"]);
+    files.remove("members/ohio/n2.yaml");
+    files.put("members/ohio/n1.yaml", &node(1, true).replace("ExternalIP", "ExternalDNS"));
+    assert_eq!(files.addresses(HOST), ["10.1.0.1"]);
+    files.put(WEB, &service("new/hostname: web.example.com, new/access: public", "type: NodePort"));
+    assert!(files.findings().contains("no node has an ExternalIP"), "{}", files.findings());
+}
+
+#[test]
+fn a_target_needs_a_ready_endpoint_only_if_the_service_selects_pods() {
+    let mut files = Files::new(&[SourceKind::Annotations]);
+    let annotations = "new/hostname: web.example.com, new/target: 192.0.2.9";
+    files.put(WEB, &service(annotations, ""));
+    assert_eq!(files.addresses(HOST), ["192.0.2.9"]);
+    files.put(WEB, &service(annotations, "selector: {app: web}"));
+    assert!(files.addresses(HOST).is_empty());
+}
+
+#[test]
+fn equal_objects_merge_across_clusters_and_others_conflict() {
+    let mut files = cluster(false);
+    let web = |more: &str| service(&format!("new/hostname: {HOST}, {more}"), "type: LoadBalancer");
+    files.put(WEB, &web("new/ttl: 2m"));
+    files.put("members/paris/web.yaml", &web("old/ttl: '45'").replace("192.0.2.1", "192.0.2.2"));
+    files.put("members/paris/slice.yaml", &slice("web", true));
+    files.put("members/paris/other.yaml", &web("new/target: 192.0.2.9").replace("shop", "zoo"));
+    assert_eq!(files.addresses(HOST), ["192.0.2.1", "192.0.2.2"]);
+    assert_eq!(ttl(&files, HOST), Some(45));
+    assert!(files.findings().contains("web.example.com belongs to Service shop/web"), "{}", files.findings());
+    files.put("members/paris/slice.yaml", &slice("web", false));
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
+}
+
+#[rstest]
+#[case::prefixes_differ("old/hostname: x.example.com", "is ignored, because external-dns.kubernetes.io/hostname has")]
+#[case::provider_key("old/aws-weight: '1'", "aws-weight]: is not supported, and is ignored\n  help: provider settings")]
+#[case::alias("old/alias: 'true'", "alias]: is not supported, and is ignored\n  help: provider settings")]
+#[case::misspelt_key("new/targets: 192.0.2.9", "did you mean `target`?")]
+#[case::invalid_ttl("new/ttl: soon", "`soon` is not a valid TTL")]
+#[case::large_ttl("new/ttl: '2147483648'", "`2147483648` is not a valid TTL")]
+#[case::invalid_choice("new/ingress-hostname-source: all", "write defined-hosts-only or annotation-only")]
+fn a_bad_annotation_is_reported_and_removes_no_name(#[case] annotation: &str, #[case] expected: &str) {
+    let mut files = Files::new(&[SourceKind::Annotations]);
+    files.put(WEB, &ingress(&format!("new/hostname: {HOST}, {annotation}")));
+    assert_eq!((files.addresses(HOST).join(" "), ttl(&files, HOST)), ("192.0.2.1".to_owned(), Some(180)));
+    assert!(files.addresses("x.example.com").is_empty());
+    assert!(files.findings().contains(expected), "{}", files.findings());
+}
+
+#[test]
+fn a_cluster_ip_service_is_told_to_use_an_internal_hostname() {
+    let mut files = cluster(false);
+    files.put(WEB, &service("new/hostname: web.example.com", "clusterIP: 10.96.0.1"));
+    assert_eq!(files.engine.record_keys().count(), 0);
+    assert!(files.findings().contains("annotate internal-hostname instead"), "{}", files.findings());
+}
+
+#[rstest]
+#[case::without_annotations("", [true, true, false])]
+#[case::both("new/hostname: web.example.com, old/hostname: web.example.com", [true, true, true])]
+#[case::spec("new/hostname: web.example.com, old/ingress-hostname-source: defined-hosts-only", [true, true, false])]
+#[case::annotation("new/hostname: web.example.com, new/ingress-hostname-source: annotation-only", [false, false, true])]
+fn an_ingress_has_the_hosts_of_its_sources(#[case] annotations: &str, #[case] expected: [bool; 3]) {
+    let mut files = Files::new(&[SourceKind::Annotations]);
+    files.put(WEB, &ingress(annotations));
+    assert_eq!(["rule.example.com", "*.tls.example.com", HOST].map(|name| !files.addresses(name).is_empty()), expected);
+    assert_eq!(files.findings(), "");
+}
+
+#[rstest]
+#[case::alone(&[SourceKind::Annotations], "")]
+#[case::with_labels(&[SourceKind::Annotations, SourceKind::Labels], "192.0.2.1")]
+fn the_selector_narrows_annotations_but_not_labels(#[case] sources: &[SourceKind], #[case] unselected: &str) {
+    let requirement = LabelRequirement { key: "dns".to_owned(), operator: LabelOperator::Exists, values: Vec::new() };
+    let mut files = Files::with(DiscoveryOptions {
+        sources: sources.iter().copied().collect(),
+        domain: "galactic".into(),
+        selector: LabelSelector { requirements: vec![requirement] },
+        ..DiscoveryOptions::default()
+    });
+    for (label, expected) in [("other: a", unselected), ("dns: a", "192.0.2.9")] {
+        let labels = format!("labels: {{mcdns.io/publish: 'true', {label}}}, annotations:");
+        files.put(WEB, &ingress("new/target: 192.0.2.9").replace("annotations:", &labels));
+        assert_eq!(files.addresses("rule.example.com").join(" "), expected);
+    }
+}

@@ -1,1 +1,342 @@
 //! The source `gatewayRoutes`.
+
+use std::collections::BTreeMap;
+
+use mcdns_core::{check::Finding, discovery::SourceKind};
+use proptest::{prelude::*, sample::Index};
+use rstest::rstest;
+
+use super::{
+    annotations::{self, prefixed},
+    files::{Files, slice},
+};
+
+const GATEWAY: &str = "members/ohio/gateway.yaml";
+const ROUTE: &str = "members/ohio/route.yaml";
+const HOST: &str = "a.example.com";
+const ADDRESS: &str = "192.0.2.1";
+const EDGE: &str = "{name: edge}";
+
+/// An object of generation 2 in the namespace `shop`.
+fn object(kind: &str, name: &str, spec: &str, status: &str) -> String {
+    format!(
+        "{{apiVersion: gateway.networking.k8s.io/v1, kind: {kind},
+          metadata: {{name: {name}, namespace: shop, generation: 2, annotations: {{}}}},
+          spec: {{{spec}}}, status: {{{status}}}}}"
+    )
+}
+
+fn condition(kind: &str, is_true: bool, generation: u8) -> String {
+    let (status, reason) = if is_true { ("True", kind) } else { ("False", "NotAllowedByListeners") };
+    format!("conditions: [{{type: {kind}, status: '{status}', reason: {reason}, observedGeneration: {generation}}}]")
+}
+
+/// One HTTP listener with more fields.
+fn listener(more: &str) -> String {
+    format!("listeners: [{{name: http, port: 80, protocol: HTTP, {more}}}]")
+}
+
+/// A programmed Gateway with one listener.
+fn gateway(name: &str, address: &str, more: &str) -> String {
+    let status = format!("addresses: [{{value: {address}}}], {}", condition("Programmed", true, 2));
+    object("Gateway", name, &listener(more), &status)
+}
+
+/// The HTTPRoute `web`. `accepted` lists the parents in its status, each with the generation that it has accepted.
+fn route(spec: &str, parents: &str, accepted: &[(&str, u8)]) -> String {
+    let entry = |(parent, generation): &(&str, u8)| {
+        format!("{{parentRef: {parent}, {}}}", condition("Accepted", true, *generation))
+    };
+    let status = format!("parents: [{}]", accepted.iter().map(entry).collect::<Vec<_>>().join(", "));
+    object("HTTPRoute", "web", &format!("parentRefs: [{parents}], {spec}"), &status)
+}
+
+/// A route for [`HOST`] that its only parent has accepted.
+fn attached(parent: &str, spec: &str) -> String {
+    route(&format!("hostnames: [{HOST}], {spec}"), parent, &[(parent, 2)])
+}
+
+fn annotated(object: &str, annotations: &str) -> String {
+    object.replace("annotations: {}", &format!("annotations: {{{}}}", prefixed(annotations)))
+}
+
+fn namespace(labels: &str) -> String {
+    format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: shop, labels: {{{labels}}}}}}}")
+}
+
+fn with_gateway(listener: &str) -> Files {
+    let mut files = Files::new(&[SourceKind::GatewayRoutes]);
+    files.put(GATEWAY, &gateway("edge", ADDRESS, listener));
+    files
+}
+
+/// Every host with addresses, as `host=address+address`, without the zone.
+fn published(files: &Files) -> String {
+    let hosts = files.engine.record_keys().filter_map(|key| Some(key.discovered()?.1?.to_owned()));
+    let entries =
+        hosts.map(|host| format!("{}={}", host.replace(".example.com", ""), files.addresses(&host).join("+")));
+    entries.filter(|entry| !entry.ends_with('=')).collect::<Vec<_>>().join(" ").replace("192.0.2", "")
+}
+
+#[track_caller]
+fn assert_finding(files: &Files, expected: &str) {
+    assert!(files.findings().contains(expected), "{}", files.findings());
+}
+
+#[rstest]
+#[case::no_listener_host("", "a.example.com, '*.b.example.com'", "*.b=.1 a=.1", "")]
+#[case::no_route_host("hostname: a.example.com", "", "a=.1", "")]
+#[case::neither("", "", "", "neither the route nor its listeners have a host name")]
+#[case::any_depth("hostname: '*.example.com'", "a.b.example.com, '*.c.example.com'", "*.c=.1 a.b=.1", "")]
+#[case::wildcard_route("hostname: a.b.example.com", "'*.example.com'", "a.b=.1", "")]
+#[case::narrower_wildcard("hostname: '*.b.example.com'", "'*.example.com'", "*.b=.1", "")]
+#[case::apex("hostname: '*.b.example.com'", "b.example.com, a.b.example.com", "a.b=.1", " b.example.com is omitted")]
+#[case::suffix("hostname: '*.b.example.com'", "ab.example.com", "", "matches no listener")]
+#[case::hidden(
+    "",
+    "'*.example.com', a.b.example.com",
+    "*=.1 a.b=.1",
+    "*.example.com does not answer at or below b.example.com, because a.b.example.com exists"
+)]
+#[case::not_hidden("", "'*.example.com', '*.b.example.com', b.example.com", "*.b=.1 *=.1 b=.1", "")]
+fn hosts_are_those_shared_with_a_listener(
+    #[case] listener: &str,
+    #[case] hosts: &str,
+    #[case] expected: &str,
+    #[case] finding: &str,
+) {
+    let mut files = with_gateway(listener);
+    files.put(ROUTE, &route(&format!("hostnames: [{hosts}]"), EDGE, &[(EDGE, 2)]));
+    assert_eq!(published(&files), expected);
+    assert_eq!(files.findings().is_empty(), finding.is_empty(), "{}", files.findings());
+    assert_finding(&files, finding);
+}
+
+#[rstest]
+#[case::defaults(EDGE, "{group: gateway.networking.k8s.io, kind: Gateway, namespace: shop, name: edge}", "")]
+#[case::section("{name: edge, sectionName: http, port: 80}", "{name: edge, sectionName: http, port: 80}", "")]
+#[case::former_parent("{name: other}", EDGE, "Gateway shop/other has not yet accepted")]
+#[case::former_section("{name: edge, sectionName: http}", EDGE, "has not yet accepted")]
+#[case::former_port(EDGE, "{name: edge, port: 80}", "has not yet accepted")]
+#[case::other_group(EDGE, "{name: edge, group: networking.istio.io}", "has not yet accepted")]
+#[case::other_section("{name: edge, sectionName: tls}", "{name: edge, sectionName: tls}", "no listener of Gateway")]
+#[case::other_port("{name: edge, port: 443}", "{name: edge, port: 443}", "no listener of Gateway shop/edge")]
+#[case::missing("{name: other}", "{name: other}", "there is no Gateway shop/other")]
+fn a_parent_must_be_in_the_spec_and_the_status(#[case] spec: &str, #[case] status: &str, #[case] finding: &str) {
+    let mut files = with_gateway("");
+    files.put(ROUTE, &route("hostnames: [a.example.com]", spec, &[(status, 2)]));
+    assert_eq!(published(&files), if finding.is_empty() { "a=.1" } else { "" });
+    assert_finding(&files, finding);
+}
+
+#[rstest]
+#[case("GRPCRoute", "v1", "protocol: HTTPS", true)]
+#[case("TLSRoute", "v1", "protocol: TLS", true)]
+#[case("TLSRoute", "v1alpha2", "protocol: TLS", true)]
+#[case("TLSRoute", "v1", "protocol: HTTPS", false)]
+#[case("HTTPRoute", "v1beta1", "protocol: example.com/quic", true)]
+#[case("HTTPRoute", "v1", "protocol: HTTP, allowedRoutes: {kinds: [{kind: GRPCRoute}]}", false)]
+fn a_listener_admits_kinds(#[case] kind: &str, #[case] version: &str, #[case] more: &str, #[case] is_admitted: bool) {
+    let mut files = Files::new(&[SourceKind::GatewayRoutes]);
+    files.put(GATEWAY, &gateway("edge", ADDRESS, "").replace("protocol: HTTP", more));
+    files.put(ROUTE, &attached(EDGE, "").replace("v1, kind: HTTPRoute", &format!("{version}, kind: {kind}")));
+    let records: Vec<String> = files.engine.record_keys().map(ToString::to_string).collect();
+    assert_eq!(records, Vec::from_iter(is_admitted.then(|| format!("{kind} shop/web ({HOST})"))));
+}
+
+#[test]
+fn a_listener_admits_namespaces() {
+    let mut files = Files::new(&[SourceKind::GatewayRoutes]);
+    files.put(ROUTE, &attached("{name: edge, namespace: infra}", ""));
+    let mut allow = |namespaces: &str| {
+        let listener = format!("allowedRoutes: {{namespaces: {{{namespaces}}}}}");
+        files.put(GATEWAY, &gateway("edge", ADDRESS, &listener).replace("shop,", "infra,"));
+        published(&files)
+    };
+    assert_eq!(allow(""), "");
+    assert_eq!(allow("from: All"), "a=.1");
+    assert_eq!(allow("from: Selector, selector: {matchLabels: {kubernetes.io/metadata.name: shop}}"), "a=.1");
+    assert_eq!(allow("from: Selector, selector: {matchLabels: {tier: public}}"), "");
+    files.put("members/ohio/namespace.yaml", &namespace("tier: public"));
+    assert_eq!(published(&files), "a=.1");
+}
+
+#[test]
+fn a_listener_set_has_the_addresses_of_its_gateway() {
+    let mut files = with_gateway("hostname: other.example.com");
+    files.put(ROUTE, &attached("{name: team, kind: ListenerSet}", ""));
+    assert_finding(&files, "there is no ListenerSet shop/team");
+    let spec = format!("parentRef: {EDGE}, {}", listener("hostname: '*.example.com'"));
+    let statuses = [condition("Accepted", true, 2), String::new(), condition("Accepted", false, 2)];
+    for (status, expected) in statuses.iter().zip(["a=.1", "a=.1", ""]) {
+        files.put("members/ohio/set.yaml", &object("ListenerSet", "team", &spec, status));
+        assert_eq!(published(&files), expected);
+    }
+    assert_finding(&files, "ListenerSet shop/team is not accepted");
+}
+
+#[rstest]
+#[case::one_is_enough("{name: down}, {name: up}", true)]
+#[case::unready("{name: down}", false)]
+#[case::missing("{name: missing}", false)]
+#[case::other_namespace("{name: up, namespace: other}", false)]
+#[case::weight_zero("{name: up, weight: 0}", false)]
+#[case::external_name("{name: down}, {name: web}", true)]
+#[case::no_service("{name: down, group: multicluster.x-k8s.io, kind: ServiceImport}", true)]
+fn a_host_needs_a_ready_backend(#[case] backends: &str, #[case] is_ready: bool) {
+    let mut files = with_gateway("");
+    let alias = annotations::service("", "type: ExternalName, externalName: example.org");
+    files.put("members/ohio/backends.yaml", &[slice("up", true), slice("down", false), alias].join("\n---\n"));
+    files.put(ROUTE, &attached(EDGE, &format!("rules: [{{backendRefs: [{backends}]}}]")));
+    assert_eq!(published(&files), if is_ready { "a=.1" } else { "" });
+}
+
+#[test]
+fn a_route_keeps_its_result_while_its_status_is_behind() {
+    let mut files = with_gateway("");
+    let edited = |accepted: &[(&str, u8)]| route("hostnames: [b.example.com]", EDGE, accepted);
+    files.put(ROUTE, &attached(EDGE, ""));
+    for status in [&[(EDGE, 1)][..], &[]] {
+        files.put(ROUTE, &edited(status));
+        files.wait(3600);
+        assert_eq!(published(&files), "a=.1");
+    }
+    files.put(ROUTE, &edited(&[(EDGE, 2)]));
+    assert_eq!(published(&files), "b=.1");
+    files.put(ROUTE, &edited(&[(EDGE, 2)]).replace("'True', reason: Accepted", "'False', reason: NoMatchingParent"));
+    assert_eq!(published(&files), "");
+    assert_finding(&files, "Gateway shop/edge has refused the route (NoMatchingParent)");
+}
+
+#[test]
+fn a_replaced_parent_serves_until_the_new_one_answers_or_grace_ends() {
+    let mut files = with_gateway("");
+    files.put("members/ohio/next.yaml", &gateway("next", "192.0.2.2", ""));
+    let (next, ghost) = ("{name: next}", "{name: ghost}");
+    let moved = |parent, accepted: &[(&str, u8)]| route("hostnames: [a.example.com]", parent, accepted);
+    files.put(ROUTE, &attached(EDGE, ""));
+    files.put(ROUTE, &moved(next, &[(EDGE, 1)]));
+    assert_eq!(published(&files), "a=.1");
+    files.put(ROUTE, &moved(next, &[(EDGE, 1), (next, 2)]));
+    assert_eq!(published(&files), "a=.2");
+    files.put(ROUTE, &moved(ghost, &[(EDGE, 1), (next, 1)]));
+    files.wait(59);
+    files.put(ROUTE, &moved(ghost, &[(next, 1)]));
+    assert_eq!(published(&files), "a=.2");
+    files.wait(1);
+    assert_eq!(published(&files), "");
+    // A parent that never answers does not delay edits at the others.
+    for (host, expected) in [("a", "a=.1"), ("b", "b=.1")] {
+        files
+            .put(ROUTE, &route(&format!("hostnames: [{host}.example.com]"), &format!("{EDGE}, {ghost}"), &[(EDGE, 2)]));
+        assert_eq!(published(&files), expected);
+    }
+}
+
+#[test]
+fn a_gateway_must_be_programmed_once_and_its_lost_addresses_get_grace() {
+    let mut files = Files::new(&[SourceKind::GatewayRoutes]);
+    let good = gateway("edge", ADDRESS, "");
+    let unprogrammed = good.replace("'True'", "'False'");
+    files.put(ROUTE, &attached(EDGE, ""));
+    files.put(GATEWAY, &unprogrammed);
+    assert_eq!(published(&files), "");
+    assert_finding(&files, "the Gateway is not programmed");
+    let lagging = gateway("edge", ADDRESS, "hostname: b.example.com").replace("Generation: 2", "Generation: 1");
+    for text in [&good, &unprogrammed, &lagging, &object("Gateway", "edge", &listener(""), "")] {
+        files.put(GATEWAY, text);
+        files.wait(59);
+        assert_eq!(published(&files), "a=.1");
+    }
+    assert_finding(&files, "the last ones stay in use for the grace period");
+    files.put(GATEWAY, &object("Gateway", "edge", &listener(""), &condition("Programmed", false, 2)));
+    files.wait(1);
+    assert_eq!(published(&files), "");
+    assert_finding(&files, "the Gateway has no address");
+    files.put(GATEWAY, &unprogrammed);
+    assert_eq!((published(&files), files.findings()), ("a=.1".to_owned(), String::new()));
+}
+
+#[rstest]
+#[case::both("", "a=.9 b=.9")]
+#[case::spec("new/gateway-hostname-source: defined-hosts-only", "a=.9")]
+#[case::annotation("new/gateway-hostname-source: annotation-only", "b=.9")]
+#[case::other_controller("new/controller: other", "")]
+#[case::target_of_the_route("new/target: 192.0.2.8", "a=.9 b=.9")]
+fn annotations_apply_if_their_source_is_enabled(#[case] more: &str, #[case] expected: &str) {
+    let sources = [SourceKind::GatewayRoutes, SourceKind::Annotations];
+    for (sources, status, expected) in [(&sources[..], "'False'", expected), (&sources[..1], "'True'", "a=.1")] {
+        let mut files = Files::new(sources);
+        files
+            .put(GATEWAY, &annotated(&gateway("edge", ADDRESS, ""), "old/target: 192.0.2.9").replace("'True'", status));
+        files.put(ROUTE, &annotated(&attached(EDGE, ""), &format!("old/hostname: b.example.com, {more}")));
+        assert_eq!(published(&files), expected);
+    }
+}
+
+/// Versions of objects that depend on each other. None has a status that is behind, so history does not matter.
+fn versions() -> Vec<Vec<String>> {
+    let selective = "allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {tier: public}}}}";
+    let set = |host: &str| {
+        let spec = format!("parentRef: {EDGE}, {}", listener(host));
+        object("ListenerSet", "team", &spec, &condition("Accepted", true, 2))
+    };
+    let service = |spec| annotations::service("new/hostname: 'a.example.com, c.example.com'", spec);
+    let backend = "rules: [{backendRefs: [{name: web}]}]";
+    vec![
+        vec![gateway("edge", ADDRESS, ""), gateway("edge", "192.0.2.2", selective)],
+        vec![set(""), set("hostname: b.example.com")],
+        vec![namespace("tier: public"), namespace("tier: private")],
+        vec![attached(EDGE, backend), attached("{name: team, kind: ListenerSet}", backend), attached(EDGE, "")],
+        vec![
+            service("type: NodePort"),
+            service("type: NodePort, externalTrafficPolicy: Local"),
+            service("clusterIP: None"),
+            service("type: ExternalName, externalName: 192.0.2.6"),
+        ],
+        vec![
+            annotations::pods(true, [true, true]),
+            annotations::pods(false, [false, true]),
+            annotations::pods(false, [false, false]),
+            slice("other", true).replace("other-1", "web-1"),
+        ],
+        vec![annotations::node(1, true), annotations::node(1, false)],
+        vec![annotations::node(2, true), annotations::node(2, false)],
+        vec![annotations::ingress(""), annotations::ingress("new/hostname: c.example.com")],
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+
+    #[test]
+    fn any_order_of_changes_gives_the_result_of_a_rebuild(
+        changes in prop::collection::vec((prop::bool::weighted(0.7), any::<Index>(), prop::option::weighted(0.85, any::<Index>())), 1..50),
+    ) {
+        let sources = [SourceKind::Annotations, SourceKind::GatewayRoutes];
+        let (versions, mut incremental, mut current) = (versions(), Files::new(&sources), BTreeMap::new());
+        for (is_in_ohio, object, version) in changes {
+            let key = (if is_in_ohio { "ohio" } else { "paris" }, object.index(versions.len()));
+            let path = format!("members/{}/{}.yaml", key.0, key.1);
+            if let Some(version) = version {
+                let text = version.get(&versions[key.1]);
+                incremental.put(&path, text);
+                current.insert(key, text.as_str());
+            } else if current.remove(&key).is_some() {
+                incremental.remove(&path);
+            }
+        }
+        let mut rebuilt = Files::new(&sources);
+        for member in ["paris", "ohio"] {
+            let objects: Vec<&str> = current.iter().filter(|(key, _)| key.0 == member).map(|(_, text)| *text).collect();
+            rebuilt.put(&format!("members/{member}/all.yaml"), &objects.join("\n---\n"));
+        }
+        let findings = |files: &Files| {
+            let mut all: Vec<_> = files.engine.findings().into_iter().map(|one| Finding { place: None, ..one }).collect();
+            all.sort();
+            all
+        };
+        prop_assert_eq!(published(&incremental), published(&rebuilt));
+        prop_assert_eq!(findings(&incremental), findings(&rebuilt));
+    }
+}

@@ -1,6 +1,6 @@
 //! The source `labels`.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 
 use super::files::{Files, slice};
 
@@ -9,7 +9,7 @@ const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 fn service(address: &str) -> String {
     format!(
         "{{apiVersion: v1, kind: Service, metadata: {{name: web, namespace: shop, labels: {{mcdns.io/publish: 'true'}}}},
-          status: {{loadBalancer: {{ingress: [{{ip: {address}}}]}}}}}}"
+          spec: {{type: LoadBalancer}}, status: {{loadBalancer: {{ingress: [{{ip: {address}}}]}}}}}}"
     )
 }
 
@@ -58,4 +58,51 @@ fn nothing_is_discovered_by_default() {
     let mut files = Files::new(&[]);
     files.put("members/ohio/web.yaml", &ingress(&["a.example.com"], "192.0.2.1"));
     assert_eq!(files.engine.record_keys().count(), 0);
+}
+
+#[test]
+fn a_service_without_a_load_balancer_needs_external_ips() {
+    let mut files = Files::new(&[SourceKind::Labels]);
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    let with = |spec: &str| service("").replace("type: LoadBalancer", spec).replace("{ip: }", "");
+    for (spec, words) in [("", "a ClusterIP"), ("clusterIP: None", "a headless"), ("type: NodePort", "a NodePort")] {
+        files.put("members/ohio/web.yaml", &with(spec));
+        let expected =
+            format!("{words} Service has no external address\n  help: use type LoadBalancer, or set spec.externalIPs");
+        assert!(files.findings().contains(&expected), "{}", files.findings());
+    }
+    files.put("members/ohio/web.yaml", &with("externalIPs: [192.0.2.7]"));
+    assert_eq!((files.addresses(GLOBAL), files.findings()), (vec!["192.0.2.7".to_owned()], String::new()));
+    files.put("members/ohio/web.yaml", &with("type: Loadbalancer"));
+    assert!(files.findings().contains("`Loadbalancer` is not a type of Service"), "{}", files.findings());
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.7"]);
+}
+
+#[test]
+fn only_local_pods_are_counted_and_each_once() {
+    let mut files = Files::new(&[SourceKind::Labels]);
+    let other = |name: &str, is_ready| slice("web", is_ready).replace("web-1", name);
+    let slices = [
+        slice("web", false),
+        other("web-2", false).replace("IPv4", "IPv6").replace("10.0.0.1", "'2001:db8::1'"),
+        other("mcs", true).replace("labels: {", "labels: {multicluster.kubernetes.io/service-name: web, "),
+        other("karmada", true)
+            .replace("labels:", "annotations: {endpointslice.karmada.io/provision-cluster: paris}, labels:"),
+    ];
+    files.put("members/ohio/web.yaml", &service("192.0.2.1"));
+    files.put("members/ohio/slices.yaml", &slices.join("\n---\n"));
+    assert!(files.addresses(GLOBAL).is_empty());
+    let explanation = format!("{:?}", files.engine.explain(&OwnerName::parse(GLOBAL).expect("a name")));
+    assert!(explanation.contains("the only endpoint is not ready"), "{explanation}");
+}
+
+#[test]
+fn an_ingress_has_its_tls_hosts_but_not_the_wildcard_of_its_certificate() {
+    let mut files = Files::new(&[SourceKind::Labels]);
+    let tls = "spec: {tls: [{hosts: [A.example.com, b.example.com, '*.example.com']}], ";
+    files.put("members/ohio/web.yaml", &ingress(&["a.example.com"], "192.0.2.1").replace("spec: {", tls));
+    assert_eq!(files.addresses("b.example.com"), ["192.0.2.1"]);
+    assert_eq!(files.engine.record_keys().count(), 2);
+    files.put("members/ohio/web.yaml", &ingress(&[], "192.0.2.1"));
+    assert!(files.findings().contains("is labelled for publication, but has no host"), "{}", files.findings());
 }
