@@ -58,6 +58,8 @@ pub(crate) struct ZoneInfo {
     /// entry of its own instead of an implied one.
     pub(crate) expanded: bool,
     pub(crate) name_servers: Vec<NameServer>,
+    /// True for the zone of `sources.clusterSet`, in which no object can have a name.
+    pub(crate) is_cluster_set: bool,
     /// True if the settings name its servers.
     pub(crate) has_configured_servers: bool,
     restriction: Option<Arc<Restriction>>,
@@ -243,7 +245,9 @@ impl ZoneInfo {
 
     /// Why DNS allows no data at `name`, or no CNAME there; none if it does.
     pub(crate) fn forbids(&self, name: &OwnerName, alias: bool) -> Option<String> {
-        if alias && *name == self.apex {
+        if self.is_cluster_set {
+            Some(format!("the zone {} holds only the names of ServiceImports", self.apex))
+        } else if alias && *name == self.apex {
             Some("a CNAME is not allowed at the apex of a zone (RFC 1912 section 2.4)".to_owned())
         } else if alias && self.name_servers.iter().any(|server| server.name == *name) {
             Some("an NS record must not point to a CNAME (RFC 2181 section 10.3)".to_owned())
@@ -340,6 +344,7 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
         server_names: BTreeSet::new(),
         advertised,
         expanded: false,
+        is_cluster_set: false,
         name_servers,
         has_configured_servers: set.is_some_and(|zone| !zone.name_servers.is_empty()),
         restriction: None,
