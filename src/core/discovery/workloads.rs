@@ -5,25 +5,33 @@ mod annotated;
 use std::collections::BTreeMap;
 
 use super::{IngressFact, ServiceFact, ServiceType, SourceKind, WorkloadKind, export::Export, view::View};
-use crate::check::{Finding, FindingCode};
+use crate::{
+    check::{Finding, FindingCode},
+    model::ClusterName,
+};
 
 pub(super) fn service(view: &mut View<'_>, service: &ServiceFact) {
     let Some(cluster) = view.member() else { return };
     if service.is_labelled && view.options.has(SourceKind::Labels) {
-        let workload = view.workload(WorkloadKind::Service);
-        let export = Export::new(SourceKind::Labels, cluster.clone(), service.external_addresses());
-        if export.addresses.is_empty() {
-            report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
-        }
-        let has_pods = service.kind != ServiceType::ExternalName;
-        let endpoints = has_pods.then(|| view.endpoints(&view.key.scope, &workload.name));
-        view.export(&workload, Export { endpoints, ..export });
+        export_levels(view, SourceKind::Labels, cluster, service);
     }
     if let Some(details) = &service.annotated
         && view.reads_annotations(&details.labels, &details.annotations)
     {
         annotated::service(view, cluster, service, details);
     }
+}
+
+/// Gives a Service its three-level names.
+pub(super) fn export_levels(view: &mut View<'_>, source: SourceKind, cluster: &ClusterName, service: &ServiceFact) {
+    let workload = view.workload(WorkloadKind::Service);
+    let export = Export::new(source, cluster.clone(), service.external_addresses());
+    if export.addresses.is_empty() {
+        report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
+    }
+    let has_pods = service.kind != ServiceType::ExternalName;
+    let endpoints = has_pods.then(|| view.endpoints(&view.key.scope, &workload.name));
+    view.export(&workload, Export { endpoints, ..export });
 }
 
 pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
