@@ -46,12 +46,13 @@ pub struct TrafficPolicySpec {
     pub weights: Option<Weights>,
 }
 
-/// A record in the policy's namespace.
+/// A record object or a workload in the policy's namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TargetRef {
-    /// `ServiceDNSRecord` or `IngressDNSRecord`.
+    /// `Service`, `Ingress`, `HTTPRoute`, `GRPCRoute` or `TLSRoute` for all names of the objects with this name in
+    /// members; `ServiceDNSRecord` or `IngressDNSRecord` for those of a record object.
     pub kind: String,
-    /// Name of the record.
+    /// Name of the object.
     pub name: String,
 }
 
@@ -68,7 +69,7 @@ pub struct HealthCheck {
     /// Consecutive failures after which an address fails. The default is 3.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure_threshold: Option<i64>,
-    /// Host header and TLS server name. For an IngressDNSRecord, the default is its first host that is no wildcard.
+    /// Host header and TLS server name. For a record with hosts, the default is its first host that is no wildcard.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// Accepts any certificate.
@@ -199,9 +200,12 @@ pub struct RecordHealth {
     /// Tiers that have failed and not recovered. Listed only with a `failbackDelay`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_tiers: Vec<i64>,
-    /// `ServiceDNSRecord` or `IngressDNSRecord`.
+    /// The host, for a discovered workload. Absent for three-level names and for record objects.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The kind of the record object or the discovered workload.
     pub kind: String,
-    /// Name of the record.
+    /// Its name.
     pub name: String,
     /// Tiers that are healthy again and wait for their `failbackDelay`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -269,7 +273,8 @@ pub struct DrainSpec {
     /// How long the traffic takes to move. The default is `10m`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub over: Option<String>,
-    /// Limits the drain to these records, each written as `name` or `namespace/name`.
+    /// Limits the drain to these records, each written as `name` or `namespace/name`, optionally after a kind, as
+    /// in `HTTPRoute/shop/web`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<String>,
     /// The cluster or external target that takes its place. By default, each record's other pools do.

@@ -59,7 +59,7 @@ pub struct DrainTarget {
     /// Only records in this namespace; can be repeated
     #[arg(long, value_name = "NAMESPACE", value_parser = name)]
     pub namespace: Vec<String>,
-    /// Only this record, as NAME or NAMESPACE/NAME; can be repeated
+    /// Only this record or workload, as NAME, NAMESPACE/NAME or KIND/NAMESPACE/NAME; repeatable
     #[arg(long, value_name = "NAME", value_parser = name)]
     pub record: Vec<String>,
     /// Output format
@@ -76,7 +76,7 @@ pub struct DrainTarget {
 /// Show where names would move if a cluster or region failed; changes and probes nothing.
 ///
 /// With DIR, it reads a federation directory, otherwise the live host cluster. Exit code 1 means that a name would have
-/// no healthy target, or that a load balancer of a failed cluster does not resolve.
+/// no healthy target, or that the result is incomplete.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SIMULATE_EXAMPLES, group = ArgGroup::new("failure").required(true).multiple(true))]
 pub struct Simulate {

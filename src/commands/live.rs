@@ -2,7 +2,7 @@
 //!
 //! The operator's kubeconfig reaches the host, but perhaps no member. So the objects of members are taken from the
 //! statuses of the records, which the holder of the Lease writes; a cluster without a target in a status appears to
-//! have no such object.
+//! have no such object. Discovered names have no status: their DNSEndpoints stand in for them.
 
 use std::{
     collections::BTreeMap,
@@ -49,6 +49,9 @@ use crate::{
 const PAGE: usize = 500;
 /// How long a cordon may be delayed to find out what it does.
 const CORDON_TIMEOUT: Duration = Duration::from_secs(5);
+const UNREAD_MEMBERS: &str =
+    "this command does not read members, and knows discovered names only from their DNSEndpoints";
+const ASK_REPLICA: &str = "ask a replica with `mcdns explain NAME --admin ADDR:PORT`";
 
 /// True if the arguments ask for a live host, where they could mean something else.
 pub(super) fn is_meant(host: &Host) -> bool {
@@ -97,7 +100,15 @@ pub(super) fn explain(
             cluster.reason = cluster.reason.replacen(&absent, &why, 1);
         }
     }
+    if explanation.record.is_none() && discovers(&loaded.engine, settings) {
+        explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
+    }
     Ok((loaded, explanation))
+}
+
+/// Whether names may be discovered in members.
+fn discovers(engine: &Engine, settings: &Settings) -> bool {
+    engine.unread_workloads().next().is_some() || !settings.discovery_options().sources.is_empty()
 }
 
 /// Reads a host and computes what follows.
@@ -114,6 +125,10 @@ fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
     adopt(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
     engine.observe(&resolved, Some(now()));
+    if discovers(&engine, settings) {
+        let note = Finding::new(FindingCode::ClusterUnobserved, UNREAD_MEMBERS).help(ASK_REPLICA);
+        diagnostics.push(Finding { severity: Severity::Info, ..note }.into());
+    }
     // A host cluster may not have a federation yet.
     diagnostics.extend(engine.diagnostics().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
     Ok(Loaded::new(engine, diagnostics, BTreeMap::new()))
@@ -152,6 +167,9 @@ pub(super) fn emptied_by_cordon(
     let resolved: Vec<_> =
         engine.host_names().map(|name| observed(ObjectKey::host_addresses(name), resolved.clone())).collect();
     engine.observe(&resolved, Some(now()));
+    if discovers(&engine, settings) {
+        output.say("warning: discovered names are not checked, because this command does not read members");
+    }
     let update = engine.ask_cordon(&cluster.into(), true, Some(now()));
     Ok(engine.emptied_names(&update).into_iter().cloned().collect())
 }
@@ -254,6 +272,11 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<Kind>) ->
         );
     }
     let mut read = read_objects(&objects)?;
+    for Observation { key, .. } in read.observations.iter_mut().filter(|one| *one.key.namespace == *namespace) {
+        if let Some(stand_in) = key.as_stand_in() {
+            *key = stand_in;
+        }
+    }
     read.observations.extend(observations);
     read.diagnostics.extend(diagnostics);
     Ok(read)

@@ -28,7 +28,8 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
     }
     let simulation = loaded.engine.simulator().fail(&arguments.fail_cluster, &arguments.fail_region)?;
     print(&simulation, "without", arguments.output, output)?;
-    let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0 && simulation.unresolved_hosts.is_empty();
+    let is_complete = simulation.unresolved_hosts.is_empty() && simulation.unread_workloads.is_empty();
+    let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0 && is_complete;
     Ok(if is_safe { Outcome::Fine } else { Outcome::Findings })
 }
 
@@ -63,6 +64,13 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             "warning: the result is incomplete, because these load balancers do not resolve: {}\n  \
              help: run the command where they resolve, or give their addresses with --hosts FILE",
             OneLine(&list(&simulation.unresolved_hosts))
+        ));
+    }
+    if !simulation.unread_workloads.is_empty() {
+        output.say(&format!(
+            "warning: the result leaves out {}, because this command does not read members\n  \
+             help: a replica knows them: mcdns drain CLUSTER --dry-run --admin ADDR:PORT",
+            plural(simulation.unread_workloads.len(), "discovered workload")
         ));
     }
     Ok(())

@@ -4,7 +4,10 @@
 //! equal results are equal objects and nothing is written when nothing changed. What a field means and when
 //! it is left out is KubeFed's (v0.6.1), with conditions added to the status.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use mcdns_api::{
     ClusterDns, Condition, DnsEndpoint, EndpointItem, IngressDnsRecord, IngressDnsRecordSpec, IngressDnsRecordStatus,
@@ -51,6 +54,11 @@ pub trait Desired: Send + Sync {
     /// of it may be deleted.
     fn is_complete(&self) -> bool;
 
+    /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
+    fn discovered(&self, _: &str) -> DiscoveredEndpoints {
+        DiscoveredEndpoints::Unknown
+    }
+
     /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
     fn traffic_status(&self, _: &TrafficObject) -> Option<TrafficStatus> {
         None
@@ -60,6 +68,25 @@ pub trait Desired: Send + Sync {
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
         Vec::new()
     }
+}
+
+/// What is wanted of the DNSEndpoints of a discovered workload.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub enum DiscoveredEndpoints {
+    /// The workload has names.
+    Wanted {
+        /// Its DNSEndpoint in each API group.
+        endpoints: Vec<DnsEndpoint>,
+        /// See [`RecordObjects::unsettled`].
+        unsettled: bool,
+    },
+    /// No source has the workload.
+    Gone,
+    /// No source has the workload, but some have not been read.
+    Unread,
+    /// Too little has been read to write anything.
+    Unknown,
 }
 
 /// The objects to write for one record.
@@ -87,7 +114,7 @@ pub struct Warning {
     pub message: String,
 }
 
-/// The objects to write for one record; none if there is no such record. This is the usual implementation of
+/// The objects to write for one record; none if there is no such record object. This is the usual implementation of
 /// [`Desired::objects`]. `further` are conditions that do not come from the engine, without times.
 pub fn record_objects(
     engine: &Engine,
@@ -95,7 +122,7 @@ pub fn record_objects(
     endpoint_groups: &[String],
     further: Vec<Condition>,
 ) -> Option<RecordObjects> {
-    let object = engine.object(key)?;
+    let object = engine.object(key).filter(|_| !key.is_discovered())?;
     let status = engine.record_status(key)?;
     let warnings = status.conditions.iter().filter(|one| is_warning(one));
     let warnings = warnings
@@ -129,6 +156,21 @@ pub fn record_objects(
     let endpoints = dns_endpoint(engine, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
     let unsettled = engine.is_unsettled(key);
     Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings })
+}
+
+/// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
+pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
+    let endpoints = in_groups(&workload_endpoint(engine, name)?, groups).collect();
+    let unsettled = engine.records_in_endpoint(name).iter().any(|key| engine.is_unsettled(key));
+    Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
+}
+
+fn workload_endpoint(engine: &Engine, name: &str) -> Option<DnsEndpoint> {
+    let records = Some(engine.records_in_endpoint(name)).filter(|records| !records.is_empty())?;
+    let mut rrsets: Vec<EndpointRrset> = records.iter().filter_map(|key| engine.endpoints(key)).flatten().collect();
+    rrsets.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
+    let metadata = Metadata::named(&*engine.options().system_namespace, name);
+    Some(DnsEndpoint::new(metadata, rrsets.into_iter().map(endpoint_item).collect()))
 }
 
 /// A record with nothing but what identifies it and this status.
@@ -226,7 +268,9 @@ fn is_warning(condition: &RecordCondition) -> bool {
 /// kind sorted by namespace and name.
 pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObject> {
     let keys: Vec<&RecordKey> = engine.record_keys().collect();
-    let mut endpoints: Vec<DnsEndpoint> = keys.iter().filter_map(|key| dns_endpoint(engine, key)).collect();
+    let mut workloads = BTreeSet::new();
+    let once = keys.iter().filter(|key| key.discovered().is_none_or(|(workload, _)| workloads.insert(workload)));
+    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| dns_endpoint(engine, key)).collect();
     endpoints.sort_by(|a, b| (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name)));
     let in_groups = endpoints.iter().flat_map(|endpoint| in_groups(endpoint, endpoint_groups));
     // Keys sort ingress records before service records, as their kinds do.
@@ -239,8 +283,11 @@ fn in_groups<'a>(endpoint: &'a DnsEndpoint, groups: &'a [String]) -> impl Iterat
     groups.iter().map(|group| DnsEndpoint { api_version: format!("{group}/v1alpha1").into(), ..endpoint.clone() })
 }
 
-/// The DNSEndpoint of a record; none if there is no such record.
+/// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
 pub fn dns_endpoint(engine: &Engine, key: &RecordKey) -> Option<DnsEndpoint> {
+    if let Some((workload, _)) = key.discovered() {
+        return workload_endpoint(engine, &workload.endpoint_name());
+    }
     let rrsets = engine.endpoints(key)?;
     let object = engine.object(key)?;
     // Kubernetes deletes objects whose owner is gone, and with them the names that the hold keeps.

@@ -32,6 +32,8 @@ fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
     let is_invalid = matches!(code, FindingCode::WrongObject | FindingCode::UnknownVersion);
     let extension = key.extension_kind();
     let resource = match key.kind {
+        // A discovered record has no object.
+        Kind::ServiceRecord | Kind::IngressRecord if key.kind_name() != key.kind.as_str() => return None,
         _ if extension == Some(ExtensionKind::TrafficPolicy) => host::POLICIES,
         // A paused or blocked drain has the Event of its phase.
         _ if extension == Some(ExtensionKind::Drain) && code != FindingCode::NoTargets => host::DRAINS,
@@ -67,7 +69,11 @@ fn topic(diagnostic: &Diagnostic) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::check::Finding;
+    use mcdns_core::{
+        check::Finding,
+        discovery::{WorkloadKind, WorkloadRef},
+        model::NamespacedName,
+    };
 
     use super::*;
 
@@ -79,6 +85,7 @@ mod tests {
         };
         let cluster = ObjectKey::host(Kind::Cluster, "fed", "c1");
         let record = ObjectKey::host(Kind::ServiceRecord, "shop", "web");
+        let discovered = WorkloadRef { kind: WorkloadKind::Ingress, name: NamespacedName::new("shop", "web") };
         let endpoint = |group| ObjectKey::foreign("shop", "mx", group);
         let policy = ExtensionKind::TrafficPolicy.host_key("shop", "web");
         let drain = ExtensionKind::Drain.host_key("fed", "c1");
@@ -91,6 +98,7 @@ mod tests {
             (&cluster, FindingCode::ClusterUnready, None),
             (&record, FindingCode::WrongObject, Some("ServiceDNSRecord web WrongObject")),
             (&record, FindingCode::LocalityMissing, None),
+            (&discovered.record(Some("a.example")).object_key(), FindingCode::WrongObject, None),
             (&endpoint("externaldns.k8s.io"), FindingCode::NameTaken, Some("DNSEndpoint mx NameTaken")),
             (&endpoint("webhook"), FindingCode::NameTaken, None),
             (&ObjectKey::member(&"c1".into(), Kind::Service, "shop", "web"), FindingCode::WrongObject, None),

@@ -372,3 +372,13 @@ pub(crate) async fn until(condition: impl Fn() -> bool) {
     };
     tokio::time::timeout(Duration::from_mins(2), wait).await.expect("the condition holds in time");
 }
+
+#[tokio::test]
+async fn a_discovered_host_is_routed_owned_and_removed() {
+    let federation = Federation::discovered("www.example.com", THREE);
+    let (place, mut writer) = published(&federation, policy("weights=a:80+b:20"), &json!({})).await;
+    assert_eq!(place.answers("www.example.com.", "A", "eu-west-1", ""), "1 80%, 2 20%");
+    writer.settle(&Federation::discovered("shop.example.com", THREE)).await;
+    let sets = place.service.records(&place.zone);
+    assert!(!sets.iter().any(|set| set.name.contains("www")), "{sets:#?}");
+}

@@ -326,7 +326,9 @@ impl Writing {
         if !writes {
             return;
         }
-        let policies = commit.statuses.iter().filter_map(|record| engine.policy_of(record));
+        // A discovered record may have won or lost its name, which only its policy's status can show.
+        let rivals = commit.updates.iter().flat_map(|update| &update.records).filter(|record| record.is_discovered());
+        let policies = commit.statuses.iter().chain(rivals).filter_map(|record| engine.policy_of(record));
         touched.extend(policies.chain(&commit.traffic.policies).cloned().map(TrafficObject::Policy));
         touched.extend(commit.traffic.drains.iter().map(|name| TrafficObject::drain(engine, name)));
         if !touched.is_empty() {

@@ -15,7 +15,9 @@ use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
 
 use crate::{
-    Desired, RecordObjects, Stage, Urgency, domain_conditions, record_objects, refuse_domain, refused_record,
+    Desired, RecordObjects, Stage, Urgency,
+    desired::{DiscoveredEndpoints, discovered_endpoints},
+    domain_conditions, record_objects, refuse_domain, refused_record,
     traffic::{self, TrafficObject, TrafficStatus},
 };
 
@@ -95,6 +97,16 @@ impl Desired for DesiredRecords {
 
     fn is_complete(&self) -> bool {
         *self.stage.borrow() == Stage::Open && self.runtime.is_running()
+    }
+
+    fn discovered(&self, name: &str) -> DiscoveredEndpoints {
+        let name = name.to_owned();
+        let wanted = self.view(move |this, state| match discovered_endpoints(state.engine(), &name, &this.groups) {
+            Some(wanted) => wanted,
+            None if !state.role().may_publish || state.unread().next().is_some() => DiscoveredEndpoints::Unread,
+            None => DiscoveredEndpoints::Gone,
+        });
+        wanted.unwrap_or(DiscoveredEndpoints::Unknown)
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {

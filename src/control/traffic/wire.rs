@@ -8,7 +8,7 @@ use mcdns_api::{
 };
 use mcdns_config::parse::{duration, show_duration};
 use mcdns_core::{
-    model::{Kind, RecordKind, Timestamp},
+    model::Timestamp,
     traffic::{AddressVerdict, Drain, DrainStatus, PolicyStatus, RecordHealth, ReportedPool},
 };
 use serde::Deserialize;
@@ -34,17 +34,15 @@ fn record_health(RecordHealth { target, view }: &RecordHealth) -> api::RecordHea
     let recovering = view.recovering_tiers.iter();
     let recovering =
         recovering.map(|(tier, end)| api::RecoveringTier { tier: index(*tier), until: format_time(end.0) });
-    let kind = match target.kind {
-        RecordKind::Service => Kind::ServiceRecord,
-        RecordKind::Ingress => Kind::IngressRecord,
-    };
+    let (kind, name, host) = target.parts();
     api::RecordHealth {
         active_pools: view.active_pools.iter().map(ToString::to_string).collect(),
         active_tiers: view.active_tiers.map(|(first, last)| api::TierRange { first: index(first), last: index(last) }),
         addresses: addresses.collect(),
         failed_tiers: view.failed_tiers.iter().copied().map(index).collect(),
-        kind: kind.as_str().to_owned(),
-        name: target.name.to_string(),
+        host: host.map(str::to_owned),
+        kind: kind.to_owned(),
+        name: name.to_owned(),
         recovering_tiers: recovering.collect(),
     }
 }

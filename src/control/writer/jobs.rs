@@ -63,6 +63,8 @@ pub(super) struct State {
     pub(super) members: HashMap<ClusterName, Vec<Condition>>,
     /// Records whose loss was held since this process began.
     pub(super) held_records: HashSet<RecordKey>,
+    /// The DNSEndpoints of discovered workloads that were wanted since this process began, until they are deleted.
+    pub(super) discovered: HashSet<String>,
     pub(super) undeclared: Undeclared,
     /// Conditions of Domains, without times.
     pub(super) domains: HashMap<NamespacedName, Vec<Condition>>,

@@ -12,6 +12,7 @@ use mcdns_core::model::RecordKey;
 use serde_json::Value;
 
 use super::{
+    discovered,
     jobs::{End, Shared, label, place, resource},
     record::{ENDPOINT_KINDS, endpoint_kind, is_of_unknown_hold, is_ours, record_of, status_key},
 };
@@ -56,8 +57,12 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
     loop {
         let page = shared.host.list(resource(kind), &token, shared.permit().await?).await?;
         for object in page["items"].as_array().into_iter().flatten() {
-            let Some((key, record, standing)) = left(kind, object) else { continue };
-            if may_go(shared, &record) && !is_of_unknown_hold(shared, &record, &key, &standing) {
+            let Some((key, record, standing)) = left(kind, object, &shared.options.system_namespace) else { continue };
+            let may_go = match &record {
+                Some(record) => may_go(shared, record) && !is_of_unknown_hold(shared, record, &key, &standing),
+                None => discovered::may_leave_group(shared, &key.name),
+            };
+            if may_go {
                 remove(shared, &key, standing).await?;
             } else {
                 stays = true;
@@ -70,13 +75,14 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
     }
 }
 
-/// The object and the record that it belongs to, if we wrote it.
-fn left(kind: StandingKind, object: &Value) -> Option<(StandingKey, RecordKey, Standing)> {
+/// The object, if we wrote it, with the record object that it belongs to. A discovered workload has none.
+fn left(kind: StandingKind, object: &Value, system: &str) -> Option<(StandingKey, Option<RecordKey>, Standing)> {
     let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default().to_owned();
     let key = StandingKey { kind, namespace: text("namespace"), name: text("name") };
-    let (record, standing) = (record_of(&key)?, Standing::of(kind, object));
+    let (record, standing) = (record_of(&key), Standing::of(kind, object));
     let is_going = object["metadata"]["deletionTimestamp"].is_string();
-    let is_left = is_ours(&standing, &record) && standing.manager.as_deref() == Some(MANAGER) && !is_going;
+    let is_ours = record.as_ref().map_or(discovered::name_of(&key, system).is_some(), |one| is_ours(&standing, one));
+    let is_left = is_ours && standing.manager.as_deref() == Some(MANAGER) && !is_going;
     is_left.then_some((key, record, standing))
 }
 
@@ -143,7 +149,7 @@ mod tests {
                     "name": "web", "uid": "r"}],
                 "managedFields": [{"manager": manager, "fieldsV1": {"f:spec": {}}}]}})
         };
-        let is_left = |object: Value| left(StandingKind::Endpoint, &object).is_some();
+        let is_left = |object: Value| left(StandingKind::Endpoint, &object, "fed").is_some();
         assert!(is_left(object("service-web", "mcdns")));
         assert!(!is_left(object("service-web", "hyperfed")), "KubeFed's");
         assert!(!is_left(object("service-api", "mcdns")), "of another record");

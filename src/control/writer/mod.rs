@@ -23,7 +23,8 @@
 //! * The lease is checked before each request, and no request outlives the term that allowed it.
 //! * A DNSEndpoint is deleted only if it is ours and three sources agree that its record is gone: the engine, the
 //!   watch, and a request for the record itself. DNSEndpoints in an API group that is no longer wanted are deleted once
-//!   they exist in the wanted groups (`left.rs`).
+//!   they exist in the wanted groups (`left.rs`). Those of discovered workloads have no record to ask for
+//!   (`discovered.rs`).
 //! * After two foreign writes to an object within a minute, we stop writing it until there has been none for ten
 //!   minutes.
 //!
@@ -33,6 +34,7 @@
 //! only the status did. Drains and changed verdicts of TrafficPolicies take turns with all records, however many wait.
 
 mod cluster;
+mod discovered;
 mod domain;
 mod jobs;
 mod kept;

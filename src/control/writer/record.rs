@@ -53,9 +53,9 @@ pub(super) fn record_of(key: &StandingKey) -> Option<RecordKey> {
 pub(super) async fn reconcile(shared: &Shared, key: &RecordKey) -> End {
     let Some(objects) = shared.desired.objects(key) else { return clean_up(shared, key).await };
     let mut end = End::Done(Duration::ZERO);
+    let current = || shared.desired.objects(key).map(|objects| (objects.endpoints, objects.unsettled));
     for endpoint in &objects.endpoints {
-        let Some(kind) = endpoint_kind(endpoint) else { continue };
-        end = end.worse(reconcile_endpoint(shared, key, kind, endpoint, objects.unsettled).await);
+        end = end.worse(reconcile_endpoint(shared, endpoint, objects.unsettled, &current).await);
         if matches!(&end, End::Failed(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder)) {
             return end;
         }
@@ -72,23 +72,24 @@ pub(super) fn endpoint_kind(endpoint: &DnsEndpoint) -> Option<StandingKind> {
     }
 }
 
-async fn reconcile_endpoint(
+/// Reconciles one DNSEndpoint. `current` computes it again in all groups, with whether it is unsettled.
+pub(super) async fn reconcile_endpoint(
     shared: &Shared,
-    key: &RecordKey,
-    kind: StandingKind,
     endpoint: &DnsEndpoint,
     unsettled: bool,
+    current: &(dyn Fn() -> Option<(Vec<DnsEndpoint>, bool)> + Sync),
 ) -> End {
-    let standing = StandingKey { kind, namespace: key.name.namespace.to_string(), name: key.endpoint_name() };
+    let Some(kind) = endpoint_kind(endpoint) else { return End::Done(Duration::ZERO) };
+    let (namespace, name) = (endpoint.metadata.namespace.clone(), endpoint.metadata.name.clone());
+    let standing = StandingKey { kind, namespace, name };
     // The object computed for the whole record is used for the first comparison, which is usually the only one.
     let is_fresh = AtomicBool::new(true);
     let wanted = |before: Option<&Standing>| {
         let (object, unsettled) = if is_fresh.swap(false, Ordering::Relaxed) {
             (endpoint_object(endpoint), unsettled)
         } else {
-            let objects = shared.desired.objects(key)?;
-            let endpoint = objects.endpoints.iter().find(|endpoint| endpoint_kind(endpoint) == Some(kind))?;
-            (endpoint_object(endpoint), objects.unsettled)
+            let (endpoints, unsettled) = current()?;
+            (endpoint_object(endpoints.iter().find(|endpoint| endpoint_kind(endpoint) == Some(kind))?), unsettled)
         };
         object.filter(|_| !unsettled || before.is_none())
     };

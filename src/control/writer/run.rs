@@ -9,14 +9,14 @@ use futures::{
     stream::FuturesUnordered,
 };
 use kube::Client;
-use mcdns_api::{StandingChange, StandingKind};
+use mcdns_api::{StandingChange, StandingKey, StandingKind};
 use mcdns_backoff::Backoff;
 use mcdns_core::model::{ClusterName, NamespacedName, RecordKey};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;
 
 use super::{
-    Inbox, Mail, WriterOptions, WriterReport, cluster, domain,
+    Inbox, Mail, WriterOptions, WriterReport, cluster, discovered, domain,
     jobs::{Cluster, End, Shared, State},
     left,
     queue::{Class, Queue},
@@ -49,11 +49,28 @@ enum Task {
     Cluster(ClusterName),
     Domain(NamespacedName),
     Record(RecordKey),
+    /// The DNSEndpoints of a discovered workload, by name.
+    Discovered(String),
     Traffic(TrafficObject),
     /// DNSEndpoints in a group that is not wanted.
     Left(StandingKind),
     /// Whether outdated CRDs have been replaced.
     Crds,
+}
+
+impl Task {
+    fn of_record(key: RecordKey) -> Self {
+        match key.discovered() {
+            Some((workload, _)) => Self::Discovered(workload.endpoint_name()),
+            None => Self::Record(key),
+        }
+    }
+
+    /// The task that an existing record status or DNSEndpoint belongs to.
+    fn of_standing(key: &StandingKey, options: &WriterOptions) -> Option<Self> {
+        let discovered = discovered::name_of(key, &options.system_namespace).map(Self::Discovered);
+        discovered.or_else(|| record::record_of(key).map(Self::Record))
+    }
 }
 
 impl fmt::Display for Task {
@@ -62,6 +79,7 @@ impl fmt::Display for Task {
             Self::Cluster(name) => write!(f, "KubeFedCluster {name}"),
             Self::Domain(name) => write!(f, "Domain {name}"),
             Self::Record(key) => key.fmt(f),
+            Self::Discovered(name) => write!(f, "DNSEndpoint {name}"),
             Self::Traffic(object) => object.fmt(f),
             Self::Left(_) => f.write_str("DNSEndpoints of a group that is not wanted"),
             Self::Crds => f.write_str("CRDs"),
@@ -198,8 +216,9 @@ impl Run {
         }
         let mut state = self.shared.state();
         state.traffic.clear();
-        let left_behind: BTreeSet<RecordKey> = state.ledger.keys().filter_map(record::record_of).collect();
-        let records = records.into_iter().chain(left_behind).map(Task::Record);
+        let left_behind: BTreeSet<Task> =
+            state.ledger.keys().filter_map(|key| Task::of_standing(key, &self.shared.options)).collect();
+        let records = records.into_iter().map(Task::of_record).chain(left_behind);
         // After everything else, because their replacements must be written first.
         let left = left::kinds(&self.shared.options.endpoint_groups).map(Task::Left);
         let clusters = state.clusters.keys().cloned().map(Task::Cluster);
@@ -238,12 +257,12 @@ impl Run {
                     namespace: key.namespace.as_str().into(),
                     name: key.name.as_str().into(),
                 })),
-                _ => record::record_of(&key).map(Task::Record),
+                _ => Task::of_standing(&key, &shared.options),
             };
             // The first batch reports existing objects; later ones report changes by others.
             let class = match task {
                 _ if !state.ledger.is_complete(key.kind) => Class::Status,
-                Some(Task::Record(_)) => Class::Answers,
+                Some(Task::Record(_) | Task::Discovered(_)) => Class::Answers,
                 _ => Class::Shared,
             };
             if let (Some(Task::Domain(domain)), None) = (&task, &standing) {
@@ -296,7 +315,7 @@ impl Run {
         if self.holds.is_none() {
             return true;
         }
-        wanted.extend(touched.into_iter().map(|(key, class)| (Task::Record(key), class)));
+        wanted.extend(touched.into_iter().map(|(key, class)| (Task::of_record(key), class)));
         for (object, urgency) in traffic {
             let class = traffic::class(&object, urgency);
             wanted.push((Task::Traffic(object), class));
@@ -343,6 +362,7 @@ impl Run {
                     let reconcile = async {
                         match &task {
                             Task::Record(key) => record::reconcile(&shared, key).await,
+                            Task::Discovered(name) => discovered::reconcile(&shared, name).await,
                             Task::Traffic(object) => traffic::reconcile(&shared, object).await,
                             Task::Cluster(name) => cluster::reconcile(&shared, name).await,
                             Task::Domain(domain) => domain::reconcile(&shared, domain).await,

@@ -119,8 +119,10 @@ pub fn hints<'d>(
             let subject = diagnostic.subject.as_ref().and_then(ObjectRef::name);
             if !namespace.is_empty() && subject == Some((&*namespace, &*name)) {
                 matching.push(diagnostic);
-            } else if diagnostic.key().is_none_or(|key| key.scope == Scope::Host) {
-                // Objects in member clusters define no names.
+            } else if diagnostic.key().is_none_or(|key| {
+                // Objects in member clusters define names only if they are read for discovery.
+                key.scope == Scope::Host || key.extension_kind().is_some_and(ExtensionKind::is_discovered)
+            }) {
                 others.push(diagnostic);
             }
         } else if matches!(diagnostic.code, FindingCode::Syntax | FindingCode::Unreadable) {

@@ -1,5 +1,7 @@
 //! Maps discovered records to the neutral model.
 
+pub(super) mod output;
+
 use super::{Backends, ClusterName, Kind, NameClaim, NameTemplate, Names, NamespacedName, ObjectKey, Scope};
 use crate::discovery::{Discovered, split_record_name};
 

@@ -88,7 +88,7 @@ impl Model {
         let (kind, name) = match name.split_once('-') {
             Some(("service", name)) => (RecordKind::Service, name),
             Some(("ingress", name)) => (RecordKind::Ingress, name),
-            _ => return false,
+            _ => return super::discovered::output::is_discovered_output(&endpoint.name),
         };
         let key = RecordKey { kind, name: NamespacedName::new(&endpoint.namespace, name) };
         self.workload(&key).is_some_and(|workload| workload.record.is_some())

@@ -7,6 +7,7 @@ use super::{
     claims::Claimant,
     compose::Winner,
     compute::Wanted,
+    discovered::{plain_name, reword},
     engine::Engine,
     record_state::RecordState,
     status::RecordCondition,
@@ -93,6 +94,11 @@ impl Engine {
     pub fn explain(&self, name: &OwnerName) -> Explanation {
         let mut explanation = self.explain_name(name);
         explanation.hints.extend(self.endpoint_hints(name));
+        let discovered = self.discovery_hints(name);
+        // They repeat some hints, with help.
+        explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
+        explanation.hints.splice(0..0, discovered);
+        explanation.hints.extend(self.sharers(name).map(|key| format!("{key} shares this name")));
         let shown = explanation.record.as_ref().map_or(&[][..], |record| &record.conditions);
         let holds = self.held_conditions_at(name).into_iter().map(|condition| condition.to_string());
         explanation.hints.extend(holds.filter(|hold| !shown.contains(hold)));
@@ -155,6 +161,8 @@ impl Engine {
             let record = self.explain_record(name, winner.claimant());
             explanation.verdict = format!("{name} is the {} of {}", record.role, record.record);
             explanation.record = Some(record);
+        } else if let Some(workload) = self.stand_in_at(name) {
+            explanation.verdict = format!("{name} is a name of {workload}, as last written to its DNSEndpoint");
         } else if let Some(owners) = self.endpoints_at(name) {
             let whose = if owners.contains(", ") { "which belong" } else { "which belongs" };
             explanation.verdict = format!("{name} comes from {owners}, {whose} to no record");
@@ -242,7 +250,16 @@ impl Engine {
     fn losers(&self, name: &OwnerName, winner: Option<&Winner<'_>>) -> Vec<String> {
         let reserved = self.published().is_reserved(name);
         let lost = |claimant: &&Claimant| reserved || winner.is_none_or(|winner| winner.claimant() != *claimant);
-        self.claimants(name).into_iter().filter(lost).map(|claimant| claimant.key().to_string()).collect()
+        let sharers: Vec<RecordKey> = self.sharers(name).collect();
+        let losers = self.claimants(name).into_iter().filter(lost).map(Claimant::key);
+        losers.filter(|key| !sharers.contains(key)).map(|key| key.to_string()).collect()
+    }
+
+    /// The records that neither have a name nor conflict at it.
+    fn sharers(&self, name: &OwnerName) -> impl Iterator<Item = RecordKey> {
+        let winner = self.record_at(name);
+        let unopposed = self.claimants(name).into_iter().filter(|claimant| self.taken_by(claimant, name).is_none());
+        unopposed.map(Claimant::key).filter(move |key| Some(key) != winner.as_ref())
     }
 
     fn explain_record(&self, name: &OwnerName, claimant: &Claimant) -> RecordExplanation {
@@ -251,6 +268,9 @@ impl Engine {
         let origin = self.record_object(&key).and_then(|object| object.origin.clone());
         let mut conditions = self.record_status(&key).map_or_else(Vec::new, |status| status.conditions);
         conditions.extend(self.held_conditions(&key));
+        for condition in conditions.iter_mut().filter(|_| key.is_discovered()) {
+            condition.message = reword(&condition.message);
+        }
         let computed = self.context().compute(&key, true).unwrap_or_default();
         let (traffic, coverage) = (computed.traffic.as_deref(), role.coverage(name));
         let clusters: Vec<ClusterExplanation> = computed
@@ -344,6 +364,7 @@ impl Engine {
         let mut reason = one.choice.to_string();
         let workload = self.model.workload(key);
         if one.choice == Choice::Absent
+            && !key.is_discovered()
             && let Some(workload) = workload
             && let Some(ObjectKey { kind, namespace, name, .. }) = workload.backends(&one.cluster).source.key()
         {
@@ -371,6 +392,10 @@ impl Engine {
         let state = self.clusters.states.get(&one.cluster).filter(|_| one.choice != Choice::NotPlaced);
         if let Some(unreadable) = state.and_then(|state| state.unreadable_for(workload?.backend_kinds())) {
             reason = format!("{reason}; {unreadable}");
+        }
+        if key.is_discovered() {
+            reason = reword(&reason);
+            reason.extend(self.exporters(key, &one.cluster).map(|exporters| format!(" ({exporters})")));
         }
         let addresses: Vec<String> = one.addresses.iter().map(ToString::to_string).collect();
         let mut targets: Vec<String> = one.targets.iter().map(ToString::to_string).collect();
@@ -429,7 +454,9 @@ impl Engine {
 
     /// For who asks for `namespace/name` of a record: its names, or why it has none.
     fn records_called(&self, text: &str) -> Vec<String> {
-        let called = self.records.iter().filter(|(key, _)| key.name.to_string().eq_ignore_ascii_case(text));
+        let is_called =
+            |key: &RecordKey| format!("{}/{}", key.name.namespace, plain_name(key)).eq_ignore_ascii_case(text);
+        let called = self.records.iter().filter(|(key, _)| is_called(key));
         called.flat_map(|(key, state)| record_hints(key, state)).collect()
     }
 
@@ -442,8 +469,12 @@ impl Engine {
         let (first, second) = (label(0), label(1));
         for (key, state) in &self.records {
             // Names with the same first label or the same namespace: the rest may be mistyped.
-            let same_name = *key.name.name == *first;
+            let same_name = plain_name(key) == first;
             let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();
+            if key.discovered().is_some_and(|(_, host)| host == Some(&text)) {
+                // See `discovery_hints`.
+                continue;
+            }
             let is_told = state.findings.iter().any(|finding| finding.message.contains(&text));
             let hints = match (is_told || same_name && same_namespace, same_name, same_namespace) {
                 (true, ..) => &mut hints[0],

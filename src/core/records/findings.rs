@@ -7,9 +7,10 @@ use super::{
     clusters::ClusterState,
     compose::Holder,
     compute::{Computed, Refusal, Wanted},
+    discovered::reword,
     engine::{Context, Engine},
     record_state::RecordState,
-    status::{no_names, no_targets},
+    status::{no_names, no_targets, why_no_targets},
 };
 use crate::{
     check::{Diagnostic, Finding, FindingCode, Severity, mistakes::host_correction},
@@ -38,6 +39,7 @@ impl Engine {
         findings.extend(self.conflict_findings());
         findings.extend(self.foreign_findings());
         findings.extend(self.discovery.findings());
+        findings.extend(self.wildcard_findings());
         findings.extend(self.policy_findings());
         findings.extend(self.drain_findings());
         findings.extend(self.holds.findings(&self.options.system_namespace, &self.model));
@@ -242,12 +244,14 @@ impl Engine {
                     let key = loser.key();
                     let finding = Finding::new(FindingCode::NameTaken, format!("{name} belongs to {winner}"));
                     let finding = finding.at_origin(origin_of(self.record_object(&key)));
-                    let help = if self.published().is_reserved(name) {
-                        "static records and the zone's own names take precedence over records"
+                    let finding = if self.published().is_reserved(name) {
+                        finding.help("static records and the zone's own names take precedence over records")
+                    } else if key.is_discovered() {
+                        self.describe_conflict(&key, name, finding)
                     } else {
-                        "the older object takes precedence; use a different DNS name for this one"
+                        finding.help("the older object takes precedence; use a different DNS name for this one")
                     };
-                    findings.push(finding.with_subject(&key).help(help));
+                    findings.push(finding.with_subject(&key));
                 }
             }
         }
@@ -277,21 +281,27 @@ impl Engine {
         claimants
     }
 
-    /// Who has a name instead of `claimant`, as text for people; none if `claimant` has it.
+    /// Who has a name instead of `claimant`, as text for people; none if `claimant` has or shares it.
     pub(super) fn taken_by(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
         let published = self.published();
         if published.is_reserved(name) {
             return Some(Holder::Zone.to_string());
         }
         let winner = published.winner(name)?.claimant().clone();
-        (winner != *claimant).then(|| winner.key().to_string())
+        (winner != *claimant && !self.shares(claimant, &winner, name)).then(|| winner.key().to_string())
     }
 
     /// Findings about one record by itself.
     pub(super) fn record_findings(&self, key: &RecordKey, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Finding> {
         let locate = |finding: Finding| finding.about(&claim.source).at_origin(claim.origin);
         let about = |code, message: String| locate(Finding::new(code, message));
-        let refusals = computed.refusals.iter().map(|refusal| refusal.finding(self.context(), claim.namespace));
+        if let Some(finding) = self.outside_domains(claim, computed) {
+            return vec![locate(finding)];
+        }
+        let refusals = computed.refusals.iter().map(|refusal| {
+            let finding = refusal.finding(self.context(), claim.namespace);
+            if claim.is_discovered { refusal.without_record_object(finding) } else { finding }
+        });
         let too_large =
             computed.too_large.iter().map(|one| one.clone().finding(FindingCode::NameLeftOut, Severity::Error));
         let probes = computed.traffic.iter().flat_map(|traffic| self.probe_findings(traffic));
@@ -323,7 +333,14 @@ impl Engine {
             let message = "every cluster with targets is unready; the last known targets stay in use".to_owned();
             findings.push(about(FindingCode::AllDown, message));
         }
-        if computed.in_force() && computed.used_pools().is_empty() {
+        let has_no_targets = computed.in_force() && computed.used_pools().is_empty();
+        if claim.is_discovered {
+            // No status has the reasons.
+            findings.extend(computed.claims.first().filter(|_| has_no_targets).map(|first| {
+                about(FindingCode::NoTargets, reword(&why_no_targets(computed)))
+                    .help(format!("`mcdns explain {}` shows the reason for each cluster", first.name))
+            }));
+        } else if has_no_targets {
             findings.push(
                 about(FindingCode::NoTargets, no_targets(computed).to_owned())
                     .help(format!("`mcdns explain` shows the reason for each cluster of {}", key.name)),

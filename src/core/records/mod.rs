@@ -33,6 +33,7 @@ mod compose;
 mod compute;
 mod cordon;
 mod digest;
+mod discovered;
 mod domains;
 mod endpoints;
 mod engine;

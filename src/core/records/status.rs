@@ -317,7 +317,7 @@ pub(super) fn no_targets(computed: &Computed) -> &'static str {
 
 /// [`no_targets`] with the different reasons of the clusters. They name neither clusters nor numbers, so the text stays
 /// the same while endpoints come and go.
-fn why_no_targets(computed: &Computed) -> String {
+pub(super) fn why_no_targets(computed: &Computed) -> String {
     let (what, contributions) = (no_targets(computed), &computed.chosen.contributions);
     if is_cordoned(computed) {
         return what.to_owned();

@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use super::after;
 use crate::{
+    discovery::{WorkloadKind, split_record_name},
     dns::Ttl,
-    model::{ClusterName, RecordKey, Timestamp},
+    model::{ClusterName, RecordKey, RecordKind, Timestamp},
 };
 
 /// The share moves in steps of this many percent.
@@ -34,7 +35,7 @@ pub struct Drain {
     pub to: Option<ClusterName>,
     /// Limits the drain to these namespaces.
     pub namespaces: Vec<Arc<str>>,
-    /// Limits the drain to these records, each written as `name` or `namespace/name`.
+    /// Limits the drain to these records, each written as `[Kind/][namespace/]name`.
     pub records: Vec<Arc<str>>,
     /// How long the share takes to move.
     pub over: Duration,
@@ -127,10 +128,22 @@ impl Drain {
 
     /// Whether an entry of `records` names a record.
     pub(crate) fn names(entry: &str, record: &RecordKey) -> bool {
-        match entry.split_once('/') {
-            Some((namespace, name)) => *record.name.namespace == *namespace && *record.name.name == *name,
-            None => *record.name.name == *entry,
-        }
+        let (own_name, own_kind) = match (split_record_name(&record.name.name), record.kind) {
+            (Some((name, kind, _)), _) => (name, kind),
+            (None, RecordKind::Service) => (&*record.name.name, WorkloadKind::Service),
+            (None, RecordKind::Ingress) => (&*record.name.name, WorkloadKind::Ingress),
+        };
+        let (kind, namespace, name) = Self::split_entry(entry);
+        name == own_name
+            && namespace.is_none_or(|namespace| *namespace == *record.name.namespace)
+            && kind.is_none_or(|kind| kind == own_kind)
+    }
+
+    /// Splits an entry of `records` into kind, namespace and name. Only a kind has capitals.
+    pub fn split_entry(entry: &str) -> (Option<WorkloadKind>, Option<&str>, &str) {
+        let with_kind = entry.split_once('/').and_then(|(kind, rest)| Some((Some(WorkloadKind::parse(kind)?), rest)));
+        let (kind, rest) = with_kind.unwrap_or((None, entry));
+        rest.split_once('/').map_or((kind, None, rest), |(namespace, name)| (kind, Some(namespace), name))
     }
 
     /// Returns the status that follows `current` at `now`.

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, net::IpAddr, num::NonZeroU16, sync::Arc, time::
 use serde::{Deserialize, Serialize};
 
 use super::{HealthCheck, HealthView};
-use crate::model::{ClusterName, LabelSelector, NamespacedName, RecordKey, RecordKind};
+use crate::{
+    discovery::{WorkloadKind, split_record_name},
+    model::{ClusterName, Kind, LabelSelector, NamespacedName, RecordKey, RecordKind},
+};
 
 /// `spec` of a TrafficPolicy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +34,9 @@ pub struct TrafficPolicy {
     pub external_targets: Vec<ExternalTarget>,
 }
 
-/// An entry of `targetRefs`.
+/// An entry of `targetRefs`, or of `status.records`: a [`RecordKey`] without its namespace.
+///
+/// In `targetRefs`, the key of a workload's three-level names stands for all its records.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TargetRef {
     /// The kind of record.
@@ -119,12 +124,9 @@ impl TrafficPolicy {
     /// How long the targets of an unreadable cluster are kept by default while they pass their check.
     pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
 
-    /// Returns the keys of the records that the policy refers to, given its namespace.
+    /// Returns [`TargetRef::records`] of all its targets, given its namespace.
     pub fn records<'a>(&'a self, namespace: &'a Arc<str>) -> impl Iterator<Item = RecordKey> + 'a {
-        self.target_refs.iter().map(move |target| RecordKey {
-            kind: target.kind,
-            name: NamespacedName { namespace: namespace.clone(), name: target.name.clone() },
-        })
+        self.target_refs.iter().flat_map(move |target| target.records(namespace))
     }
 
     /// Whether an answer has one pool. Affinity without weights picks among equal pools.
@@ -137,6 +139,26 @@ impl TargetRef {
     /// Refers to a record from within its namespace.
     pub fn to(record: &RecordKey) -> Self {
         Self { kind: record.kind, name: record.name.name.clone() }
+    }
+
+    /// Returns the kind, the name and the host as they are written in a TrafficPolicy.
+    pub fn parts(&self) -> (&'static str, &str, Option<&str>) {
+        match (split_record_name(&self.name), self.kind) {
+            (Some((name, kind, host)), _) => (kind.as_str(), name, host),
+            (None, RecordKind::Service) => (Kind::ServiceRecord.as_str(), &self.name, None),
+            (None, RecordKind::Ingress) => (Kind::IngressRecord.as_str(), &self.name, None),
+        }
+    }
+
+    /// Returns its own key and, for a Service or an Ingress, that of the record object with the same name.
+    pub(crate) fn records(&self, namespace: &Arc<str>) -> impl Iterator<Item = RecordKey> + use<> {
+        let key = |kind, name| RecordKey { kind, name: NamespacedName { namespace: namespace.clone(), name } };
+        let object = split_record_name(&self.name).and_then(|(name, kind, _)| match kind {
+            WorkloadKind::Service => Some(key(RecordKind::Service, name.into())),
+            WorkloadKind::Ingress => Some(key(RecordKind::Ingress, name.into())),
+            _ => None,
+        });
+        [key(self.kind, self.name.clone())].into_iter().chain(object)
     }
 }
 

@@ -34,8 +34,7 @@ fn limitations(
 ) -> BTreeSet<Limitation> {
     let Some(spec) = engine.policy_spec(policy) else { return BTreeSet::new() };
     let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let governed = spec.records(&policy.namespace).filter(|record| engine.policy_of(record) == Some(policy));
-    for (apex, more) in governed.flat_map(|record| engine.names_of_record(&record)) {
+    for (apex, more) in engine.governed_records(policy).iter().flat_map(|record| engine.names_of_record(record)) {
         names.entry(apex).or_default().extend(more);
     }
     let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();

@@ -1,7 +1,7 @@
 //! What exists in the host, for the writer: digests of the parts that mcdns writes, and who wrote them last.
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
-use mcdns_core::model::ObjectKey;
+use mcdns_core::{discovery::WorkloadRef, model::ObjectKey};
 use serde_json::Value;
 
 /// Kinds that own the DNSEndpoints made by mcdns.
@@ -12,6 +12,7 @@ pub(super) fn is_foreign(kind: StandingKind, name: &str) -> bool {
     matches!(kind, StandingKind::Endpoint | StandingKind::ExternalDnsEndpoint)
         && !name.starts_with("service-")
         && !name.starts_with("ingress-")
+        && WorkloadRef::of_endpoint(name.split_once('@').map_or(name, |(name, _)| name)).is_none()
 }
 
 /// The key by which the writer identifies an object.

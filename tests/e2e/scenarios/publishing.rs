@@ -2,9 +2,12 @@
 //! tests of their own.
 
 use e2e::{
+    World,
     api::kinds,
-    mcdns::Wanted,
-    objects::{SYSTEM, service_record},
+    mcdns::{Wanted, command},
+    objects::{SYSTEM, domain, service_record, traffic_policy},
+    server::ADMINISTRATOR,
+    until_equal,
 };
 use serde_json::{Value, json};
 
@@ -36,7 +39,7 @@ fn a_bulk_loss_is_held_at_the_publisher_told_on_the_domain_and_released_by_its_a
     let mcdns = Wanted::new(&world).settings(&publishing()).start();
     let labels = "publisher=\"tries\",zone=\"example.com\"";
     let metric = |name: &str| mcdns.metric(name, labels);
-    e2e::until_equal("everything is published", &Some(1.0), || metric("mcdns_publish_in_sync"));
+    until_equal("everything is published", &Some(1.0), || metric("mcdns_publish_in_sync"));
     let domain = format!("{SYSTEM}/galactic");
     let published = metric("mcdns_publish_names");
     // One person at the host deletes most records at once.
@@ -56,4 +59,61 @@ fn a_bulk_loss_is_held_at_the_publisher_told_on_the_domain_and_released_by_its_a
     world.host().patch(kinds::DOMAIN, &domain, "", &annotation);
     world.until_condition(kinds::DOMAIN, &domain, "Published.tries", "True", "Published");
     assert!(metric("mcdns_publish_names") < left);
+}
+
+#[test]
+fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
+    const HOST: &str = "www.example.com";
+    let world = World::joined(2);
+    let host = world.host();
+    host.create(kinds::DOMAIN, &domain("galactic", "example.com"));
+    let label = |value: Value| json!({"metadata": {"labels": {"mcdns.io/publish": value}}});
+    for (number, name, dns_name, address) in
+        [(1, "test/web", HOST, ONE), (2, "test/web", HOST, TWO), (1, "test/old", "old.example.com", ONE)]
+    {
+        world.api(number).ingress(name, dns_name, &[address]);
+        world.api(number).patch(kinds::INGRESS, name, "", &label(json!("true")));
+    }
+    let settings = json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}}});
+    let [web, old] = ["web", "old"].map(|name| format!("{SYSTEM}/mcdns.ingress.test.{name}"));
+    let mut mcdns = Wanted::new(&world).settings(&settings).start();
+    world.until_endpoints(&web, &[&format!("{HOST} 180 A {ONE} {TWO}")]);
+    world.until_endpoints(&old, &[&format!("old.example.com 180 A {ONE}")]);
+
+    // A successor without state neither serves nor keeps what was left behind.
+    mcdns.stop();
+    std::fs::remove_dir_all(mcdns.folder().join("state")).expect("a state directory");
+    world.api(1).patch(kinds::INGRESS, "test/old", "", &label(Value::Null));
+    mcdns.revive();
+    until_equal("the orphan", &Some(404), || host.read(kinds::DNS_ENDPOINT, &old).err().map(|refused| refused.code));
+    mcdns.until_code("old.example.com", "NXDOMAIN");
+
+    host.namespace("test");
+    let spec =
+        json!({"targetRefs": [{"kind": "Ingress", "name": "web"}], "failover": {"tiers": [{"clusters": ["c1"]}]}});
+    host.create(kinds::TRAFFIC_POLICY, &traffic_policy("test/web", &spec));
+    world.until_condition(kinds::TRAFFIC_POLICY, "test/web", "Healthy", "True", "Healthy");
+    let record = &world.status(kinds::TRAFFIC_POLICY, "test/web")["records"][0];
+    assert_eq!([&record["kind"], &record["name"], &record["host"]], ["Ingress", "web", HOST]);
+    world.until_endpoints(&web, &[&format!("{HOST} 180 A {ONE}")]);
+
+    let kubeconfig = world.kubeconfig("host", ADMINISTRATOR);
+    let live = |line: &str| {
+        let flags = ["--kubeconfig", kubeconfig.to_str().expect("a path")];
+        let (succeeded, stdout, stderr) = command(&line.split(' ').chain(flags).collect::<Vec<_>>());
+        (succeeded, stdout + &stderr)
+    };
+    for (line, succeeds, parts) in [
+        ("explain www.example.com", true, &["is a name of Ingress test/web", "A NOERROR", ONE, "--admin"][..]),
+        ("records", true, &["www.example.com. 180 IN A 192.0.2.1", "does not read members"]),
+        ("simulate --fail-cluster c1", false, &["leaves out 1 discovered workload"]),
+        ("drain c1 --record HTTPRoute/test/web", false, &["matches no record"]),
+        ("drain c1 --record Ingress/test/web --over 0s --ttl 180s", true, &["created drain"]),
+    ] {
+        let (succeeded, output) = live(line);
+        assert!(succeeded == succeeds && parts.iter().all(|part| output.contains(part)), "{line}\n{output}");
+    }
+    mcdns.until_data(HOST, &[TWO]);
+    world.until_endpoints(&web, &[&format!("{HOST} 180 A {TWO}")]);
+    assert!(!mcdns.log().contains("not written"), "{}", mcdns.log());
 }

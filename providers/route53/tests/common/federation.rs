@@ -6,15 +6,17 @@ use std::{
 };
 
 use mcdns_core::{
+    discovery::{DiscoveryOptions, SourceKind, WorkloadKind, WorkloadRef},
     model::{
         ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Extension, ExtensionKind, Fact,
-        HostAddressesFact, IngressRecordFact, Kind, LoadBalancerItem, Object, ObjectKey, Observation, Origin,
-        RecordKind, ServiceRecordFact, Timestamp,
+        HostAddressesFact, IngressRecordFact, Kind, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation,
+        Origin, RecordKind, Scope, ServiceRecordFact, Timestamp,
     },
     records::{EmptyLevels, Engine, Options, TrafficOptions, Update},
     traffic::{AddressVerdict, Failover, HealthCheck, ProbeResult, Protocol, TargetRef, Tier, TrafficPolicy, Weights},
 };
 use mcdns_publish::{EngineSource, WithEngine};
+use serde_json::json;
 
 use super::APEX;
 
@@ -47,9 +49,26 @@ impl Federation {
         Self::new(RecordKind::Ingress, Kind::IngressRecord, Fact::IngressRecord(fact), clusters)
     }
 
+    /// The same names from a labelled Ingress with one host and one address in each cluster, without a record object.
+    pub(crate) fn discovered(host: &str, clusters: &str) -> Self {
+        let federation = Self::ingress(&[], clusters);
+        let mut observations =
+            vec![Observation { key: ObjectKey::host(Kind::IngressRecord, "shop", "web"), object: None }];
+        for words in clusters.split(';').map(|cluster| cluster.split_whitespace().collect::<Vec<_>>()) {
+            let fact = json!({"Ingress": {"is_labelled": true, "hosts": [host], "load_balancer": [{"ip": words[2]}]}});
+            let fact: Extension = serde_json::from_value(fact).expect("a fact");
+            let key = ExtensionKind::Ingress.key(Scope::Member(words[0].into()), "shop", "web");
+            observations.push(present(key, fact.to_fact()));
+        }
+        federation.observe(&observations);
+        federation
+    }
+
     fn new(kind: RecordKind, object: Kind, record: Fact, clusters: &str) -> Self {
         let options = TrafficOptions { awaits_publishers: true, ..TrafficOptions::default() };
         let engine = Engine::new(Options::default()).with_traffic_options(options);
+        let engine =
+            engine.with_discovery(DiscoveryOptions { sources: [SourceKind::Labels].into(), ..Default::default() });
         let federation = Self { engine: Arc::new(Mutex::new(engine)), kind };
         let resolved = |host, addresses: &[&str]| {
             let addresses = addresses.iter().map(|text| text.parse().expect("an address")).collect();
@@ -125,8 +144,9 @@ impl Federation {
     /// Sets or removes the policy, as a file would.
     pub(crate) fn set_policy(&self, policy: Option<TrafficPolicy>) -> Update {
         let object = policy.map(|policy| {
-            let policy =
-                TrafficPolicy { target_refs: vec![TargetRef { kind: self.kind, name: "web".into() }], ..policy };
+            let kind = if self.kind == RecordKind::Service { WorkloadKind::Service } else { WorkloadKind::Ingress };
+            let workload = WorkloadRef { kind, name: NamespacedName::new("shop", "web") };
+            let policy = TrafficPolicy { target_refs: vec![TargetRef::to(&workload.record(None))], ..policy };
             let origin = Some(Origin { file: "policy.yaml".into(), line: 1 });
             Arc::new(Object { origin, ..Object::new(Extension::TrafficPolicy(Arc::new(policy)).to_fact()) })
         });

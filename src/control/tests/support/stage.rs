@@ -13,7 +13,8 @@ use mcdns_api::{
     DnsEndpoint, EndpointItem, Metadata, OwnerReference, Standing, StandingChange, StandingKey, StandingKind,
 };
 use mcdns_control::{
-    Desired, Leadership, RecordObjects, Urgency, Warning, WriterHandle, WriterOptions, lease::Term, recorder, writer,
+    Desired, Leadership, RecordObjects, Urgency, Warning, WriterHandle, WriterOptions, desired::DiscoveredEndpoints,
+    lease::Term, recorder, writer,
 };
 use mcdns_core::model::{NamespacedName, RecordKey, RecordKind, Timestamp};
 use serde_json::{Value, json};
@@ -36,6 +37,8 @@ pub(crate) const ALL: [StandingKind; 6] = [
 #[derive(Default)]
 pub(crate) struct Wanted {
     records: Mutex<BTreeMap<RecordKey, RecordObjects>>,
+    /// By the name of the DNSEndpoint; any other is gone.
+    pub(crate) discovered: Mutex<BTreeMap<String, DiscoveredEndpoints>>,
     /// Not everything is known yet.
     is_starting: AtomicBool,
 }
@@ -54,6 +57,10 @@ impl Desired for Wanted {
 
     fn record_keys(&self) -> Vec<RecordKey> {
         self.records.lock().expect("no panic").keys().cloned().collect()
+    }
+
+    fn discovered(&self, name: &str) -> DiscoveredEndpoints {
+        self.discovered.lock().expect("no panic").get(name).cloned().unwrap_or(DiscoveredEndpoints::Gone)
     }
 
     fn is_complete(&self) -> bool {

@@ -344,7 +344,8 @@ impl Engine {
                 problems.push(("UnknownCluster", finding.help(help)));
             }
         }
-        let covered = || self.records.keys().filter(|key| drain.covers(key));
+        let unread: Vec<RecordKey> = self.unread_workloads().map(|workload| workload.record(None)).collect();
+        let covered = || self.records.keys().chain(&unread).filter(|key| drain.covers(key));
         let namespaces = drain.namespaces.iter().filter(|entry| !covered().any(|key| key.name.namespace == **entry));
         let records = drain.records.iter().filter(|entry| !covered().any(|key| Drain::names(entry, key)));
         for (field, entry) in

@@ -14,7 +14,7 @@ use crate::{
     clients::ClientMap,
     dns::{OwnerName, RecordType},
     model::{ClusterName, RecordKey},
-    records::Engine,
+    records::{Engine, discovered::reword},
     traffic::{AddressVerdict, Affinity, Decision, DrainEffect, Pool, ProbeKey, Protocol, Removal, Vote, Weights},
     units::TimeSpan,
 };
@@ -210,7 +210,8 @@ impl Subject<'_> {
             self.pools().filter_map(|(index, pool)| Some((pool, self.removal(index, pool)?))).collect();
         let step = |(step, summary): (&str, String)| {
             let own = removals.iter().filter(|(_, (other, _))| *other == step);
-            let removed = own.map(|(pool, (_, reason))| (pool.name.clone(), reason.clone())).collect();
+            let show = |reason: &String| if record.is_discovered() { reword(reason) } else { reason.clone() };
+            let removed = own.map(|(pool, (_, reason))| (pool.name.clone(), show(reason))).collect();
             StepExplanation { step: step.to_owned(), summary, removed }
         };
         summaries.map(step).into()

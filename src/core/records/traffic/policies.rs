@@ -8,6 +8,7 @@ use std::{
 use super::track::{RecordHealthState, Tracked};
 use crate::{
     check::{Diagnostic, Finding, FindingCode, Severity, suggestion},
+    discovery::Discovered,
     model::{ClusterName, Extension, ExtensionKind, NamespacedName, Object, RecordKey, Scope, Timestamp},
     records::{Engine, RecordCondition, engine::Context, status::condition},
     traffic::{HealthView, PolicyStatus, RecordHealth, TargetRef, TrafficPolicy, Weights},
@@ -16,7 +17,7 @@ use crate::{
 /// Sorts the oldest policy first, and one without a creation time last.
 type Rank = (bool, Option<Timestamp>, NamespacedName);
 
-/// The policies by the records that they refer to.
+/// The policies by [`TrafficPolicy::records`], whether or not those exist.
 #[derive(Debug, Default)]
 pub(super) struct Policies {
     by_record: BTreeMap<RecordKey, BTreeSet<Rank>>,
@@ -48,8 +49,9 @@ pub struct PolicyReport {
 
 impl Policies {
     /// Returns the policies that refer to a record, the governing one first.
-    pub(super) fn of(&self, record: &RecordKey) -> impl Iterator<Item = &NamespacedName> {
-        self.by_record.get(record).into_iter().flatten().map(|(.., name)| name)
+    pub(super) fn of(&self, record: &RecordKey) -> impl Iterator<Item = &NamespacedName> + use<'_> {
+        let workload = record.discovered().filter(|_| !self.by_record.is_empty()).map(|(one, _)| one.record(None));
+        self.by_record.get(workload.as_ref().unwrap_or(record)).into_iter().flatten().map(|(.., name)| name)
     }
 
     /// Whether any policy has an external target of this name.
@@ -99,18 +101,30 @@ impl Engine {
 
     /// Returns [`PolicyReport::status`] without computing the conditions.
     pub fn policy_status(&self, name: &NamespacedName) -> Option<PolicyStatus> {
-        Some(status_of(&self.governed_by(name, self.policy_spec(name)?)))
+        self.policy_spec(name).map(|_| status_of(&self.governed_by(name)))
     }
 
-    fn governed_by(&self, name: &NamespacedName, policy: &TrafficPolicy) -> BTreeMap<&RecordKey, &Tracked> {
-        let governed = policy.records(&name.namespace).filter(|key| self.policy_of(key) == Some(name));
-        governed.filter_map(|key| self.traffic.tracked.get_key_value(&key)).collect()
+    /// Returns the existing records that a policy governs.
+    pub fn governed_records(&self, name: &NamespacedName) -> BTreeSet<RecordKey> {
+        let targets = self.policy_spec(name).into_iter().flat_map(|policy| &policy.target_refs);
+        let records = targets.flat_map(|target| self.records_of_target(target, name));
+        records.filter(|key| self.policy_of(key) == Some(name)).collect()
+    }
+
+    /// Returns the existing records that a target of a policy refers to.
+    fn records_of_target(&self, target: &TargetRef, policy: &NamespacedName) -> Vec<RecordKey> {
+        let records = target.records(&policy.namespace).flat_map(|key| self.model.records_of(&key));
+        records.filter(|key| self.records.contains_key(key)).collect()
+    }
+
+    fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordKey, &Tracked> {
+        self.governed_records(name).iter().filter_map(|key| self.traffic.tracked.get_key_value(key)).collect()
     }
 
     /// Returns the status of a policy; `None` if there is no valid version of it.
     pub fn policy_report(&self, name: &NamespacedName) -> Option<PolicyReport> {
         let (object, policy) = self.context().policy(name)?;
-        let tracked = self.governed_by(name, policy);
+        let tracked = self.governed_by(name);
         let findings = self.findings_of_policy(name, policy);
         let summary = |is_conflict: bool| {
             let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
@@ -178,7 +192,7 @@ impl Engine {
         }
         let rivals = concerned.iter().flat_map(|record| self.traffic.policies.of(record));
         self.traffic.changes.policies.extend(rivals.chain([name]).cloned());
-        records.extend(concerned);
+        records.extend(concerned.iter().flat_map(|record| self.model.records_of(record)));
     }
 
     /// Returns the findings about all policies.
@@ -193,22 +207,39 @@ impl Engine {
         findings
     }
 
-    /// Returns the findings about a policy, each with the reason of its condition.
-    fn findings_of_policy(&self, name: &NamespacedName, policy: &TrafficPolicy) -> Vec<(&'static str, Finding)> {
-        let mut findings = Vec::new();
+    /// Returns the findings about one target of a policy, each with the reason of its condition.
+    fn findings_of_target(
+        &self,
+        name: &NamespacedName,
+        target: &TargetRef,
+        field: &str,
+    ) -> Vec<(&'static str, Finding)> {
         let warning = |code, message: String| Finding { severity: Severity::Warning, ..Finding::new(code, message) };
-        for (index, record) in policy.records(&name.namespace).enumerate() {
-            let field = format!("spec.targetRefs[{index}]");
-            let Some(state) = self.records.get(&record) else {
-                let finding = warning(FindingCode::WrongObject, format!("there is no {record}")).field(field);
-                findings.push(("TargetNotFound", finding.help("name a record in the policy's own namespace")));
-                continue;
+        let (mut findings, records) = (Vec::new(), self.records_of_target(target, name));
+        let missing = target.records(&name.namespace).next().filter(|_| records.is_empty());
+        if let Some(key) = missing.filter(|key| !self.unread_workloads().any(|one| one.record(None) == *key)) {
+            let (message, help) = if key.is_discovered() {
+                let help = "the policy must be in the workload's namespace, and the workload selected by a source";
+                (format!("no enabled source has found {key}"), help)
+            } else {
+                (format!("there is no {key}"), "name a record in the policy's own namespace")
             };
-            if let Some(winner) = self.policy_of(&record).filter(|winner| *winner != name) {
+            findings.push(("TargetNotFound", warning(FindingCode::WrongObject, message).field(field).help(help)));
+        }
+        for (record, state) in records.iter().filter_map(|key| self.records.get_key_value(key)) {
+            if let Some(winner) = self.policy_of(record).filter(|winner| *winner != name) {
                 let message = format!("{record} is governed by TrafficPolicy {winner}");
                 let finding = Finding::new(FindingCode::NameTaken, message).field(field);
                 findings.push((CONFLICT, finding.help("the oldest policy wins; remove the record from one of them")));
                 continue;
+            }
+            // Sharing a host is no conflict, so nothing else would report this.
+            let owner =
+                state.claims.first().filter(|_| record.is_discovered()).and_then(|one| self.record_at(&one.name));
+            if let Some(owner) = owner.filter(|owner| self.policy_of(owner) != Some(name)) {
+                let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
+                let finding = warning(FindingCode::NameTaken, message).field(field);
+                findings.push(("NameTaken", finding.help("attach the policy to the object that has the name")));
             }
             for (target, reason) in state.traffic.iter().flat_map(|traffic| &traffic.refused) {
                 let finding =
@@ -217,7 +248,21 @@ impl Engine {
                 findings.push(("ProbeForbidden", finding.field("spec.healthCheck").help(help)));
             }
         }
-        let known = || self.clusters.states.keys().chain(policy.external_targets.iter().map(|target| &target.name));
+        findings
+    }
+
+    /// Returns the findings about a policy, each with the reason of its condition.
+    fn findings_of_policy(&self, name: &NamespacedName, policy: &TrafficPolicy) -> Vec<(&'static str, Finding)> {
+        let targets = policy.target_refs.iter().enumerate();
+        let mut findings: Vec<_> = targets
+            .flat_map(|(index, target)| self.findings_of_target(name, target, &format!("spec.targetRefs[{index}]")))
+            .collect();
+        let records = self.governed_records(name);
+        let exports = records.iter().filter_map(|key| self.model.discovered.get(key)).flat_map(Discovered::exports);
+        let outside: Vec<_> =
+            exports.filter_map(|one| Some((&one.export.cluster, one.export.outside.as_deref()?))).collect();
+        let external = policy.external_targets.iter().map(|target| &target.name);
+        let known = || self.clusters.states.keys().chain(external.clone()).chain(outside.iter().map(|(name, _)| *name));
         for (field, cluster) in named_pools(policy).filter(|(_, cluster)| !known().any(|other| other == *cluster)) {
             let finding =
                 Finding::new(FindingCode::UnknownCluster, format!("there is no cluster or external target {cluster}"));
@@ -226,6 +271,7 @@ impl Engine {
         }
         for (index, tier) in policy.failover.tiers.iter().enumerate() {
             let external = policy.external_targets.iter().filter_map(|target| target.region.as_deref());
+            let external = external.chain(outside.iter().filter_map(|(_, place)| place.region.as_deref()));
             let known = external.chain(self.clusters.levels.regions.keys().map(|region| &**region));
             for region in
                 tier.regions.iter().filter(|region| !known.clone().any(|one| one.eq_ignore_ascii_case(region)))

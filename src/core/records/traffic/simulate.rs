@@ -40,6 +40,9 @@ pub struct Simulation {
     pub names: Vec<SimulatedName>,
     /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
     pub unresolved_hosts: BTreeSet<Arc<str>>,
+    /// Discovered workloads whose clusters are unknown, because no member was read. They are missing from `names`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unread_workloads: Vec<String>,
 }
 
 /// What happens to one name.
@@ -296,7 +299,9 @@ impl Simulator {
             TargetProblem::Unresolved(host) => Some(host),
             _ => None,
         });
-        Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect() }
+        let unread = self.0.unread_workloads().filter(|workload| is_covered(&workload.record(None)));
+        let unread_workloads = unread.map(|workload| workload.to_string()).collect();
+        Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
     }
 }
 

@@ -36,10 +36,8 @@ fn convert(spec: &DrainSpec) -> Result<Drain, FieldError> {
         check_namespace(field, namespace).map(|()| namespace.as_str().into())
     })?;
     let records = each("spec.records", &spec.records, |field, record| {
-        let name = match record.split_once('/') {
-            Some((namespace, name)) => check_namespace(field, namespace).map(|()| name)?,
-            None => record,
-        };
+        let (_, namespace, name) = Drain::split_entry(record);
+        namespace.map_or(Ok(()), |namespace| check_namespace(field, namespace))?;
         check_name(field, name, "the name of a record").map(|()| record.as_str().into())
     })?;
     let over = duration("spec.over", spec.over.as_deref(), Duration::ZERO..=MAX_OVER)?.unwrap_or(Drain::DEFAULT_OVER);

@@ -6,7 +6,8 @@ use mcdns_api::traffic as api;
 use mcdns_config::parse;
 use mcdns_core::{
     check::shorten,
-    model::{ClusterName, Extension, RecordKind, level_label},
+    discovery::{WorkloadKind, WorkloadRef},
+    model::{ClusterName, Extension, NamespacedName, RecordKind, level_label},
     traffic::{Affinity, ExternalTarget, Failover, TargetRef, Tier, TrafficPolicy, Weights},
 };
 
@@ -18,8 +19,6 @@ use crate::objects::{
     names::check_name,
 };
 
-pub(super) const RECORD_KINDS: [(&str, RecordKind); 2] =
-    [("ServiceDNSRecord", RecordKind::Service), ("IngressDNSRecord", RecordKind::Ingress)];
 const AFFINITIES: [(&str, Affinity); 2] = [("None", Affinity::None), ("ClientSubnet", Affinity::ClientSubnet)];
 const MAX_WEIGHT: u32 = 1_000_000;
 /// The limit of `maxStale` and `failbackDelay`.
@@ -57,12 +56,21 @@ fn target_refs(spec: &[api::TargetRef]) -> Result<Vec<TargetRef>, FieldError> {
         return Err(FieldError::about(field, "is missing or empty").help(help));
     }
     let targets = each(field, spec, |field, target| {
-        let kind = one_of(&format!("{field}.kind"), &target.kind, &RECORD_KINDS)?;
-        check_name(&format!("{field}.name"), &target.name, "the name of a record")?;
-        Ok(TargetRef { kind, name: target.name.as_str().into() })
+        let parsed = target_ref(&format!("{field}.kind"), &target.kind, &target.name, None)?;
+        check_name(&format!("{field}.name"), &target.name, "the name of a record").map(|()| parsed)
     })?;
     check_unique(field, &targets)?;
     Ok(targets)
+}
+
+/// Refers to a record object, or to a workload or one host of it. `field` is that of the kind.
+pub(super) fn target_ref(field: &str, kind: &str, name: &str, host: Option<&str>) -> Result<TargetRef, FieldError> {
+    let record = |kind| TargetRef { kind, name: name.into() };
+    let workload = |kind| TargetRef::to(&WorkloadRef { kind, name: NamespacedName::new("", name) }.record(host));
+    let mut targets = vec![record(RecordKind::Service), record(RecordKind::Ingress)];
+    targets.extend(WorkloadKind::ALL.map(workload));
+    let kinds: Vec<_> = targets.iter().map(|target| (target.parts().0, target)).collect();
+    one_of(field, kind, &kinds).cloned()
 }
 
 fn failover(spec: &api::Failover) -> Result<Failover, FieldError> {

@@ -6,12 +6,11 @@ use mcdns_core::{
     model::{Extension, LoadBalancerItem, Timestamp},
     traffic::{
         AddressVerdict, DrainPhase, DrainStatus, HealthView, PolicyStatus, ReadyEndpoints, RecordHealth, ReportedPool,
-        TargetRef,
     },
 };
 use serde::{Deserialize, de::DeserializeOwned};
 
-use super::{number, one_of, policy::RECORD_KINDS};
+use super::{number, one_of, policy::target_ref};
 use crate::objects::{
     companion::ParsedCompanion,
     field::{FieldError, Node},
@@ -67,7 +66,7 @@ fn record_health(record: &api::RecordHealth) -> Result<RecordHealth, FieldError>
         view.active_tiers = Some((tier(first)?, tier(last)?));
     }
     view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect();
-    let target = TargetRef { kind: one_of(field, &record.kind, &RECORD_KINDS)?, name: record.name.as_str().into() };
+    let target = target_ref(field, &record.kind, &record.name, record.host.as_deref())?;
     Ok(RecordHealth { target, view })
 }
 

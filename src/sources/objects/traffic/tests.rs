@@ -184,7 +184,7 @@ fn an_invalid_policy_is_refused(#[case] fields: &str, #[case] field: &str, #[cas
 
 #[rstest]
 #[case("TrafficPolicy", "targetRefs: []", "targetRefs", "missing or empty")]
-#[case("TrafficPolicy", "targetRefs: [{kind: Service, name: a}]", "targetRefs[0].kind", "ServiceDNSRecord")]
+#[case("TrafficPolicy", "targetRefs: [{kind: Deployment, name: a}]", "targetRefs[0].kind", "ServiceDNSRecord")]
 #[case("TrafficPolicy", "targetRefs: [{kind: ServiceDNSRecord}]", "targetRefs[0].name", "is missing")]
 #[case("TrafficPolicy", "targetRefs: [&a {kind: ServiceDNSRecord, name: a}, *a]", "targetRefs[1]", "repeats")]
 #[case("Drain", "to: b", "cluster", "missing or empty")]

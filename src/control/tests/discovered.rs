@@ -1,0 +1,77 @@
+//! The DNSEndpoints of discovered workloads.
+
+use std::{sync::Arc, time::Duration};
+
+use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
+use mcdns_control::{Urgency, WriterOptions, desired::DiscoveredEndpoints};
+use mcdns_core::{
+    discovery::{WorkloadKind, WorkloadRef},
+    model::NamespacedName,
+};
+use serde_json::json;
+
+use crate::support::{
+    ApiServer,
+    stage::{ALL, Stage, Wanted, holder},
+};
+
+const OWN: &str = "multiclusterdns.kubefed.io";
+const OTHER: &str = "externaldns.k8s.io";
+
+fn workload(name: &str) -> WorkloadRef {
+    WorkloadRef { kind: WorkloadKind::HttpRoute, name: NamespacedName::new("shop", name) }
+}
+
+fn path(group: &str, namespace: &str, name: &str) -> String {
+    format!("/apis/{group}/v1alpha1/namespaces/{namespace}/dnsendpoints/mcdns.httproute.shop.{name}")
+}
+
+fn wanted(name: &str, target: &str, unsettled: bool) -> DiscoveredEndpoints {
+    let item = EndpointItem { targets: vec![target.to_owned()], ..EndpointItem::default() };
+    let endpoint = DnsEndpoint::new(Metadata::named("fed", workload(name).endpoint_name()), vec![item]);
+    DiscoveredEndpoints::Wanted { endpoints: vec![endpoint], unsettled }
+}
+
+fn set(wanted: &Wanted, name: &str, endpoints: DiscoveredEndpoints) {
+    wanted.discovered.lock().expect("no panic").insert(workload(name).endpoint_name(), endpoints);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workload_gets_a_dnsendpoint_and_nothing_else() {
+    let (stage, path) = (Stage::new(), path(OWN, "fed", "web"));
+    let target = async |endpoints| {
+        set(&stage.wanted, "web", endpoints);
+        stage.writer.touch([Some("a.example"), None].map(|host| workload("web").record(host)), Urgency::Answers);
+        stage.idle(Duration::from_secs(1)).await;
+        stage.server.get(&path).map(|object| object["spec"]["endpoints"][0]["targets"][0].clone())
+    };
+    assert_eq!(target(wanted("web", "192.0.2.1", false)).await, Some(json!("192.0.2.1")));
+    assert_eq!(target(wanted("web", "192.0.2.2", true)).await, Some(json!("192.0.2.1")), "unsettled");
+    assert_eq!(target(DiscoveredEndpoints::Unknown).await, Some(json!("192.0.2.1")));
+    assert_eq!(target(wanted("web", "192.0.2.2", false)).await, Some(json!("192.0.2.2")));
+    assert_eq!(target(DiscoveredEndpoints::Unread).await, None, "this process saw it go");
+    assert!(stage.server.requests().iter().all(|request| request.path == path));
+}
+
+#[tokio::test(start_paused = true)]
+async fn leftovers_of_ours_are_deleted_once_every_member_is_read() {
+    let (server, desired) = (ApiServer::new(), Arc::<Wanted>::default());
+    let others = [(path(OWN, "fed", "manual"), "kubectl"), (path(OWN, "other-installation", "web"), "mcdns")];
+    let ours = [path(OWN, "fed", "web"), path(OTHER, "fed", "web")].map(|path| (path, "mcdns"));
+    for (path, manager) in others.iter().chain(&ours) {
+        let fields = json!([{"manager": manager, "fieldsV1": {"f:spec": {}}}]);
+        let metadata = json!({"namespace": path.split('/').nth(5), "managedFields": fields});
+        server.put(path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
+    }
+    set(&desired, "web", DiscoveredEndpoints::Unread);
+    let options = WriterOptions { endpoint_groups: vec![OWN.to_owned()], ..WriterOptions::new("fed") };
+    let stage = Stage::on(server, options, desired, holder());
+    stage.writer.stands_complete(&ALL);
+    let left = async || {
+        stage.idle(Duration::from_mins(5)).await;
+        others.iter().chain(&ours).map(|(path, _)| stage.server.get(path).is_some()).collect::<Vec<_>>()
+    };
+    assert_eq!(left().await, [true; 4]);
+    set(&stage.wanted, "web", DiscoveredEndpoints::Gone);
+    assert_eq!(left().await, [true, true, false, false]);
+}

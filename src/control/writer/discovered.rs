@@ -1,0 +1,100 @@
+//! Reconciles the DNSEndpoints of a discovered workload.
+//!
+//! The workload has no object in the host. So there is no status to write, and no owner with which Kubernetes would
+//! delete the DNSEndpoints.
+
+use std::time::Duration;
+
+use mcdns_api::{StandingKey, StandingKind};
+use mcdns_core::discovery::WorkloadRef;
+
+use super::{
+    jobs::{End, Shared, label, place},
+    record::{ENDPOINT_KINDS, endpoint_kind, reconcile_endpoint},
+};
+use crate::{desired::DiscoveredEndpoints, host::ApiError};
+
+/// Pause before a DNSEndpoint whose workload may only be unread is checked again.
+const UNTIL_READ: Duration = Duration::from_secs(10);
+
+/// The name of an existing object, if it is the DNSEndpoint of a workload that this installation discovers.
+pub(super) fn name_of(key: &StandingKey, system_namespace: &str) -> Option<String> {
+    let is_ours = key.kind.is_endpoint() && key.namespace == system_namespace;
+    (is_ours && WorkloadRef::of_endpoint(&key.name).is_some()).then(|| key.name.clone())
+}
+
+/// Writes or deletes the DNSEndpoints with this name.
+pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
+    let wanted = shared.desired.discovered(name);
+    let DiscoveredEndpoints::Wanted { endpoints, unsettled } = &wanted else {
+        return clean_up(shared, name, &wanted).await;
+    };
+    shared.state().discovered.insert(name.to_owned());
+    let current = || match shared.desired.discovered(name) {
+        DiscoveredEndpoints::Wanted { endpoints, unsettled } => Some((endpoints, unsettled)),
+        _ => None,
+    };
+    let mut end = End::Done(Duration::ZERO);
+    for endpoint in endpoints {
+        end = end.worse(reconcile_endpoint(shared, endpoint, *unsettled, &current).await);
+    }
+    end
+}
+
+/// Whether the DNSEndpoint in a group that is no longer wanted may be deleted.
+pub(super) fn may_leave_group(shared: &Shared, name: &str) -> bool {
+    match shared.desired.discovered(name) {
+        DiscoveredEndpoints::Wanted { endpoints, .. } => {
+            let exists = |kind| shared.state().ledger.standing(&key(shared, kind, name)).is_some();
+            !endpoints.is_empty() && endpoints.iter().filter_map(endpoint_kind).all(exists)
+        }
+        other => other == DiscoveredEndpoints::Gone,
+    }
+}
+
+async fn clean_up(shared: &Shared, name: &str, wanted: &DiscoveredEndpoints) -> End {
+    // A workload that this process has seen did not come from an unread member. Its addresses are out of use.
+    let was_seen = shared.state().discovered.contains(name);
+    let is_gone = *wanted == DiscoveredEndpoints::Gone || was_seen && *wanted == DiscoveredEndpoints::Unread;
+    let mut end = End::Done(Duration::ZERO);
+    for kind in ENDPOINT_KINDS {
+        let key = key(shared, kind, name);
+        let standing = shared.state().ledger.standing(&key).cloned();
+        let Some(standing) = standing.filter(|one| !one.is_going && (was_seen || one.is_ours_without_owner())) else {
+            shared.state().ledger.settle(&key);
+            continue;
+        };
+        if !is_gone {
+            return End::Later(UNTIL_READ);
+        }
+        let deleted = async {
+            let limit = shared.permit().await?;
+            // The workload may have returned during the wait, which queues it again.
+            if shared.desired.discovered(name) == *wanted {
+                shared.host.delete(place(&key), &standing.uid, &standing.resource_version, limit).await?;
+                shared.state().ledger.forget(&key);
+                shared.count(kind, "deleted");
+                tracing::info!(kind = label(kind), namespace = key.namespace, name, "removed");
+                return Ok(End::Done(Duration::ZERO));
+            }
+            Ok(End::Later(UNTIL_READ))
+        };
+        match deleted.await {
+            Ok(outcome) => end = end.worse(outcome),
+            Err(ApiError::NotFound) => shared.state().ledger.forget(&key),
+            // After a conflict, the retry has the version that the watch reports.
+            Err(error) => {
+                shared.report(&key, &error);
+                end = end.worse(End::Failed(error));
+            }
+        }
+    }
+    if matches!(end, End::Done(_)) {
+        shared.state().discovered.remove(name);
+    }
+    end
+}
+
+fn key(shared: &Shared, kind: StandingKind, name: &str) -> StandingKey {
+    StandingKey { kind, namespace: shared.options.system_namespace.clone(), name: name.to_owned() }
+}
