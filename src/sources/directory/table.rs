@@ -236,6 +236,8 @@ impl Table {
             findings.extend(objects.filter_map(|loser| duplicate(key, loser, winner?)));
         }
         findings.sort_unstable();
+        // Several rows may read one object, and find the same in it.
+        findings.dedup_by(|one, other| one.finding == other.finding);
         findings
     }
 

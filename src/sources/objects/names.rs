@@ -12,7 +12,7 @@ pub(super) fn check_key(key: &ObjectKey, name: &str) -> Result<(), FieldError> {
     if !key.namespace.is_empty() {
         check_namespace("metadata.namespace", &key.namespace)?;
     }
-    if key.kind == Kind::Service {
+    if key.kind_name() == Kind::Service.as_str() {
         check("metadata.name", name, "the name of a Service", false)
     } else {
         check_name("metadata.name", name, "the name of an object")

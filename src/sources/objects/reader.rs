@@ -1,9 +1,12 @@
 //! Converts the JSON documents of one file to objects and findings.
 
+mod discovered;
+
 use std::{collections::HashSet, sync::Arc};
 
 use mcdns_core::{
     check::{Finding, FindingCode, LimitedFindings, Severity, shorten},
+    discovery::PUBLISH_LABEL,
     model::{
         Fact, LabelOperator, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Scope,
         unpack_endpoints,
@@ -19,7 +22,8 @@ use super::{
     is_leaving, json,
     kinds::{Recognised, recognise},
     names::check_key,
-    part, selects, shapes,
+    part, selects,
+    shapes::{self, Shape},
     unknown::{is_typo, unknown_fields},
     wire,
 };
@@ -144,50 +148,24 @@ impl Reader<'_> {
 
     /// Reads one object that is not a List, if its kind is supported.
     fn object(&mut self, api_version: &str, kind: &str, metadata: Option<Node<'_>>, body: Node<'_>, line: u32) {
-        // Of an object that is left out anyway, its name is enough.
-        let readable_meta =
-            || metadata.and_then(|node| node.read::<wire::Meta<'_>>("metadata").ok()).unwrap_or_default();
-        let mut is_discovered = false;
-        for DiscoveryResource { resource, selector } in self.discovery {
-            if resource.kind_name() == kind && resource.api_versions.contains(&api_version) && self.belongs(resource) {
-                is_discovered = true;
-                self.supported(resource, selector, metadata, body, line);
-            }
-        }
-        let known = match recognise(api_version, kind) {
+        let recognised = recognise(api_version, kind);
+        let is_discovered = self.discovered(api_version, kind, &recognised, metadata, body, line);
+        let known = match recognised {
             Recognised::Known(known) if is_discovered && !self.belongs(known) => return,
             Recognised::Unknown if is_discovered => return,
             Recognised::Known(known) => known,
             Recognised::OtherVersion(known, readable) => {
-                let meta = readable_meta();
-                if counts(known, self.context.selector, &meta) {
-                    let key = self.key(known, &meta);
-                    let message = format!("version {} is not supported", shorten(api_version));
-                    let finding = Finding::new(FindingCode::UnknownVersion, message)
-                        .at(self.context.file, line, 0)
-                        .field("apiVersion")
-                        .help(format!("write one of: {readable}"))
-                        .with_subject(&key);
-                    self.diagnostics.push(finding);
-                    self.content.wrong.insert(key);
-                }
-                return;
+                return self.unsupported(
+                    known,
+                    self.context.selector,
+                    api_version,
+                    &readable,
+                    &readable_meta(metadata),
+                    line,
+                );
             }
             Recognised::Misspelt(meant) => {
-                let meta = readable_meta();
-                let name = [&meta.namespace, &meta.name].map(|part| part.as_ref().map(wire::Text::as_str));
-                let name: Vec<&str> = name.into_iter().flatten().collect();
-                let error = FieldError::about("kind", format!("there is no such kind in {}", shorten(api_version)));
-                let finding = self.finding(line, error.help(meant));
-                self.diagnostics.push(match name[..] {
-                    [namespace, name] => finding.with_subject(ObjectRef::UnknownKind {
-                        kind: shorten(kind).into(),
-                        name: NamespacedName::new(namespace, name),
-                    }),
-                    _ => finding.about(format!("{} {}", shorten(kind), name.concat())).into(),
-                });
-                self.content.has_nameless = true;
-                return;
+                return self.misspelt(api_version, kind, meant, &readable_meta(metadata), line);
             }
             Recognised::Unknown => {
                 let name = format!("{}/{}", shorten(api_version), shorten(kind));
@@ -195,13 +173,55 @@ impl Reader<'_> {
                 return;
             }
         };
-        self.supported(known, self.context.selector, metadata, body, line);
+        self.supported(known, self.context.selector, known.shape, metadata, body, line);
     }
 
+    /// Reports an object in a version that cannot be read, if it would count. `readable` lists the versions that can.
+    fn unsupported(
+        &mut self,
+        known: &ResourceType,
+        selector: &LabelSelector,
+        api_version: &str,
+        readable: &str,
+        meta: &wire::Meta<'_>,
+        line: u32,
+    ) {
+        if !counts(known, selector, meta) {
+            return;
+        }
+        let key = self.key(known, meta);
+        let message = format!("version {} is not supported", shorten(api_version));
+        let finding = Finding::new(FindingCode::UnknownVersion, message)
+            .at(self.context.file, line, 0)
+            .field("apiVersion")
+            .help(format!("write one of: {readable}"))
+            .with_subject(&key);
+        self.diagnostics.push(finding);
+        self.content.wrong.insert(key);
+    }
+
+    /// Reports an object whose kind does not exist. `meant` says what was probably meant.
+    fn misspelt(&mut self, api_version: &str, kind: &str, meant: String, meta: &wire::Meta<'_>, line: u32) {
+        let name = [&meta.namespace, &meta.name].map(|part| part.as_ref().map(wire::Text::as_str));
+        let name: Vec<&str> = name.into_iter().flatten().collect();
+        let error = FieldError::about("kind", format!("there is no such kind in {}", shorten(api_version)));
+        let finding = self.finding(line, error.help(meant));
+        self.diagnostics.push(match name[..] {
+            [namespace, name] => finding.with_subject(ObjectRef::UnknownKind {
+                kind: shorten(kind).into(),
+                name: NamespacedName::new(namespace, name),
+            }),
+            _ => finding.about(format!("{} {}", shorten(kind), name.concat())).into(),
+        });
+        self.content.has_nameless = true;
+    }
+
+    /// Reads an object through one row, and checks its fields against `shape`.
     fn supported(
         &mut self,
         known: &ResourceType,
         selector: &LabelSelector,
+        shape: Shape,
         metadata: Option<Node<'_>>,
         body: Node<'_>,
         line: u32,
@@ -215,16 +235,16 @@ impl Reader<'_> {
         // Checked first, because a misspelt label can be why the object does not count.
         let mut minor = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
         if !counts(known, selector, &meta) {
-            minor.extend(miscased_label(selector, &meta));
+            minor.extend(miscased_label(known, selector, &meta));
             if meta.labels.is_none() {
-                minor.extend(unknown_fields(known.shape, body, ""));
+                minor.extend(unknown_fields(shape, body, ""));
             }
             return self.warn(&key, line, minor);
         }
         if !self.belongs(known) {
             return self.misplaced(known, key, line);
         }
-        let mut unknown = unknown_fields(known.shape, body, "").into_iter();
+        let mut unknown = unknown_fields(shape, body, "").into_iter();
         let has_unknown = unknown.len() > 0;
         // Without its misspelt field, a policy could send traffic to a standby, and a Drain could move every record.
         let misspelt = known.is_traffic().then(|| unknown.next()).flatten();
@@ -248,7 +268,7 @@ impl Reader<'_> {
                 }
                 Ok(None) => {}
                 Ok(Some(fact)) => {
-                    if has_unknown && lacks_records(&fact) {
+                    if has_unknown && !known.is_discovery() && lacks_records(&fact) {
                         self.content.wrong.insert(key.clone());
                     }
                     let object = Object {
@@ -342,6 +362,11 @@ impl Reader<'_> {
     }
 }
 
+/// The metadata of an object that is left out anyway, of which the name is enough.
+fn readable_meta(metadata: Option<Node<'_>>) -> wire::Meta<'_> {
+    metadata.and_then(|node| node.read("metadata").ok()).unwrap_or_default()
+}
+
 /// True for an object that takes effect: not being deleted, and selected if its kind requires that.
 fn counts(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> bool {
     let label = |key: &str| meta.labels.as_ref()?.value(key);
@@ -350,12 +375,14 @@ fn counts(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>)
 }
 
 /// Finds a label that the selector rejects only for the case of its value, such as `"True"`.
-fn miscased_label(selector: &LabelSelector, meta: &wire::Meta<'_>) -> Option<FieldError> {
-    let requirements = selector.requirements.iter();
+fn miscased_label(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> Option<FieldError> {
+    let whose = if known.is_discovery() { "discovery" } else { "member" };
+    // That label has checks of its own.
+    let requirements = selector.requirements.iter().filter(|one| !known.is_discovery() || one.key != PUBLISH_LABEL);
     requirements.filter(|requirement| requirement.operator == LabelOperator::In).find_map(|requirement| {
         let value = meta.labels.as_ref()?.value(&requirement.key)?;
         let meant = requirement.values.iter().find(|meant| *meant != value && meant.eq_ignore_ascii_case(value))?;
-        let message = format!("`{value}` does not match the member selector, so the object is ignored");
+        let message = format!("`{value}` does not match the {whose} selector, so the object is ignored");
         let error = FieldError::about(format!("metadata.labels[{}]", requirement.key), message);
         Some(error.help(format!("did you mean `{meant}`?")))
     })

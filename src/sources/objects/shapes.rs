@@ -41,7 +41,10 @@ pub(super) const LIST: Shape = object![("items", Any)];
 pub(super) const METADATA: Shape = Only(&[
     ("name", Any),
     ("namespace", Any),
-    ("labels", Including(&[("kubefed.io/managed", Any), ("kubernetes.io/service-name", Any)])),
+    (
+        "labels",
+        Including(&[("kubefed.io/managed", Any), ("kubernetes.io/service-name", Any), ("mcdns.io/publish", Any)]),
+    ),
     ("annotations", Including(&[("mcdns.io/cordon", Any), ("mcdns.io/release", Any)])),
     ("clusterName", Any),
     ("creationTimestamp", Any),
@@ -163,6 +166,9 @@ pub(super) const ENDPOINT_SLICE: Shape = object![
     ("ports", Any),
     ("endpoints", Including(&[("addresses", Any), ("conditions", Including(&[("ready", Any)]))]))
 ];
+
+/// An object of another project.
+pub(super) const FOREIGN: Shape = Including(&[("spec", Any), ("status", Any)]);
 
 pub(super) const NODE: Shape = object![("spec", Any), ("status", Any)];
 

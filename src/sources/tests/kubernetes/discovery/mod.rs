@@ -3,6 +3,7 @@
 mod admission;
 mod annotations;
 mod cluster_set;
+mod directories;
 mod exports;
 mod files;
 mod flomesh;

@@ -1,0 +1,104 @@
+//! Reads an object of a file through the rows of discovery, and explains why a label gives it no names.
+
+use mcdns_core::{check::shorten, discovery::PUBLISH_LABEL, model::Kind};
+use serde::Deserialize;
+
+use super::{Reader, readable_meta};
+use crate::objects::{
+    DiscoveryResource, Location, ResourceType,
+    field::{FieldError, Node},
+    kinds::Recognised,
+    shapes::{self, Shape},
+    wire,
+};
+
+impl Reader<'_> {
+    /// Reads an object through each enabled row of its group and kind, or reports why none can. Returns false if
+    /// discovery has nothing to do with it. `recognised` is its meaning to the other rows.
+    pub(super) fn discovered(
+        &mut self,
+        api_version: &str,
+        kind: &str,
+        recognised: &Recognised,
+        metadata: Option<Node<'_>>,
+        body: Node<'_>,
+        line: u32,
+    ) -> bool {
+        let builtin = match recognised {
+            Recognised::Known(row) | Recognised::OtherVersion(row, _) => Some(*row),
+            Recognised::Misspelt(_) | Recognised::Unknown => None,
+        };
+        let api_version = if api_version == "/v1" { "v1" } else { api_version };
+        let group = builtin.map_or(api_version, |row| row.api_versions[0]);
+        let rows = self.discovery.iter().filter(|one| one.resource.kind_name().eq_ignore_ascii_case(kind));
+        let mut rows: Vec<&DiscoveryResource> = rows.filter(|one| is_in_group_of(one.resource, group)).collect();
+        if rows.iter().any(|one| self.belongs(one.resource)) {
+            rows.retain(|one| self.belongs(one.resource));
+        } else {
+            // The host has Namespaces of its own.
+            rows.retain(|one| one.resource.location != Location::MemberClusterScoped);
+        }
+        if let Some(row) = builtin.filter(|row| matches!(row.kind, Kind::Service | Kind::Ingress) && self.belongs(row))
+        {
+            self.check_publish_label(row, !rows.is_empty(), metadata, line);
+        }
+        if rows.is_empty() || matches!(recognised, Recognised::Misspelt(_)) {
+            return false;
+        }
+        // If the object is misplaced, the other rows must say so too.
+        let mut is_handled = builtin.is_none();
+        for DiscoveryResource { resource, selector } in rows {
+            is_handled |= self.belongs(resource);
+            if resource.kind_name() != kind {
+                let meant = format!("did you mean `{}`?", resource.kind_name());
+                self.misspelt(api_version, kind, meant, &readable_meta(metadata), line);
+            } else if resource.api_versions.contains(&api_version) {
+                let shape = match resource.shape {
+                    Shape::Any => builtin.map_or(shapes::FOREIGN, |row| row.shape),
+                    shape => shape,
+                };
+                self.supported(resource, selector, shape, metadata, body, line);
+            } else {
+                let readable = resource.api_versions.join(", ");
+                self.unsupported(resource, selector, api_version, &readable, &readable_meta(metadata), line);
+            }
+        }
+        is_handled
+    }
+
+    /// Warns if a Service or an Ingress mentions [`PUBLISH_LABEL`] to no effect. `is_read` is true if discovery reads
+    /// its kind.
+    fn check_publish_label(&mut self, row: &ResourceType, is_read: bool, metadata: Option<Node<'_>>, line: u32) {
+        #[derive(Deserialize)]
+        struct Annotated<'a> {
+            #[serde(borrow)]
+            annotations: wire::Labels<'a>,
+        }
+        let Some(node) = metadata.filter(|node| node.0.contains(PUBLISH_LABEL)) else { return };
+        let meta = readable_meta(metadata);
+        let is_annotated =
+            || node.read::<Annotated<'_>>("").is_ok_and(|one| one.annotations.value(PUBLISH_LABEL).is_some());
+        let field = format!("metadata.labels[{PUBLISH_LABEL}]");
+        let error = match meta.labels.as_ref().and_then(|labels| labels.value(PUBLISH_LABEL)) {
+            Some("true") if !is_read => FieldError::about(field, "has no effect, because the source `labels` is off")
+                .help("add `labels` to `sources.discovery.from`, and set `sources.discovery.domain`"),
+            Some("true" | "false") => return,
+            Some(value) => {
+                FieldError::about(field, format!("`{}` has no effect", shorten(value))).help("did you mean `true`?")
+            }
+            None if is_annotated() => {
+                FieldError::about(format!("metadata.annotations[{PUBLISH_LABEL}]"), "has no effect")
+                    .help("move it under `labels`")
+            }
+            None => return,
+        };
+        let key = self.key(row, &meta);
+        self.warn(&key, line, vec![error]);
+    }
+}
+
+/// Whether a row has a version in the API group of `api_version`.
+fn is_in_group_of(row: &ResourceType, api_version: &str) -> bool {
+    let group = api_version.split_once('/').map(|(group, _)| group);
+    row.api_versions.iter().any(|version| version.split_once('/').map(|(group, _)| group) == group)
+}
