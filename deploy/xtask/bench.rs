@@ -47,6 +47,8 @@ pub(crate) enum Benchmark {
     Scale,
     /// From API servers to answers, and what that costs.
     Control,
+    /// Start, memory and latency with names that are discovered from labels.
+    Discovery,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.

@@ -48,7 +48,7 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic` with few records, to check that it works.
+    /// Run `traffic` and `discovery` with few records, to check that they work.
     #[arg(long)]
     small: bool,
     /// Also build from nothing, and say how long that took.
@@ -101,6 +101,8 @@ enum Benchmark {
     Scale,
     /// From API servers to answers, and what that costs.
     Control,
+    /// Start, memory and latency with names that are discovered from labels.
+    Discovery,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
@@ -171,6 +173,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 control::measure(&setup, &mut report);
                 Ok(())
             }
+            Benchmark::Discovery => control::discovery::measure(&setup, &mut report),
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {
                 traffic::measure(&setup, &mut report);

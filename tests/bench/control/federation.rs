@@ -19,7 +19,7 @@ use e2e::authority::Authority;
 use serde_json::{Value, json};
 use support::{
     api_server::ApiServer,
-    federation::{Federation, Shape},
+    federation::{DOMAIN, Federation, Shape},
     free_address,
 };
 use tokio::{net::TcpListener, runtime::Runtime};
@@ -42,6 +42,8 @@ pub(super) struct Served {
     host: ApiServer,
     pub(super) members: BTreeMap<String, ApiServer>,
     kubeconfig: PathBuf,
+    /// The settings file, if names are discovered.
+    settings: Option<PathBuf>,
     /// Where the host is, for those who ask it themselves.
     #[cfg_attr(not(test), expect(dead_code, reason = "tests ask the host"))]
     address: SocketAddr,
@@ -64,7 +66,28 @@ pub(super) struct Started {
 }
 
 impl Served {
+    /// A federation with a record object for each name.
     pub(super) fn new(shape: Shape) -> anyhow::Result<Self> {
+        Self::serving(shape, Some)
+    }
+
+    /// The same names without record objects: Services and their slices have the label of the source `labels`.
+    pub(super) fn discovered(shape: Shape) -> anyhow::Result<Self> {
+        let served = Self::serving(shape, |mut object| {
+            if let Some(labels) = object.pointer_mut("/metadata/labels").and_then(Value::as_object_mut) {
+                labels.remove("kubefed.io/managed");
+                labels.insert("mcdns.io/publish".to_owned(), json!("true"));
+            }
+            (object["kind"] != "ServiceDNSRecord").then_some(object)
+        })?;
+        let file = served.folder.path().join("settings.yaml");
+        let settings = json!({"version": 1, "sources": {"discovery": {"domain": DOMAIN, "from": ["labels"]}}});
+        fs::write(&file, settings.to_string())?;
+        Ok(Self { settings: Some(file), ..served })
+    }
+
+    /// Serves what `edit` returns for each object of the federation.
+    fn serving(shape: Shape, edit: fn(Value) -> Option<Value>) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         let federation = Federation::new(shape)?;
         let directory = folder.path().join("federation");
@@ -75,13 +98,13 @@ impl Served {
 
         let host = ApiServer::host();
         let mut members = BTreeMap::new();
-        for object in objects(&directory.join("host"))? {
+        for object in objects(&directory.join("host"))?.into_iter().filter_map(edit) {
             let Some(name) = object["metadata"]["name"].as_str().filter(|_| object["kind"] == "KubeFedCluster") else {
                 host.put(object);
                 continue;
             };
             let (name, member) = (name.to_owned(), ApiServer::member());
-            for object in objects(&directory.join("members").join(&name))? {
+            for object in objects(&directory.join("members").join(&name))?.into_iter().filter_map(edit) {
                 member.put(object);
             }
             let address = serve(&runtime, &member, acceptor.clone())?;
@@ -92,7 +115,18 @@ impl Served {
         let address = serve(&runtime, &host, acceptor)?;
         let kubeconfig = folder.path().join("kubeconfig");
         fs::write(&kubeconfig, config(address, &authority).to_string())?;
-        Ok(Self { shape, federation, host, members, kubeconfig, address, authority, folder, _runtime: runtime })
+        Ok(Self {
+            shape,
+            federation,
+            host,
+            members,
+            kubeconfig,
+            settings: None,
+            address,
+            authority,
+            folder,
+            _runtime: runtime,
+        })
     }
 
     /// Starts mcdns and waits until it is ready.
@@ -107,7 +141,8 @@ impl Served {
             "--state-dir".to_owned(),
             text(&self.folder.path().join("state")),
         ];
-        let arguments: Vec<String> = arguments.into_iter().chain(files).collect();
+        let settings = self.settings.iter().flat_map(|file| ["--settings".to_owned(), text(file)]);
+        let arguments: Vec<String> = arguments.into_iter().chain(files).chain(settings).collect();
         let began = Instant::now();
         let mut server = Server::start(&setup.mcdns, &arguments, address, None, &log)?;
         let ready = self.until_ready(address, admin, began);
@@ -140,7 +175,7 @@ impl Served {
     /// Waits until everything that a start writes is written.
     pub(super) fn until_quiet(&self, started: &Started) -> anyhow::Result<()> {
         let (mut last, mut since) = (0, Instant::now());
-        while self.host.count("dnsendpoints") < self.shape.records as usize || since.elapsed() < QUIET {
+        while self.host.count("dnsendpoints") < self.host.count("servicednsrecords") || since.elapsed() < QUIET {
             let writes = self.writes().len();
             if writes != last {
                 (last, since) = (writes, Instant::now());

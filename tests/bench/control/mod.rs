@@ -8,6 +8,7 @@
 //!
 //! mcdns is a process of its own in both, so that its time and memory are its own.
 
+pub(crate) mod discovery;
 mod federation;
 mod growth;
 mod real;

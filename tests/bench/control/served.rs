@@ -19,7 +19,7 @@ use support::{
 use super::federation::{PAUSE, START, Served, Started};
 use crate::{Setup, directory::run_arguments, process::Server, question::Asker, report::Report, statistics::median};
 
-const SHAPE: Shape = Shape {
+pub(super) const SHAPE: Shape = Shape {
     clusters: 20,
     regions: 5,
     availability_zones: 2,
@@ -258,7 +258,7 @@ impl Costs {
 }
 
 /// A slice, whose record it is, and what that answers without and with it.
-struct Restless {
+pub(super) struct Restless {
     server: ApiServer,
     slice: Value,
     name: String,
@@ -267,29 +267,39 @@ struct Restless {
     ready: bool,
 }
 
+impl Restless {
+    /// Makes all its endpoints unready, or ready again.
+    pub(super) fn toggle(&mut self) {
+        self.ready = !self.ready;
+        for endpoint in self.slice["endpoints"].as_array_mut().into_iter().flatten() {
+            endpoint["conditions"]["ready"] = json!(self.ready);
+        }
+        self.server.put(self.slice.clone());
+    }
+
+    /// The name of its record, and the addresses that it must have now.
+    pub(super) fn wanted(&self) -> (String, Vec<Ipv4Addr>) {
+        (self.name.clone(), if self.ready { self.with.clone() } else { self.without.clone() })
+    }
+}
+
 /// Takes the endpoints of one service after the other away and gives them back; at the end, what each name must have.
 fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64) -> Vec<(String, Vec<Ipv4Addr>)> {
     let begin = Instant::now();
     let mut next = 0;
     while !stop.load(Ordering::Relaxed) {
         let index = next as usize % slices.len();
-        let one = &mut slices[index];
-        one.ready = !one.ready;
-        for endpoint in one.slice["endpoints"].as_array_mut().into_iter().flatten() {
-            endpoint["conditions"]["ready"] = json!(one.ready);
-        }
-        one.server.put(one.slice.clone());
+        slices[index].toggle();
         next += 1;
         made.fetch_add(1, Ordering::Relaxed);
         let due = begin + Duration::from_secs(1) * next / RATE;
         thread::sleep(due.saturating_duration_since(Instant::now()));
     }
-    let now = |one: &Restless| (one.name.clone(), if one.ready { one.with.clone() } else { one.without.clone() });
-    slices.iter().map(now).collect()
+    slices.iter().map(Restless::wanted).collect()
 }
 
 /// One slice of each of some records, in different members.
-fn restless(served: &Served, shape: Shape) -> anyhow::Result<Vec<Restless>> {
+pub(super) fn restless(served: &Served, shape: Shape) -> anyhow::Result<Vec<Restless>> {
     let mut found = Vec::new();
     for number in 0..RESTLESS {
         let record = number * (shape.records / RESTLESS);
