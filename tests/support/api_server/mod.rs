@@ -121,6 +121,15 @@ impl ApiServer {
         self.store().put(object).expect("a test puts what the server has");
     }
 
+    /// Like [`ApiServer::put`], for an object in YAML.
+    ///
+    /// # Panics
+    ///
+    /// Also if the text is not YAML.
+    pub fn put_yaml(&self, text: &str) {
+        self.put(serde_saphyr::from_str(text).expect("a test writes YAML"));
+    }
+
     /// Deletes an object; false if it was not there. `resource` is the plural.
     pub fn delete(&self, resource: &str, namespace: &str, name: &str) -> bool {
         self.store().delete(resource, namespace, name)
@@ -139,6 +148,12 @@ impl ApiServer {
     /// Adds a resource, like a CRD that is created.
     pub fn add_resource(&self, resource: Resource) {
         self.store().add(resource);
+    }
+
+    /// Stops serving a resource, like a CRD that vanishes. Its watches end without reporting any deletion.
+    pub fn remove_resource(&self, resource: &Resource) {
+        let is_it = |other: &Resource| (other.api_version, other.plural) == (resource.api_version, resource.plural);
+        self.store().collections.retain(|_, collection| !is_it(&collection.resource));
     }
 
     /// Forgets what happened: who goes on from before gets 410.

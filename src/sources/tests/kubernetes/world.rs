@@ -9,6 +9,7 @@ use std::{
 use mcdns_api::{Standing, StandingKey};
 use mcdns_core::{
     answer::Zone,
+    discovery::DiscoveryOptions,
     dns::{RecordType, display_rdata},
     health::Verdict,
     model::{ClusterFact, ClusterName, Fact, Kind, Object, ObjectKey, Observation, Timestamp},
@@ -32,6 +33,7 @@ pub(crate) struct World {
     pub(crate) host: ApiServer,
     pub(crate) members: Arc<Mutex<BTreeMap<String, ApiServer>>>,
     pub(crate) options: Options,
+    pub(crate) discovery: DiscoveryOptions,
 }
 
 impl World {
@@ -40,6 +42,7 @@ impl World {
         let world = Self {
             host: ApiServer::host(),
             members: Arc::default(),
+            discovery: DiscoveryOptions::default(),
             options: Options {
                 system_namespace: SYSTEM.to_owned(),
                 selector: managed_selector(),
@@ -88,11 +91,13 @@ impl World {
     pub(crate) fn observe_after(&self, known: Vec<(ObjectKey, Arc<Object>)>) -> View {
         let members = Arc::clone(&self.members);
         let connect = move |name: &ClusterName| members.lock().expect("no panic").get(&**name).map(ApiServer::client);
-        let mut kubernetes = Kubernetes::new(self.host.client(), self.options.clone()).with_connect(Arc::new(connect));
+        let mut kubernetes = Kubernetes::new(self.host.client(), self.options.clone())
+            .with_connect(Arc::new(connect))
+            .with_discovery(self.discovery.clone());
         kubernetes.adopt(known.clone());
         let (sender, batches) = mpsc::channel(1);
         let handle = kubernetes.spawn(sender);
-        let mut engine = Engine::new(records::Options::default());
+        let mut engine = Engine::new(records::Options::default()).with_discovery(self.discovery.clone());
         let observe = |(key, object): &(ObjectKey, Arc<Object>)| Observation {
             key: key.clone(),
             object: Some(Arc::clone(object)),
