@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use clap::Args;
 use tools::{
     COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, KUBECTL,
-    LAST_RELEASE, MOTO, Tool,
+    LAST_RELEASE, MOTO, TRAEFIK, Tool,
 };
 
 use crate::{
@@ -87,6 +87,7 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
             COREDNS,
             EXTERNAL_DNS,
             COLLECTOR,
+            TRAEFIK,
         ];
         all.iter().map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }

@@ -34,6 +34,7 @@ pub mod peers;
 pub mod programs;
 pub mod proxy;
 pub mod server;
+pub mod traefik;
 pub mod unbound;
 pub mod world;
 
