@@ -1,13 +1,13 @@
 //! The adapter of ErieCanal and FSM, in which a service is reached through the gateway of each cluster that exports it.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClientPolicy, SourceKind, WorkloadKind, export::Export, view::View};
+use super::{ClientPolicy, SourceKind, WorkloadKind, export::Export, targets, view::View};
 use crate::{
     check::{Finding, FindingCode, Severity, shorten},
-    model::{ClusterName, Extension, ExtensionKind, LoadBalancerItem, NamespacedName, Scope},
+    model::{ClusterName, Extension, ExtensionKind, NamespacedName, Scope},
     traffic::{Failover, Tier, TrafficPolicy, Weights},
 };
 
@@ -72,7 +72,7 @@ pub(super) fn derive(view: &mut View<'_>, fact: &FlomeshFact) {
             view.report(finding.field("status.conditions").help("it is published once the controller accepts it"));
         }
         FlomeshFact::Export { path, .. } => export(view, member, path.as_deref()),
-        FlomeshFact::Import(targets) => targets.iter().for_each(|(cluster, target)| import(view, cluster, target)),
+        FlomeshFact::Import(gateways) => gateways.iter().for_each(|(cluster, target)| import(view, cluster, target)),
         FlomeshFact::Policy { balancing, targets } => policy(view, member, *balancing, targets),
     }
 }
@@ -81,7 +81,7 @@ fn export(view: &mut View<'_>, member: &ClusterName, path: Option<&str>) {
     let Ok(host) = gateway(view, member).map_err(|finding| view.report(*finding)) else { return };
     let workload = view.workload(WorkloadKind::Service);
     let endpoints = Some(view.endpoints(&view.key.scope, &workload.name));
-    view.export(&workload, Export { endpoints, ..Export::new(SourceKind::Flomesh, member.clone(), items(host)) });
+    view.export(&workload, Export { endpoints, ..Export::new(SourceKind::Flomesh, member.clone(), targets(host)) });
     report_path(view, member, path, "spec.rules[].path");
 }
 
@@ -93,7 +93,7 @@ fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     }
     let field = "spec.ports[].endpoints[]";
     let Ok(host) = gateway(view, cluster).map_err(|finding| view.report(finding.field(field))) else { return };
-    view.export(&workload, Export::new(SourceKind::Flomesh, cluster.clone(), items(target.host.as_ref().or(host))));
+    view.export(&workload, Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host))));
     report_path(view, cluster, target.path.as_deref(), field);
 }
 
@@ -142,14 +142,6 @@ fn gateway<'a>(view: &mut View<'a>, cluster: &ClusterName) -> Result<Option<&'a 
     };
     let message = format!("the Cluster {} {problem}, so its gateway is omitted", shorten(cluster));
     Err(Finding::new(FindingCode::UnknownCluster, message).help(help).into())
-}
-
-fn items(host: Option<&Arc<str>>) -> Vec<LoadBalancerItem> {
-    let item = |host: &Arc<str>| match host.parse::<IpAddr>() {
-        Ok(_) => LoadBalancerItem { ip: Some(host.clone()), hostname: None },
-        Err(_) => LoadBalancerItem { ip: None, hostname: Some(host.clone()) },
-    };
-    host.map(item).into_iter().collect()
 }
 
 fn report_path(view: &mut View<'_>, cluster: &str, path: Option<&str>, field: &str) {

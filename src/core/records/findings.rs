@@ -305,6 +305,7 @@ impl Engine {
         let too_large =
             computed.too_large.iter().map(|one| one.clone().finding(FindingCode::NameLeftOut, Severity::Error));
         let probes = computed.traffic.iter().flat_map(|traffic| self.probe_findings(traffic));
+        let probes = probes.chain(self.context().unusable_outside_pools(key));
         let mut findings: Vec<Finding> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
         for left_out in &computed.left_out {

@@ -1,9 +1,10 @@
 //! The pools, weights and policies that sources of discovered names imply without a TrafficPolicy.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use super::Evaluation;
 use crate::{
+    check::{Finding, FindingCode},
     discovery::{ClientPolicy, Discovered, Export},
     model::{ClusterName, RecordKey},
     records::engine::Context,
@@ -55,7 +56,7 @@ impl<'a> Context<'a> {
         let weight = export.weight.unwrap_or(ENDPOINT_WEIGHT).div_ceil(ENDPOINT_WEIGHT / Weights::PER_ENDPOINT);
         let target = ExternalTarget {
             name: export.cluster.clone(),
-            addresses: export.addresses.iter().filter_map(|item| item.ip.as_ref()?.parse().ok()).collect(),
+            addresses: addresses(export).collect(),
             region: outside.region.clone(),
             availability_zone: outside.availability_zone.clone(),
             weight: (policy.weights == Some(Weights::ReadyEndpoints)).then_some(weight),
@@ -65,6 +66,17 @@ impl<'a> Context<'a> {
             pool.eligibility.choice = Choice::NoReadyEndpoint { endpoints: endpoints.total };
         }
         Some(pool)
+    }
+
+    /// Reports the addresses outside the clusters that no client can reach.
+    pub(in crate::records) fn unusable_outside_pools(&self, key: &RecordKey) -> Vec<Finding> {
+        let exports = self.model.discovered.get(key).into_iter().flat_map(Discovered::exports);
+        let addresses = exports.filter(|one| one.export.outside.is_some()).flat_map(|one| addresses(&one.export));
+        let finding = |address| {
+            let message = format!("{address} is a loopback, unspecified or multicast address");
+            Finding::new(FindingCode::TargetLeftOut, message).help("register an address that clients can reach")
+        };
+        addresses.filter(|address| self.loopback().usable(*address).is_none()).map(finding).collect()
     }
 
     /// Evaluates a record for the clients of each cluster that has a policy. `drains` has those of each stage.
@@ -103,4 +115,8 @@ impl Evaluation {
         let (effects, client_policy) = (self.effects.clone(), Some(Arc::clone(implied)));
         Self { policy, pools, stages, effects, client_policy, ..Self::default() }
     }
+}
+
+fn addresses(export: &Export) -> impl Iterator<Item = IpAddr> {
+    export.addresses.iter().filter_map(|item| item.ip.as_ref()?.parse().ok())
 }
