@@ -52,7 +52,7 @@ impl Metrics {
         registry.register(Box::new(update_seconds.clone()))?;
         let generation = gauge("mcdns_generation", "Generation of the snapshot that is served")?;
         let zones = gauge("mcdns_zones", "Zones that are served")?;
-        let records = gauge("mcdns_records", "ServiceDNSRecords and IngressDNSRecords that are known")?;
+        let records = gauge("mcdns_records", "Record objects and discovered records that are known")?;
         let findings = IntGaugeVec::new(Opts::new("mcdns_findings", "Current findings, by severity"), &["severity"])?;
         registry.register(Box::new(findings.clone()))?;
         let stale_sources = gauge("mcdns_stale_sources", "Sources whose last known state is used")?;
