@@ -1,0 +1,18 @@
+# This cluster has no load balancer.
+apiVersion: v1
+kind: Service
+metadata:
+  name: web
+  namespace: shop
+  labels: {mcdns.io/publish: "true"}
+spec: {externalIPs: [198.51.100.10]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata:
+  name: web-1
+  namespace: shop
+  labels: {kubernetes.io/service-name: web, mcdns.io/publish: "true"}
+addressType: IPv4
+endpoints:
+  - {addresses: [198.51.100.101]}
