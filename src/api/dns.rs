@@ -38,6 +38,27 @@ pub struct Domain {
     pub status: Option<DomainStatus>,
 }
 
+/// The further top-level fields of a [`Domain`], which restrict the names that a namespace may claim.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DomainRules {
+    /// If present, a namespace may claim only its own service names and the names that a rule gives it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace_rules: Option<Vec<NamespaceRule>>,
+    /// Lets no namespace claim the service names of another, or a wildcard that covers them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub reserve_service_names: bool,
+}
+
+/// Names that a namespace may claim.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct NamespaceRule {
+    /// Whole names. A leading `*.` matches one or more labels, and `{namespace}` stands for the claiming namespace.
+    pub names: Vec<String>,
+    /// A namespace, or `*` for all.
+    pub namespace: String,
+}
+
 /// `status` of a [`Domain`]. KubeFed's Domain has none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

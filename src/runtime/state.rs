@@ -466,7 +466,7 @@ impl State {
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
             self.compute(now, commit, |engine| engine.adopt_holds(shared, Some(now)));
         }
-        if sync.names && self.is_incomplete() {
+        if sync.names && self.is_incomplete() && !self.engine.awaits_restore() {
             self.catalog.set_complete(&mut self.engine);
         }
         if let Some(options) = self.deferred_options.take_if(|_| sync.zones).filter(|options| !options.zones.is_empty())

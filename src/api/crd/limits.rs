@@ -30,6 +30,8 @@ const LABEL: &str = r"\w([-\w]{0,61}\w)?";
 const OBJECT_NAME: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
 /// Names of namespaces (RFC 1123 labels).
 const NAMESPACE: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
+/// Names in the rules of a Domain.
+const NAME_PATTERN: &str = r"^([*][.])?([-\w]|[{]namespace[}])+([.]([-\w]|[{]namespace[}])+)*[.]?$";
 
 /// Puts the limits of a kind into its schema.
 pub(super) fn put(kind: &str, schema: &mut Value) {
@@ -64,6 +66,9 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
             ),
             ("allowedNamespaces", json!({"x-kubernetes-list-type": "set"})),
             ("allowedNamespaces.[]", json!({"pattern": NAMESPACE, "maxLength": 63})),
+            ("namespaceRules.[]", json!({"required": ["namespace", "names"]})),
+            ("namespaceRules.[].namespace", json!({"pattern": format!("^[*]$|{NAMESPACE}"), "maxLength": 63})),
+            ("namespaceRules.[].names.[]", json!({"pattern": NAME_PATTERN, "maxLength": LONGEST_NAME})),
         ],
         "ServiceDNSRecord" => vec![
             ("spec", json!({"required": ["domainRef"]})),
@@ -164,7 +169,10 @@ fn traffic_policy() -> Vec<(&'static str, Value)> {
     vec![
         ("spec", json!({"required": ["targetRefs"]})),
         ("spec.targetRefs.[]", json!({"required": ["kind", "name"]})),
-        ("spec.targetRefs.[].kind", json!({"enum": ["ServiceDNSRecord", "IngressDNSRecord"]})),
+        (
+            "spec.targetRefs.[].kind",
+            json!({"enum": ["ServiceDNSRecord", "IngressDNSRecord", "Service", "Ingress", "HTTPRoute", "GRPCRoute", "TLSRoute"]}),
+        ),
         ("spec.healthCheck", json!({"required": ["protocol"]})),
         ("spec.healthCheck.protocol", json!({"enum": ["TCP", "HTTP", "HTTPS", "GRPC"]})),
         // A number, a string or a list of both.

@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use crate::{dns, federation, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -188,7 +188,7 @@ const KINDS: &[Kind] = &[
             wide("Hold", HELD_MESSAGE, "Deletions that are held until someone releases them"),
             AGE,
         ],
-        fields: || (shape::top_level::<dns::Domain>(), &["domain"]),
+        fields: || (shape::top_level::<dns::Domain, dns::DomainRules>(), &["domain"]),
     },
     Kind {
         group: "multiclusterdns.kubefed.io",

@@ -15,10 +15,10 @@ pub(super) fn spec_and_status<Spec: JsonSchema, Status: JsonSchema>() -> Value {
     Value::Object(properties)
 }
 
-/// `properties` of a type whose fields are top-level.
-pub(super) fn top_level<Object: JsonSchema>() -> Value {
-    let mut schema = of::<Object>("");
-    schema.get_mut("properties").map(Value::take).unwrap_or_default()
+/// `properties` of two types whose fields are top-level.
+pub(super) fn top_level<Object: JsonSchema, More: JsonSchema>() -> Value {
+    let properties = [of::<Object>(""), of::<More>("")].map(|schema| schema["properties"].as_object().cloned());
+    Value::Object(properties.into_iter().flatten().flatten().collect())
 }
 
 fn of<Type: JsonSchema>(description: &str) -> Value {

@@ -152,8 +152,8 @@ fn what_kubefed_accepted_has_its_fields_and_nothing_more_is_required() {
         for (path, kind_of_value) in *fields {
             assert_eq!(found.get(*path).map(String::as_str), Some(*kind_of_value), "{kind} {path}");
         }
-        // Of conditions, KubeFed required the time of the last probe too.
-        demanded.retain(|path| !path.starts_with("status.conditions."));
+        // Of conditions, KubeFed required the time of the last probe too. It had no rules.
+        demanded.retain(|path| !path.starts_with("status.conditions.") && !path.starts_with("namespaceRules."));
         assert_eq!(demanded, required.iter().map(|path| (*path).to_owned()).collect(), "{kind}");
     }
 }

@@ -1,12 +1,14 @@
 //! Decides when enough has been read to write.
 //!
 //! ```text
-//!   Shut ──► host listed: Listed ─┬─► every member read, or known from before ──► Open, for good
+//!   Shut ──► host listed: Listed ─┬─► every member read, or known from before ──► Open
 //!                                 └─► they had time enough ───────────────────────┘
 //!
 //!   Listed: status of KubeFedClusters and Domains
 //!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
 //! ```
+//!
+//! It goes back to Listed only while a replica [awaits a restore](mcdns_core::records::Engine::awaits_restore).
 //!
 //! Until then, the lease is left to replicas that may be further along. A replica to which the host refuses a kind counts
 //! as Listed, and gets no further: somebody has to say so in an Event, and to renew the tokens of members.
@@ -40,6 +42,7 @@ pub(super) struct Gate {
     unread: BTreeSet<ClusterName>,
     /// Every kind of the host has been listed.
     whole: bool,
+    awaits_restore: bool,
     stage: watch::Sender<Stage>,
 }
 
@@ -47,7 +50,14 @@ impl Gate {
     /// A gate that is shut. After `grace`, any replica would withdraw the targets of a member that cannot be reached.
     pub(super) fn new(grace: Duration) -> Self {
         let stage = watch::channel(Stage::Shut).0;
-        Self { timeout: grace.min(LONGEST), listed: None, unread: BTreeSet::new(), whole: false, stage }
+        Self {
+            timeout: grace.min(LONGEST),
+            listed: None,
+            unread: BTreeSet::new(),
+            whole: false,
+            awaits_restore: false,
+            stage,
+        }
     }
 
     /// Notes how much has been read.
@@ -56,6 +66,14 @@ impl Gate {
         self.whole |= progress.whole;
         if progress.host && self.listed.is_none() {
             self.listed = Some(now);
+            self.stage.send_replace(Stage::Listed);
+        }
+    }
+
+    /// Notes whether names are missing because the host is being restored.
+    pub(super) fn await_restore(&mut self, awaits: bool) {
+        self.awaits_restore = awaits;
+        if awaits && self.is_open() {
             self.stage.send_replace(Stage::Listed);
         }
     }
@@ -110,7 +128,7 @@ impl Gate {
 
     /// How long until it opens at the latest; none once it is open, or while the host has not been listed.
     pub(super) fn until_next(&self, now: Instant) -> Option<Duration> {
-        let listed = self.listed.filter(|_| !self.is_open())?;
+        let listed = self.listed.filter(|_| !self.is_open() && !self.awaits_restore)?;
         let timeout = if self.unread.is_empty() { Duration::ZERO } else { self.timeout };
         Some((listed + timeout).saturating_duration_since(now))
     }

@@ -1,22 +1,23 @@
-//! The Lease as the leadership of publishers.
+//! The Lease as the leadership of publishers, which also stop while the gate is not open.
 
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 
-use crate::Leadership;
+use crate::{Leadership, Stage};
 
-pub(super) struct Lease(pub(super) watch::Receiver<Leadership>);
+pub(super) struct Lease(pub(super) watch::Receiver<Leadership>, pub(super) watch::Receiver<Stage>);
 
 impl mcdns_publish::Leadership for Lease {
     fn holds(&self) -> bool {
-        self.0.borrow().may_write().is_some()
+        self.0.borrow().may_write().is_some() && *self.1.borrow() == Stage::Open
     }
 
     fn until(&self, holds: bool) -> BoxFuture<'_, ()> {
-        let mut lease = self.0.clone();
+        let (mut lease, mut stage) = (self.0.clone(), self.1.clone());
         Box::pin(async move {
             loop {
-                let left = lease.borrow_and_update().may_write();
+                let is_open = *stage.borrow_and_update() == Stage::Open;
+                let left = lease.borrow_and_update().may_write().filter(|_| is_open);
                 if left.is_some() == holds {
                     return;
                 }
@@ -32,6 +33,7 @@ impl mcdns_publish::Leadership for Lease {
                         // Without a sender, this will never change.
                         std::future::pending::<()>().await;
                     },
+                    Ok(()) = stage.changed() => {}
                     () = end => {}
                 }
             }

@@ -177,7 +177,7 @@ impl Controller {
 
     /// The Lease, for publishers.
     pub fn leadership(&self) -> Arc<dyn mcdns_publish::Leadership> {
-        Arc::new(leadership::Lease(self.leadership.clone()))
+        Arc::new(leadership::Lease(self.leadership.clone(), self.gate.stage()))
     }
 
     fn handle(&mut self, event: HostEvent) {
@@ -225,6 +225,7 @@ impl Controller {
 
 impl Subscriber for Controller {
     fn commit(&mut self, commit: &Commit, state: &State) {
+        self.gate.await_restore(state.engine().awaits_restore());
         let was_open = self.gate.is_open();
         while let Ok(event) = self.events.try_recv() {
             self.handle(event);

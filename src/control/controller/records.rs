@@ -77,7 +77,8 @@ impl DesiredRecords {
     /// `None` until enough has been read; until then, records in the host stay as they are.
     fn view<T: Send + 'static>(&self, read: impl FnOnce(&Self, &State) -> T + Send + 'static) -> Option<T> {
         let this = self.is_complete().then(|| self.clone())?;
-        self.runtime.blocking_view(move |state| read(&this, state))
+        // The gate may close before the view runs.
+        self.runtime.blocking_view(move |state| this.is_complete().then(|| read(&this, state)))?
     }
 }
 

@@ -1,5 +1,7 @@
 //! Runs the adapters that a change concerns, and keeps the discovered records of the model up to date.
 
+mod usage;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

@@ -9,7 +9,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fact, ForeignRrset, Kind, Model, NamespacedName, Object, ObjectKey, RecordKey, RecordKind, Scope};
+use super::{
+    DomainRules, Fact, ForeignRrset, Kind, Model, NamespacedName, Object, ObjectKey, RecordKey, RecordKind, Restored,
+    Scope,
+};
 use crate::{
     discovery::{
         FlomeshFact, GatewayFact, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses, ServiceFact, SliceFact,
@@ -41,6 +44,10 @@ pub enum ExtensionKind {
     IngressBackends,
     /// The addresses and pod networks of a Node in a member.
     NodeNetworks,
+    /// `namespaceRules` and `reserveServiceNames` of a Domain.
+    DomainRules,
+    /// The notice that an object was restored from a backup.
+    Restored,
     // The kinds from here on are read for discovery.
     /// A Service, for discovery.
     Service,
@@ -111,6 +118,10 @@ pub enum Extension {
     IngressBackends(BTreeMap<String, Vec<Arc<str>>>),
     /// For [`ExtensionKind::NodeNetworks`].
     NodeNetworks(Vec<IpNet>),
+    /// For [`ExtensionKind::DomainRules`].
+    DomainRules(Arc<DomainRules>),
+    /// For [`ExtensionKind::Restored`].
+    Restored(Arc<Restored>),
     /// For [`ExtensionKind::Service`].
     Service(Arc<ServiceFact>),
     /// For [`ExtensionKind::Slice`].
@@ -144,6 +155,8 @@ const KINDS: &[(ExtensionKind, &str, &str)] = &[
     (ExtensionKind::IngressPools, "mcdns.io/ingress-pools", "status of IngressDNSRecord"),
     (ExtensionKind::IngressBackends, "mcdns.io/ingress-backends", "Ingress"),
     (ExtensionKind::NodeNetworks, "mcdns.io/node-networks", "Node"),
+    (ExtensionKind::DomainRules, "mcdns.io/domain-rules", "Domain"),
+    (ExtensionKind::Restored, "mcdns.io/restored", "restored"),
     (ExtensionKind::Service, "mcdns.io/service", "Service"),
     (ExtensionKind::Slice, "mcdns.io/slice", "EndpointSlice"),
     (ExtensionKind::Ingress, "mcdns.io/ingress", "Ingress"),
@@ -323,7 +336,7 @@ mod tests {
 
     #[test]
     fn keys_name_their_kind() {
-        for (kind, _, words) in KINDS {
+        for &(kind, _, words) in KINDS {
             let key = kind.host_key("shop", "web");
             assert_eq!(key.extension_kind(), Some(kind));
             assert_eq!(key.to_string(), format!("{words} shop/web"));

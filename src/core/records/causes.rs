@@ -15,7 +15,7 @@ use super::{engine::Engine, record_state::RecordState, update::NameChange};
 use crate::{
     discovery::Discovery,
     dns::OwnerName,
-    model::{ClusterName, Kind, ObjectKey, Observation, RecordKey, Scope, Touched},
+    model::{ClusterName, ExtensionKind, Kind, NamespacedName, ObjectKey, Observation, RecordKey, Scope, Touched},
 };
 
 /// Causes of the changes of an update.
@@ -105,6 +105,10 @@ impl Engine {
             });
             for touched in leaves.flatten().into_iter().chain(self.model.apply(observation)) {
                 if observation.key.extension_kind().is_some() {
+                    if observation.key.extension_kind() == Some(ExtensionKind::DomainRules) {
+                        let key = &observation.key;
+                        all.insert(Touched::Domain(NamespacedName::new(&key.namespace, key.plain_name().0)));
+                    }
                     self.traffic.note_changed(&observation.key);
                     self.discovery.note_changed(&observation.key, parent.clone(), &self.model);
                     continue;

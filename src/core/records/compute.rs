@@ -23,7 +23,7 @@ use super::{
     engine::Context,
     traffic::Evaluation,
     wire::{address_rrsets, alias_rrset},
-    zones::DomainInfo,
+    zones::{Denial, DomainInfo},
 };
 use crate::{
     answer::{Levels, rrset_fits},
@@ -44,7 +44,7 @@ pub(crate) enum Refusal {
     /// `recordTTL` is out of range.
     TtlOutOfRange { ttl: i64 },
     /// The Domain does not let the namespace claim names; with the name, or all names of the record.
-    NamespaceNotAllowed { name: Option<OwnerName>, apex: OwnerName },
+    NamespaceNotAllowed { name: Option<OwnerName>, denial: Denial },
 }
 
 /// A name that the record gives but cannot have.
@@ -172,10 +172,8 @@ impl Context<'_> {
                 computed.refusals.push(Refusal::DomainMissing { domain_ref: template.domain_ref.clone(), invalid });
             }
             Some(domain) => {
-                let refused = self.zones.admit(claim.namespace, &domain.apex).err();
-                computed
-                    .refusals
-                    .extend(refused.map(|apex| Refusal::NamespaceNotAllowed { name: None, apex: apex.clone() }));
+                let refused = self.zones.admit_namespace(claim.namespace, &domain.apex).err();
+                computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
         computed.take_ttl(claim.ttl);
@@ -339,9 +337,7 @@ impl Context<'_> {
             let field = if is_prefix { "spec.dnsPrefix" } else { claim.names_field };
             match why {
                 Ok(why) => computed.left_out.push(LeftOut { name: name.to_string(), field, why }),
-                Err(apex) => {
-                    computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), apex: apex.clone() });
-                }
+                Err(denial) => computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), denial }),
             }
         }
         computed.wanted.retain(|name, wanted| {

@@ -14,7 +14,10 @@ use super::{engine::Engine, status::RecordCondition};
 use crate::{
     check::{Diagnostic, Finding, FindingCode},
     dns::OwnerName,
-    model::{DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope},
+    model::{
+        DomainFact, DomainRules, Extension, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation,
+        RecordKey, Scope,
+    },
 };
 
 impl Engine {
@@ -55,11 +58,22 @@ impl Engine {
     }
 }
 
-/// Lets each Domain keep its zone when its `domain` becomes invalid: a typo must not cost every name of the zone.
+/// Lets each Domain keep its zone when its `domain` becomes invalid: a typo must not cost every name of the zone. The
+/// same goes for its rules.
 pub(super) fn keep_zones(observations: &mut [Observation], model: &Model) {
     let is_valid = |domain: &str| OwnerName::parse_host(domain, false).is_ok();
     for observation in observations {
         let Some(object) = &observation.object else { continue };
+        if let Some((_, Extension::DomainRules(before))) = model.extension_at(&observation.key)
+            && (before.invalid.is_none() || before.is_previous)
+            && let Some(Extension::DomainRules(new)) = Extension::from_fact(&object.fact)
+            && new.invalid.is_some()
+        {
+            let rules = DomainRules { invalid: new.invalid.clone(), is_previous: true, ..DomainRules::clone(before) };
+            let fact = Extension::DomainRules(rules.into()).to_fact();
+            observation.object = Some(Arc::new(Object { fact, ..Object::clone(object) }));
+            continue;
+        }
         let Fact::Domain(fact) = &object.fact else { continue };
         let before = model.host_object(&observation.key).map(|before| &before.fact);
         if let Some(Fact::Domain(DomainFact { domain, .. })) = before
@@ -73,10 +87,12 @@ pub(super) fn keep_zones(observations: &mut [Observation], model: &Model) {
     }
 }
 
-/// The Domain that a finding keeps from being served under its own name.
+/// The Domain that a finding keeps from being served under its own name, or with its own rules.
 fn told_of(finding: &Diagnostic) -> Option<(&ObjectKey, &Finding)> {
-    let counts =
-        matches!(finding.code, FindingCode::DomainNamespace | FindingCode::DomainName | FindingCode::DomainShared);
+    let counts = matches!(
+        finding.code,
+        FindingCode::DomainNamespace | FindingCode::DomainName | FindingCode::DomainShared | FindingCode::WrongObject
+    );
     finding.key().filter(|_| counts).map(|key| (key, &finding.finding))
 }
 
@@ -87,13 +103,17 @@ fn ready(domain: &str, wrong: Option<&Finding>) -> RecordCondition {
             let reason = match finding.code {
                 FindingCode::DomainNamespace => "DomainNamespace",
                 FindingCode::DomainName => "DomainName",
+                FindingCode::WrongObject => "RulesInvalid",
                 _ => "DomainShared",
             };
+            let field = finding.field.as_ref().filter(|_| finding.code == FindingCode::WrongObject);
+            let field = field.map_or_else(String::new, |field| format!("{field}: "));
             let help = finding.help.as_ref().map_or_else(String::new, |help| format!("; {help}"));
-            (reason, format!("{}{help}", finding.message))
+            (reason, format!("{field}{}{help}", finding.message))
         }
     };
-    // The names of a younger Domain with the same apex are served all the same.
-    let served = wrong.is_none_or(|finding| finding.code == FindingCode::DomainShared);
+    // The names of a younger Domain with the same apex, or of one with invalid rules, are served all the same.
+    let served =
+        wrong.is_none_or(|finding| matches!(finding.code, FindingCode::DomainShared | FindingCode::WrongObject));
     RecordCondition { condition_type: "Ready", status: served, reason, message }
 }

@@ -493,7 +493,7 @@ impl Engine {
         let unsettled = self.unsettled(&computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
         let Computed { global, climb, claims, wanted, .. } = computed;
-        let claimant = Claimant::new(key, claim.created, self.is_held(key));
+        let claimant = Claimant::new(key, claim.created, self.ranks_last(key));
         let wanted = wanted.into_iter().collect();
         Some(RecordState { claimant, global, climb, claims, wanted, hosts, unsettled, findings, traffic })
     }

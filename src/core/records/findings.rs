@@ -406,8 +406,9 @@ impl Refusal {
             Self::TtlOutOfRange { .. } => finding(FindingCode::TtlOutOfRange)
                 .field("spec.recordTTL")
                 .help("use 0 to 2147483647 seconds; 0 means 180"),
-            Self::NamespaceNotAllowed { .. } => finding(FindingCode::NamespaceNotAllowed)
-                .help(format!("add {namespace} to allowedNamespaces of the Domain")),
+            Self::NamespaceNotAllowed { denial, .. } => {
+                finding(FindingCode::NamespaceNotAllowed).help(denial.help(namespace))
+            }
         }
     }
 }
@@ -426,11 +427,11 @@ impl std::fmt::Display for Refusal {
             }
             Self::DomainMissing { domain_ref, invalid: None } => write!(f, "there is no Domain {domain_ref}"),
             Self::TtlOutOfRange { ttl } => write!(f, "a TTL of {ttl} is not between 0 and 2147483647 seconds"),
-            Self::NamespaceNotAllowed { name: Some(name), apex } => {
-                write!(f, "the Domain {apex} does not let this namespace claim {name}")
+            Self::NamespaceNotAllowed { name: Some(name), denial } => {
+                write!(f, "the Domain {} does not let this namespace claim {name}{}", denial.apex, denial.because())
             }
-            Self::NamespaceNotAllowed { name: None, apex } => {
-                write!(f, "the Domain {apex} does not let this namespace claim names")
+            Self::NamespaceNotAllowed { name: None, denial } => {
+                write!(f, "the Domain {} does not let this namespace claim names", denial.apex)
             }
         }
     }

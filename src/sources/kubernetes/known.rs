@@ -236,7 +236,7 @@ impl Sink for ObjectSink {
     fn apply(&mut self, text: &str) -> Result<String, Fault> {
         let one = self.read(text)?;
         self.put_companion(&one);
-        let One { key, mut object, uid, resource_version, wrong, mut findings, .. } = one;
+        let One { key, mut object, restored, uid, resource_version, wrong, mut findings, .. } = one;
         if self.stand(&key, &resource_version, text) && matches!(self.resource.kind, Kind::ForeignRrsets) {
             object = None;
         }
@@ -263,7 +263,11 @@ impl Sink for ObjectSink {
         } else if object.is_some() && !lock(&self.known).listed {
             self.news.held.extend(host_status::held(text, &key));
         }
+        let before = self.news.observations.len();
         self.put(key, object);
+        if self.news.observations.len() > before {
+            self.news.observations.extend(restored);
+        }
         Ok(resource_version)
     }
 

@@ -1,7 +1,12 @@
 //! What exists in the host, for the writer: digests of the parts that mcdns writes, and who wrote them last.
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
-use mcdns_core::{discovery::WorkloadRef, model::ObjectKey};
+use mcdns_core::{
+    discovery::WorkloadRef,
+    dns::Serial,
+    model::{ObjectKey, RESTORE_LABEL},
+};
+use mcdns_runtime::Published;
 use serde_json::Value;
 
 /// Kinds that own the DNSEndpoints made by mcdns.
@@ -23,10 +28,25 @@ pub(super) fn key_of(kind: StandingKind, key: &ObjectKey) -> StandingKey {
 /// The state of an object, and whether it is a DNSEndpoint made for a record; `None` if the text is not an object.
 pub(super) fn read(text: &str, kind: StandingKind) -> Option<(Standing, bool)> {
     let object: Value = serde_json::from_str(text).ok().filter(Value::is_object)?;
-    let standing = Standing::of(kind, &object);
+    let mut standing = Standing::of(kind, &object);
+    if let Some(published) = &mut standing.kept.published {
+        *published = after_restore(published, &object["metadata"]).unwrap_or_else(|| published.clone());
+    }
     let made = standing.owners.iter().any(|owner| OWNERS.contains(&owner.kind.as_str()))
         || kind.is_endpoint() && standing.is_ours_without_owner();
     Some((standing, made))
+}
+
+/// Raises the serial in a restored Domain to the time of the restore; `None` if it needs no change.
+///
+/// Secondaries may have any serial that was published after the backup. Serials start at the Unix time and grow by at most
+/// one per second, so none of those is higher.
+fn after_restore(published: &str, metadata: &Value) -> Option<String> {
+    metadata["labels"].get(RESTORE_LABEL)?;
+    let created: jiff::Timestamp = metadata["creationTimestamp"].as_str()?.parse().ok()?;
+    let serial = Serial(u32::try_from(created.as_second().rem_euclid(1 << 32)).ok()?);
+    let published = serde_json::from_str::<Published>(published).ok().filter(|published| published.serial < serial)?;
+    serde_json::to_string(&Published { serial, ..published }).ok()
 }
 
 #[cfg(test)]
@@ -60,6 +80,19 @@ mod tests {
         let text = json!({"metadata": {"annotations": {"a": "b", "mcdns.io/serial": "5"}}}).to_string();
         let (standing, _) = read(&text, StandingKind::DomainAnnotations).expect("an object");
         assert_eq!(standing.digest, digest(&json!({"mcdns.io/serial": "5"})));
+    }
+
+    #[test]
+    fn the_serial_of_a_restored_domain_is_at_least_the_time_of_the_restore() {
+        for (label, written, expected) in [(RESTORE_LABEL, 5, 60), (RESTORE_LABEL, 61, 61), ("other", 5, 5)] {
+            let annotation = json!({"serial": written, "digest": "a"}).to_string();
+            let metadata = json!({"creationTimestamp": "1970-01-01T00:01:00Z", "labels": {label: "nightly"},
+                "annotations": {"mcdns.io/published": annotation}});
+            let text = json!({"metadata": metadata}).to_string();
+            let published = read(&text, StandingKind::DomainAnnotations).and_then(|(one, _)| one.kept.published);
+            let published: Published = serde_json::from_str(&published.expect("an annotation")).expect("valid");
+            assert_eq!(published, Published { serial: Serial(expected), digest: 10 });
+        }
     }
 
     #[test]

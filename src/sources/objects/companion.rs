@@ -10,6 +10,7 @@ use mcdns_core::model::{Extension, ExtensionKind, ObjectKey};
 use serde::Deserialize;
 
 use super::{
+    domain_rules,
     field::{FieldError, Node},
     traffic::status,
 };
@@ -36,6 +37,8 @@ pub(super) enum Reading {
     IfHostOnly,
 }
 
+pub(super) const DOMAIN_RULES: Companion =
+    Companion { kind: ExtensionKind::DomainRules, reading: Reading::Everywhere, parser: domain_rules::parse };
 pub(super) const POLICY_STATUS: Companion =
     Companion { kind: ExtensionKind::PolicyStatus, reading: Reading::FromApiServer, parser: status::policy };
 pub(super) const DRAIN_STATUS: Companion =

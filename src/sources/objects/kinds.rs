@@ -41,6 +41,7 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::SystemNamespace,
         written: Some(StandingKind::DomainAnnotations),
         install_help: INSTALL,
+        companion: Some(companion::DOMAIN_RULES),
         ..row(Kind::Domain, "domains", DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
     },
     ResourceType {

@@ -14,6 +14,7 @@ use mcdns_core::{
 };
 
 use super::{
+    domain_rules,
     facts::{Input, Parsed, load_balancer, shared, time},
     field::FieldError,
     names::check_namespace,
@@ -27,6 +28,7 @@ pub(super) fn domain(input: &mut Input<'_>) -> Parsed {
     for (index, namespace) in domain.allowed_namespaces.iter().flatten().enumerate() {
         input.warnings.extend(check_namespace(&format!("allowedNamespaces[{index}]"), namespace).err());
     }
+    input.warnings.extend(domain_rules::pruned(input.body));
     Ok(Some(Fact::Domain(DomainFact {
         domain: domain.domain.ok_or_else(|| {
             FieldError::missing("domain")

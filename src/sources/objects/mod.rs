@@ -15,6 +15,7 @@ mod advice;
 mod builtin;
 mod companion;
 mod discovery;
+mod domain_rules;
 mod facts;
 mod field;
 mod json;

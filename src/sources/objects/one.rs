@@ -6,7 +6,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use mcdns_core::{
     check::{Diagnostic, Finding, Severity},
-    model::{Extension, Object, ObjectKey, Observation, Scope},
+    model::{Extension, Object, ObjectKey, Observation, RESTORE_LABEL, Restored, Scope},
     traffic::ReportedPool,
 };
 use serde::Deserialize;
@@ -37,6 +37,8 @@ pub(crate) struct One {
     pub(crate) companion: Option<Arc<Object>>,
     /// True if the content of its companion is unknown, because that part is invalid.
     pub(crate) has_wrong_companion: bool,
+    /// The notice that it comes from a backup; only for objects of the host.
+    pub(crate) restored: Option<Observation>,
     /// `metadata.uid`.
     pub(crate) uid: Option<Arc<str>>,
     /// `metadata.resourceVersion`; empty if there is none.
@@ -97,17 +99,22 @@ pub(crate) fn read_one(
     }
     let warning = |error: FieldError| Finding { severity: Severity::Warning, ..Finding::from(error).about(&key) };
     findings.extend(minor.into_iter().map(warning));
+    let restore = meta.labels.as_ref().and_then(|labels| labels.value(RESTORE_LABEL)).filter(|_| *scope == Scope::Host);
+    let restored = restore.zip(object.as_ref()).map(|(restore, object)| {
+        Restored { key: key.clone(), uid: uid.clone(), created: object.created, restore: restore.into() }
+            .into_observation()
+    });
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
-    Ok(One { key, object, companion, has_wrong_companion, uid, resource_version, wrong, findings })
+    Ok(One { key, object, companion, has_wrong_companion, restored, uid, resource_version, wrong, findings })
 }
 
 /// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.
 pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
-    let One { key, object, companion, findings, .. } =
+    let One { key, object, companion, restored, findings, .. } =
         read_one(text, resource, &Scope::Host, false, &mut Namespaces::new())?;
     let diagnostics = findings.into_iter().map(|finding| finding.with_subject(&key)).collect();
     let companion = resource.companion.as_ref().map(|one| Observation { key: one.key(&key), object: companion });
-    let observations = std::iter::once(Observation { key, object }).chain(companion);
+    let observations = std::iter::once(Observation { key, object }).chain(companion).chain(restored);
     Ok((observations.filter(|one| one.object.is_some()).collect(), diagnostics))
 }
 

@@ -60,8 +60,14 @@ pub(super) const METADATA: Shape = Only(&[
     ("uid", Any),
 ]);
 
-pub(super) const DOMAIN: Shape =
-    object![("domain", Any), ("nameServer", Any), ("allowedNamespaces", Any), ("status", Any)];
+pub(super) const DOMAIN: Shape = object![
+    ("domain", Any),
+    ("nameServer", Any),
+    ("allowedNamespaces", Any),
+    ("namespaceRules", Any),
+    ("reserveServiceNames", Any),
+    ("status", Any)
+];
 
 pub(super) const CLUSTER: Shape = object![("spec", CLUSTER_SPEC), ("status", CLUSTER_STATUS)];
 const CLUSTER_SPEC: Shape = Only(&[

@@ -142,7 +142,8 @@ mod tests {
             ("domian: example.com", "domian: is not a known field, and has no effect\n  help: did you mean `domain`?"),
             (
                 "spec: {domain: example.com}",
-                "spec: is not a known field, and has no effect\n  help: known fields: domain, nameServer, allowedNamespaces",
+                "spec: is not a known field, and has no effect\n  help: known fields: domain, nameServer, allowedNamespaces, \
+                 namespaceRules, reserveServiceNames",
             ),
         ] {
             let unknown = format!("f:1: warning[wrong-object]: Domain shop/web: {unknown}");

@@ -152,6 +152,12 @@ impl Foreign {
         self.by_name.keys()
     }
 
+    /// The DNSEndpoints that have a name in common with another, each once for every such entry.
+    pub(super) fn sharing_names(&self) -> impl Iterator<Item = ObjectKey> {
+        let shared = self.by_name.values().filter(|all| all.windows(2).any(|pair| pair[0].object != pair[1].object));
+        shared.flatten().map(|declared| subject(&declared.object))
+    }
+
     /// Names with entries that would be levels of this global name.
     pub(super) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
         self.beneath.get(global).into_iter().flatten()
@@ -195,8 +201,8 @@ impl Context<'_> {
         let Reading { owner, entry, errors, warnings } = reading;
         let system = &self.options.system_namespace;
         let is_tenant = key.namespace != *system && !subject(key).is_from_webhook(system);
-        if let Some(apex) = self.zones.admit(&key.namespace, &owner).err().filter(|_| is_tenant) {
-            let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), apex: apex.clone() };
+        if let Some(denial) = self.zones.admit(&key.namespace, &owner).err().filter(|_| is_tenant) {
+            let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), denial };
             findings.push(refusal.finding(*self, &key.namespace));
             return None;
         }

@@ -6,9 +6,13 @@
 
 use std::sync::Arc;
 
-use super::{Holds, cluster_key, group_of, rule::Draft};
+use super::{
+    Holds, cluster_key, group_of,
+    rule::{Draft, apex_of},
+};
 use crate::{
-    model::{Extension, ExtensionKind, Kind, Model, ObjectKey, Observation, Timestamp},
+    dns::OwnerName,
+    model::{Extension, ExtensionKind, Kind, Model, ObjectKey, Observation, RecordKey, Timestamp},
     traffic::after,
 };
 
@@ -34,11 +38,12 @@ impl Holds {
         }
         let is_kept = |key: &ObjectKey| {
             let is_attached = || owners(key, draft.model, draft.system_namespace).iter().any(|one| self.is_held(one));
+            let awaits_restore = self.restore.is_some() && !key.is_companion();
             // One that was just restored is not in the model yet, and its owners are held.
             self.local
                 .deferred
                 .get(key)
-                .is_some_and(|wait| wait.is_some() || !draft.model.contains(key) || is_attached())
+                .is_some_and(|wait| wait.is_some() || awaits_restore || !draft.model.contains(key) || is_attached())
         };
         let unattached = self.local.deferred.keys().filter(|key| !is_kept(&spec_of(key)));
         let unattached: Vec<ObjectKey> = unattached.cloned().collect();
@@ -64,15 +69,36 @@ pub(super) fn owners(key: &ObjectKey, model: &Model, system_namespace: &Arc<str>
     let same = |kind| vec![ObjectKey { kind, name: key.plain_name().0.into(), ..key.clone() }];
     match (key.extension_kind(), model.extension_at(&spec_of(key)).map(|(_, extension)| extension)) {
         (_, Some(Extension::TrafficPolicy(policy))) => {
-            policy.records(&key.namespace).map(|one| one.object_key()).collect()
+            policy.records(&key.namespace).flat_map(|one| record_owners(&one, model, system_namespace)).collect()
         }
         (_, Some(Extension::Drain(drain))) => vec![cluster_key(&drain.cluster, system_namespace)],
+        (Some(ExtensionKind::DomainRules), _) => same(Kind::Domain),
         (Some(ExtensionKind::ServicePools), _) => same(Kind::ServiceRecord),
         (Some(ExtensionKind::IngressPools), _) => same(Kind::IngressRecord),
         (Some(ExtensionKind::IngressBackends), _) => same(Kind::Ingress),
         (Some(ExtensionKind::NodeNetworks), _) => same(Kind::Node),
         _ => Vec::new(),
     }
+}
+
+/// Returns the objects that keep the target of a policy in the answers. A discovered workload has no record object, so
+/// these are the objects that export it, their clusters and its Domains.
+fn record_owners(target: &RecordKey, model: &Model, system_namespace: &Arc<str>) -> Vec<ObjectKey> {
+    if !target.is_discovered() {
+        return vec![target.object_key()];
+    }
+    let mut owners = Vec::new();
+    for discovered in model.records_of(target).iter().filter_map(|record| model.discovered.get(record)) {
+        owners.extend(discovered.exports().map(|export| export.key.clone()));
+        owners.extend(discovered.clusters.keys().map(|cluster| cluster_key(cluster, system_namespace)));
+        let host = discovered.host.as_ref().and_then(|host| OwnerName::parse(host).ok());
+        let domains = model.domains.iter().filter(|(name, domain)| match &host {
+            Some(host) => apex_of(domain).is_some_and(|apex| host.is_at_or_below(&apex)),
+            None => name.name == discovered.domain,
+        });
+        owners.extend(domains.map(|(name, _)| ObjectKey::host(Kind::Domain, &name.namespace, &name.name)));
+    }
+    owners
 }
 
 /// The status of a policy or a drain goes when its spec does, and at once if the spec stays.

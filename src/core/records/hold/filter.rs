@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Group, Hold, Holds, RETURN_SECONDS, Reason, cluster_key, group_of,
+    Group, Hold, Holds, RETURN_SECONDS, Reason, cluster_key, discovered_kind, group_of,
     rule::{Deletion, Draft},
     series::Series,
     status_kind,
 };
 use crate::{
-    model::{ClusterName, Fact, HostWord, Kind, ObjectKey, Observation, Scope, Timestamp},
+    model::{ClusterName, ExtensionKind, Fact, HostWord, Kind, ObjectKey, Observation, Restored, Scope, Timestamp},
     records::Engine,
 };
 
@@ -25,17 +25,29 @@ impl Engine {
         now: Option<Timestamp>,
     ) -> Vec<Observation> {
         let holds = &mut self.holds;
-        let mut draft =
-            Draft::new(&self.model, &self.records, &self.foreign, &mut self.counts, &self.options.system_namespace);
+        let mut draft = Draft::new(
+            &self.model,
+            &self.records,
+            &self.foreign,
+            &self.discovery,
+            &mut self.counts,
+            &self.options.system_namespace,
+        );
         let is_due = holds.next_deadline().is_some_and(|due| now.is_none_or(|now| due <= now));
         holds.unwatched.extend(word.left.iter().cloned());
+        for restored in batch.iter().filter_map(Restored::of) {
+            holds.note_restored(&restored, &draft, now);
+            holds.local.restored.note(restored);
+        }
         let deletions = holds.sort(batch, &mut draft, now);
         holds.adopt(&mut draft, now);
+        let was_restoring = holds.restore.is_some();
+        holds.end_restore(now);
         let released = holds.released_groups();
         holds.end(&released, &mut draft);
 
         // The host comes first, because the objects of a member follow its KubeFedCluster.
-        let (of_host, of_members) = deletions.into_iter().partition(|((scope, _), _)| *scope == Scope::Host);
+        let (of_host, of_members) = deletions.into_iter().partition(|((scope, ..), _)| *scope == Scope::Host);
         holds.settle(of_host, &mut draft, now);
         holds.judge_members(of_members, &mut draft);
 
@@ -43,11 +55,13 @@ impl Engine {
         holds.end(&finished, &mut draft);
         holds.follow_clusters(&mut draft);
         // The steady changes of objects in members end no hold.
-        if batch.is_empty() || is_due || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
+        let has_ended = !finished.is_empty() || was_restoring && holds.restore.is_none();
+        if batch.is_empty() || is_due || has_ended || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
             holds.remove_unattached(&mut draft, now);
         }
         // The first observation is named as the cause of an update: a cluster before the host before a member.
         let mut accepted = draft.accepted;
+        holds.local.restored.apply(&mut accepted, &self.model);
         accepted.sort_by(|a, b| rank(&a.key).cmp(&rank(&b.key)));
         accepted
     }
@@ -68,6 +82,9 @@ impl Holds {
         let mut deletions = Deletions::new();
         for observation in batch {
             let key = &observation.key;
+            if key.extension_kind() == Some(ExtensionKind::Restored) {
+                continue;
+            }
             if observation.object.is_some() {
                 self.local.deferred.remove(key);
                 if let Some(keys) = deletions.get_mut(&group_of(key)) {
@@ -80,10 +97,13 @@ impl Holds {
                 self.note_annotation(observation, draft);
             } else if self.is_held(key) {
                 continue;
-            } else if key.extension_kind().is_some() && draft.exists(key) {
+            } else if key.extension_kind().is_some_and(|kind| !kind.is_discovered()) && draft.exists(key) {
                 self.defer(key, draft, now);
                 continue;
-            } else if draft.is_guarded(key) && draft.exists(key) {
+            } else if draft.is_guarded(key)
+                && draft.exists(key)
+                && (discovered_kind(key).is_none() || draft.is_used(key))
+            {
                 deletions.entry(group_of(key)).or_default().insert(key.clone());
                 continue;
             }
@@ -103,14 +123,14 @@ impl Holds {
         if key.kind == Kind::Cluster && draft.is_guarded(key) {
             self.unwatched.remove(&key.name);
             let scope = Scope::Member(key.name.clone());
-            let of_member = self.held.range_mut((scope.clone(), Kind::Domain)..);
+            let of_member = self.held.range_mut((scope.clone(), Kind::Domain, None)..);
             for (_, hold) in of_member.take_while(|(group, _)| group.0 == scope) {
                 if hold.reason == Reason::Carried {
                     hold.until = hold.until.or(until);
                 }
             }
         }
-        if let Some(series) = self.local.series.get_mut(&key.kind)
+        if let Some(series) = self.local.series.get_mut(&group_of(key))
             && draft.is_guarded(key)
             && (series.keys.contains(key) || !draft.exists(key))
         {
@@ -140,22 +160,22 @@ impl Holds {
         let Some(checksum) = release.as_ref().filter(|_| draft.is_guarded(key)) else { return };
         let member = (key.kind == Kind::Cluster).then(|| Scope::Member(key.name.clone()));
         let is_named = [Scope::Host].into_iter().chain(member).any(|scope| {
-            let holds = self.held.range((scope.clone(), Kind::Domain)..);
+            let holds = self.held.range((scope.clone(), Kind::Domain, None)..);
             holds.take_while(|(group, _)| group.0 == scope).any(|(_, hold)| hold.checksum == *checksum)
         });
-        if is_named {
+        if is_named || self.restore.as_ref().is_some_and(|restore| restore.checksum() == *checksum) {
             self.released.insert(checksum.clone());
         }
     }
 
     /// Lets deletions in the host settle, and judges those that have.
     fn settle(&mut self, deletions: Deletions, draft: &mut Draft<'_>, now: Option<Timestamp>) {
-        let guard = self.local.guard;
+        let (guard, is_restoring) = (self.local.guard, self.restore.is_some());
         self.local.series.retain(|_, series| !series.is_over(now));
         for (group, mut keys) in deletions {
-            let series = self.local.series.get(&group.1);
+            let series = self.local.series.get(&group);
             let (settling, removed) = series.map_or((0, 0), |series| (series.keys.len(), series.removed));
-            if !draft.could_hold(&guard, &group, removed) {
+            if !is_restoring && !draft.could_hold(&guard, &group, removed) {
                 draft.remove(keys);
                 continue;
             }
@@ -170,11 +190,14 @@ impl Holds {
             }
             if !keys.is_empty() {
                 let now = now.unwrap_or(Timestamp(0));
-                self.local.series.entry(group.1).or_insert_with(|| Series::new(now)).add(group.1, keys, &guard, now);
+                let kind = group.1;
+                self.local.series.entry(group).or_insert_with(|| Series::new(now)).add(kind, keys, &guard, now);
             }
         }
-        for (kind, mut series) in std::mem::take(&mut self.local.series) {
-            let group = (Scope::Host, kind);
+        if is_restoring {
+            return;
+        }
+        for (group, mut series) in std::mem::take(&mut self.local.series) {
             let is_due = |due| now.is_none_or(|now| due <= now) || self.is_exhausted(&group, series.keys.len(), draft);
             if series.deadline().is_some_and(is_due) {
                 let keys = std::mem::take(&mut series.keys);
@@ -185,13 +208,13 @@ impl Holds {
                 series.removed += keys.len();
                 draft.remove(keys);
             }
-            self.local.series.insert(kind, series);
+            self.local.series.insert(group, series);
         }
     }
 
     /// True if no object of the group is left, so that no further deletion can follow.
     fn is_exhausted(&self, group: &Group, deleted: usize, draft: &Draft<'_>) -> bool {
-        deleted + self.held.get(group).map_or(0, |hold| hold.keys.len()) >= draft.count(&group.0, group.1)
+        deleted + self.held.get(group).map_or(0, |hold| hold.keys.len()) >= draft.count_of(group)
     }
 
     /// Deletions in members do not settle: a deleted Service takes its load balancer along.
@@ -224,10 +247,10 @@ impl Holds {
         let is_live_domain = |one: &Observation| one.key.kind == Kind::Domain && !self.is_held(&one.key);
         let finished = self.held.iter().filter(|(group, hold)| {
             let may_be_unneeded = hold.reason == Reason::Needed
-                && (draft.shrunk.contains(&group.0)
-                    || group.1 == Kind::Domain && draft.accepted.iter().any(is_live_domain));
+                && (!draft.shrunk.is_empty() || group.1 == Kind::Domain && draft.accepted.iter().any(is_live_domain))
+                && !draft.starts_discovery();
             hold.keys.is_empty()
-                || hold.until.is_some_and(|until| now.is_none_or(|now| until <= now))
+                || self.restore.is_none() && hold.until.is_some_and(|until| now.is_none_or(|now| until <= now))
                 || may_be_unneeded && !draft.is_needed(&self.local.guard, group, &hold.keys)
         });
         finished.map(|(group, _)| group.clone()).collect()
@@ -240,7 +263,7 @@ impl Holds {
             self.local.revision += 1;
             self.local.ended.insert(checksum);
             if let Some(kind) = status_kind(group.1)
-                && let Some(statuses) = self.held.get_mut(&(Scope::Host, kind))
+                && let Some(statuses) = self.held.get_mut(&(Scope::Host, kind, None))
             {
                 draft.remove(keys.iter().filter_map(|key| statuses.keys.take(&ObjectKey { kind, ..key.clone() })));
             }
@@ -258,7 +281,7 @@ impl Holds {
         if unwatched.is_empty() && !draft.shrunk.contains(&Scope::Host) {
             return;
         }
-        let orphaned = self.held.keys().filter(|(scope, _)| {
+        let orphaned = self.held.keys().filter(|(scope, ..)| {
             matches!(scope, Scope::Member(cluster)
                 if unwatched.contains(cluster) || !draft.exists(&cluster_key(cluster, namespace)))
         });
@@ -279,7 +302,7 @@ impl Hold {
                 Some(Fact::Endpoints(endpoints)) if new.key.kind == Kind::EndpointSlice => {
                     draft.model.slices_beside(&new.key, &endpoints.service).any(|slice| self.keys.contains(&slice))
                 }
-                _ => false,
+                _ => discovered_kind(&new.key).is_some() && draft.replaces_discovered(new, &self.keys),
             }
     }
 }

@@ -12,15 +12,21 @@
 //! | File | Job |
 //! |---|---|
 //! | `rule.rs` | which objects count, and whether a deletion is held |
+//! | `discovered.rs` | the same for objects that are read for discovery |
 //! | `series.rs` | which deletions in the host count as one |
 //! | `filter.rs` | applies both to a batch |
 //! | `attached.rs` | policies and drains, which stay with what they refer to |
+//! | `restore.rs` | waits while the host is being restored |
+//! | `originals.rs` | gives restored objects their age and locality back |
 //! | `report.rs` | findings, conditions and lists |
 //! | `shared.rs` | agreement between replicas |
 
 mod attached;
+mod discovered;
 mod filter;
+mod originals;
 mod report;
+mod restore;
 mod rule;
 mod series;
 mod shared;
@@ -32,10 +38,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use self::{originals::RestoredObjects, restore::Restore, series::Series, shared::SharedHold};
 pub use self::{report::HoldSummary, rule::DeletionGuard, shared::SharedHolds};
-use self::{series::Series, shared::SharedHold};
 use super::{Engine, Update};
-use crate::model::{ClusterName, HostWord, Kind, ObjectKey, RecordKey, Scope, Timestamp};
+use crate::model::{ClusterName, ExtensionKind, HostWord, Kind, ObjectKey, RecordKey, Scope, Timestamp};
 
 /// Annotation that releases a hold.
 pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
@@ -43,8 +49,8 @@ pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
 /// How long the rest of a hold stays after an object has returned. Backups are restored one object at a time.
 const RETURN_SECONDS: i64 = 60;
 
-/// One kind in one cluster.
-type Group = (Scope, Kind);
+/// One kind in one cluster. Discovered objects share a [`Kind`], so their own kind follows it.
+type Group = (Scope, Kind, Option<ExtensionKind>);
 
 /// The number of guarded objects in each group, including settling and held ones.
 pub(super) type Counts = BTreeMap<Group, usize>;
@@ -57,6 +63,7 @@ pub struct Holds {
     released: BTreeSet<String>,
     /// Clusters that are no longer watched and whose KubeFedCluster is settling or held.
     unwatched: BTreeSet<ClusterName>,
+    restore: Option<Restore>,
     local: Local,
 }
 
@@ -64,7 +71,8 @@ pub struct Holds {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Local {
     guard: DeletionGuard,
-    series: BTreeMap<Kind, Series>,
+    series: BTreeMap<Group, Series>,
+    restored: RestoredObjects,
     /// Deleted extensions that are still in effect, each with the end of its wait for further deletions.
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// Checksums of holds that ended here without a release. Other replicas may still list them.
@@ -110,6 +118,8 @@ struct Stored {
     used: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     left: BTreeSet<ClusterName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restore: Option<Restore>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -132,7 +142,7 @@ impl Engine {
 
     /// Removes the objects of the hold with this checksum. Returns `None` if there is no such hold.
     pub fn release_hold(&mut self, checksum: &str, now: Option<Timestamp>) -> Option<Update> {
-        self.holds.visible(&self.options.system_namespace).find(|(_, hold)| hold.checksum == checksum)?;
+        self.holds().iter().find(|hold| hold.checksum == checksum)?;
         self.holds.released.insert(checksum.to_owned());
         Some(self.observe_with(&[], &HostWord::default(), now))
     }
@@ -156,10 +166,16 @@ impl Holds {
 
     /// The part that is stored.
     pub(super) fn to_keep(&self) -> Self {
-        let Self { held, released, unwatched, local: _ } = self;
-        let clusters = held.get(&(Scope::Host, Kind::Cluster)).into_iter().flat_map(|hold| &hold.keys);
+        let Self { held, released, unwatched, restore, local: _ } = self;
+        let clusters = held.get(&(Scope::Host, Kind::Cluster, None)).into_iter().flat_map(|hold| &hold.keys);
         let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
-        Self { held: held.clone(), released: released.clone(), unwatched, local: Local::default() }
+        Self {
+            held: held.clone(),
+            released: released.clone(),
+            unwatched,
+            restore: restore.clone(),
+            local: Local::default(),
+        }
     }
 
     /// Takes over stored holds. The next batch must contain their objects.
@@ -169,6 +185,9 @@ impl Holds {
 
     /// When the next deletion settles, or the rest of a hold is removed.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        if let Some(restore) = &self.restore {
+            return Some(restore.until);
+        }
         let holds = self.held.values().filter_map(|hold| hold.until);
         let holds = holds.chain(self.local.deferred.values().flatten().copied());
         holds.chain(self.local.series.values().filter_map(Series::deadline)).min()
@@ -178,12 +197,13 @@ impl Holds {
     pub(super) fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
         let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
         let holds = holds.chain(self.local.deferred.values_mut().flatten());
+        let holds = holds.chain(self.restore.iter_mut().map(|restore| &mut restore.until));
         holds.chain(self.local.series.values_mut().flat_map(Series::times_mut))
     }
 
     /// Held objects of the host.
     pub(super) fn of_host(&self) -> impl Iterator<Item = &ObjectKey> {
-        self.held.iter().filter(|((scope, _), _)| *scope == Scope::Host).flat_map(|(_, hold)| &hold.keys)
+        self.held.iter().filter(|((scope, ..), _)| *scope == Scope::Host).flat_map(|(_, hold)| &hold.keys)
     }
 
     /// Takes the records that the last batch put on hold.
@@ -201,12 +221,12 @@ impl Holds {
     }
 
     fn is_settling(&self, key: &ObjectKey) -> bool {
-        self.local.series.get(&key.kind).is_some_and(|series| series.keys.contains(key))
+        self.local.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
     }
 
     /// The holds that an operator sees and can release; the others end with one of these, or by themselves.
     fn visible(&self, system_namespace: &Arc<str>) -> impl Iterator<Item = (&Group, &Hold)> {
-        self.held.iter().filter(move |((scope, _), hold)| {
+        self.held.iter().filter(move |((scope, ..), hold)| {
             let is_lost = matches!(scope, Scope::Member(cluster) if self.is_lost(cluster, system_namespace));
             matches!(hold.reason, Reason::Many | Reason::Needed) && !is_lost
         })
@@ -230,17 +250,17 @@ impl Holds {
 }
 
 impl From<Stored> for Holds {
-    fn from(Stored { held, used, left }: Stored) -> Self {
+    fn from(Stored { held, used, left, restore }: Stored) -> Self {
         let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
-            ((scope, kind), Hold { keys, checksum, until, reason })
+            ((scope, kind, keys.first().and_then(discovered_kind)), Hold { keys, checksum, until, reason })
         });
-        Self { held: held.collect(), released: used, unwatched: left, local: Local::default() }
+        Self { held: held.collect(), released: used, unwatched: left, restore, local: Local::default() }
     }
 }
 
 impl From<Holds> for Stored {
-    fn from(Holds { held, released, unwatched, local: _ }: Holds) -> Self {
-        let held = held.into_iter().map(|((scope, kind), Hold { keys, checksum, until, reason })| StoredHold {
+    fn from(Holds { held, released, unwatched, restore, local: _ }: Holds) -> Self {
+        let held = held.into_iter().map(|((scope, kind, _), Hold { keys, checksum, until, reason })| StoredHold {
             scope,
             kind,
             keys,
@@ -248,12 +268,21 @@ impl From<Holds> for Stored {
             until,
             reason,
         });
-        Self { held: held.collect(), used: released, left: unwatched }
+        Self { held: held.collect(), used: released, left: unwatched, restore }
     }
 }
 
 fn group_of(key: &ObjectKey) -> Group {
-    (key.scope.clone(), key.kind)
+    (key.scope.clone(), key.kind, discovered_kind(key))
+}
+
+fn discovered_kind(key: &ObjectKey) -> Option<ExtensionKind> {
+    key.extension_kind().filter(|kind| kind.is_discovered())
+}
+
+/// The Kubernetes kind of the objects in a group.
+fn kind_name((_, kind, discovered): &Group) -> &'static str {
+    discovered.map_or(kind.as_str(), ExtensionKind::as_str)
 }
 
 fn cluster_key(cluster: &ClusterName, system_namespace: &Arc<str>) -> ObjectKey {
@@ -269,16 +298,21 @@ fn status_kind(record: Kind) -> Option<Kind> {
     }
 }
 
-/// FNV-1a over the keys, 64 bits in hexadecimal.
+/// A Service that is read for KubeFed and for discovery has two keys with the same text, so the family is added.
 fn checksum(keys: &BTreeSet<ObjectKey>, round: u32) -> String {
+    hash(keys.iter().map(|key| format!("{key}{}", discovered_kind(key).map_or("", ExtensionKind::family))), round)
+}
+
+/// FNV-1a over the lines, 64 bits in hexadecimal.
+fn hash(lines: impl Iterator<Item = String>, round: u32) -> String {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     let mut add = |octets: &[u8]| {
         for &octet in octets {
             hash = (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3);
         }
     };
-    for key in keys {
-        add(key.to_string().as_bytes());
+    for line in lines {
+        add(line.as_bytes());
         add(b"\n");
     }
     add(&round.to_be_bytes());

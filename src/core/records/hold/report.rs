@@ -4,9 +4,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Hold, Holds, RELEASE_ANNOTATION, RETURN_SECONDS, Reason, cluster_key, group_of};
+use super::{
+    Group, Hold, Holds, RELEASE_ANNOTATION, RETURN_SECONDS, Reason, cluster_key, group_of, kind_name, restore::Restore,
+};
 use crate::{
     check::{Diagnostic, Finding, FindingCode},
+    discovery::{Discovered, INVENTORY_LABEL},
     dns::OwnerName,
     model::{ClusterName, Fact, Kind, Model, ObjectKey, RecordKey, Scope},
     records::{Engine, RecordCondition},
@@ -35,7 +38,8 @@ impl Engine {
     /// The holds that can be released.
     pub fn holds(&self) -> Vec<HoldSummary> {
         let holds = self.holds.visible(&self.options.system_namespace);
-        holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold))).collect()
+        let holds = holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold)));
+        holds.chain(self.holds.restore.as_ref().map(Restore::summary)).collect()
     }
 
     /// The objects of each of [`Engine::holds`], by checksum.
@@ -76,6 +80,10 @@ impl Engine {
             _ => &[Kind::IngressPlacement],
         };
         keys.extend(in_host.iter().map(|&kind| ObjectKey { kind, ..key.clone() }));
+        for export in workload.exports().into_iter().flat_map(Discovered::exports) {
+            keys.push(export.key.clone());
+            keys.extend(self.discovery.inputs(&export.key, &self.model));
+        }
         for cluster in workload.clusters() {
             keys.push(cluster_key(cluster, namespace));
             for &kind in workload.backend_kinds() {
@@ -133,7 +141,7 @@ impl Holds {
         system_namespace: &Arc<str>,
         model: &Model,
     ) -> impl Iterator<Item = Diagnostic> {
-        self.visible(system_namespace).map(move |(group, hold)| {
+        let holds = self.visible(system_namespace).map(move |(group, hold)| {
             let annotated = self.annotated(&group.0, system_namespace, model);
             let finding = Finding::new(FindingCode::Held, message(group, hold));
             let finding = finding.help(help(hold, annotated.as_ref(), model));
@@ -141,12 +149,13 @@ impl Holds {
                 Some(cluster) => finding.with_subject(cluster),
                 None => finding.into(),
             }
-        })
+        });
+        holds.chain(self.restore.as_ref().map(Restore::finding))
     }
 
     /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.
     pub(in crate::records) fn domain_condition(&self, domain: &ObjectKey, model: &Model) -> Option<RecordCondition> {
-        let in_host = self.visible(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
+        let in_host = self.visible(&domain.namespace).take_while(|((scope, ..), _)| *scope == Scope::Host);
         let texts: Vec<String> = in_host
             .map(|(group, hold)| format!("{}; {}", message(group, hold), help(hold, Some(domain), model)))
             .collect();
@@ -178,10 +187,10 @@ pub(super) fn place(scope: &Scope) -> String {
     }
 }
 
-fn message((scope, kind): &Group, hold: &Hold) -> String {
+fn message(group: &Group, hold: &Hold) -> String {
     let (what, they_remain) = match hold.keys.first().filter(|_| hold.keys.len() == 1) {
         Some(only) => (only.to_string(), "it remains"),
-        None => (format!("{} {} objects {}", hold.keys.len(), kind.as_str(), place(scope)), "they remain"),
+        None => (format!("{} {} objects {}", hold.keys.len(), kind_name(group), place(&group.0)), "they remain"),
     };
     match (hold.until, hold.reason) {
         (Some(_), _) => format!(
@@ -196,7 +205,12 @@ fn message((scope, kind): &Group, hold: &Hold) -> String {
 /// How to release a hold: by annotating this object, if there is one, or by command.
 fn help(hold: &Hold, annotated: Option<&ObjectKey>, model: &Model) -> String {
     let checksum = &hold.checksum;
-    let annotate = annotated.map(|key| {
+    // A cluster of another inventory has no KubeFedCluster to annotate.
+    let is_written = |key: &&ObjectKey| {
+        let fact = model.host_object(key).map(|object| &object.fact);
+        !matches!(fact, Some(Fact::Cluster(fact)) if fact.labels.contains_key(INVENTORY_LABEL))
+    };
+    let annotate = annotated.filter(is_written).map(|key| {
         let (kind, name) = (key.kind.as_str(), &key.name);
         match model.host_object(key).and_then(|object| object.origin.as_ref()) {
             Some(origin) => format!(

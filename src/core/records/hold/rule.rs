@@ -8,8 +8,9 @@ use std::{
 
 use super::{Counts, Group, Reason, group_of};
 use crate::{
+    discovery::Discovery,
     dns::OwnerName,
-    model::{Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope},
+    model::{ExtensionKind, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope},
     records::{foreign::Foreign, record_state::RecordState},
 };
 
@@ -37,7 +38,7 @@ impl DeletionGuard {
         self.min_objects > 0 && count as u64 >= u64::from(self.min_objects)
     }
 
-    fn is_most(&self, part: usize, total: usize) -> bool {
+    pub(super) fn is_most(&self, part: usize, total: usize) -> bool {
         part as u64 * 100 >= total as u64 * u64::from(self.percent)
     }
 }
@@ -45,6 +46,7 @@ impl DeletionGuard {
 /// The model as it will be once the observations accepted so far are applied.
 pub(super) struct Draft<'a> {
     pub(super) model: &'a Model,
+    pub(super) discovery: &'a Discovery,
     pub(super) system_namespace: &'a Arc<str>,
     pub(super) accepted: Vec<Observation>,
     /// Clusters, including the host, that have lost an object.
@@ -88,15 +90,22 @@ impl<'a> Draft<'a> {
         model: &'a Model,
         records: &'a BTreeMap<RecordKey, RecordState>,
         foreign: &'a Foreign,
+        discovery: &'a Discovery,
         counts: &'a mut Counts,
         system_namespace: &'a Arc<str>,
     ) -> Self {
         let (accepted, shrunk, changed) = Default::default();
-        Self { model, system_namespace, accepted, shrunk, records, foreign, counts, changed }
+        Self { model, discovery, system_namespace, accepted, shrunk, records, foreign, counts, changed }
     }
 
     pub(super) fn exists(&self, key: &ObjectKey) -> bool {
         self.changed.get(key).map_or_else(|| self.model.contains(key), Option::is_some)
+    }
+
+    /// The accepted objects that the model does not have.
+    pub(super) fn created(&self) -> impl Iterator<Item = (&ObjectKey, &Object)> {
+        let new = self.changed.iter().filter(|(key, _)| !self.model.contains(key));
+        new.filter_map(|(key, object)| Some((key, object.as_deref()?)))
     }
 
     pub(super) fn accept(&mut self, observation: Observation) {
@@ -126,23 +135,36 @@ impl<'a> Draft<'a> {
         match key.kind {
             Kind::Domain | Kind::Cluster => key.namespace == *self.system_namespace,
             // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
-            Kind::ForeignRrsets => !key.is_from_webhook(self.system_namespace) && key.extension_kind().is_none(),
+            Kind::ForeignRrsets => match key.extension_kind() {
+                Some(kind) => kind.is_discovered() && key.scope != Scope::World,
+                None => !key.is_from_webhook(self.system_namespace),
+            },
             _ => key.scope != Scope::World,
         }
     }
 
     pub(super) fn count(&self, scope: &Scope, kind: Kind) -> usize {
-        self.counts.get(&(scope.clone(), kind)).copied().unwrap_or_default()
+        self.count_of(&(scope.clone(), kind, None))
+    }
+
+    pub(super) fn count_of(&self, group: &Group) -> usize {
+        self.counts.get(group).copied().unwrap_or_default()
     }
 
     /// True if deleting the rest of the group could lead to a hold. Otherwise a deletion need not settle.
     pub(super) fn could_hold(&self, guard: &DeletionGuard, group: &Group, removed: usize) -> bool {
-        guard.is_many(self.dependants(group).max(self.count(&group.0, group.1) + removed))
+        if group.2.is_some() {
+            return guard.is_many(self.discovery.most_users() + removed);
+        }
+        guard.is_many(self.count_of(group) + removed) || self.has_many_dependants(guard, group)
     }
 
     /// Returns why a deletion is held, if it is.
     pub(super) fn judge(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<Reason> {
-        let (scope, kind) = deletion.group;
+        let (scope, kind, discovered) = deletion.group;
+        if let Some(kind) = discovered {
+            return self.judge_discovered(guard, *kind, deletion);
+        }
         // Kubernetes is phasing out Endpoints, and they are ignored beside EndpointSlices.
         if *kind == Kind::Endpoints && self.count(scope, Kind::EndpointSlice) > 0 {
             return None;
@@ -155,7 +177,7 @@ impl<'a> Draft<'a> {
                 return Some(Reason::Many);
             }
         }
-        let is_needed = guard.is_many(self.dependants(deletion.group))
+        let is_needed = self.has_many_dependants(guard, deletion.group)
             && match kind {
                 Kind::Domain => {
                     let loss = self.domain_loss(|key| deletion.contains(key));
@@ -170,22 +192,32 @@ impl<'a> Draft<'a> {
 
     /// True while enough objects depend on those that are held for their sake.
     pub(super) fn is_needed(&self, guard: &DeletionGuard, group: &Group, held: &BTreeSet<ObjectKey>) -> bool {
-        guard.is_many(self.dependants(group))
+        if group.2.is_some() {
+            return guard.is_many(self.affected(group, &held.iter().collect()));
+        }
+        self.has_many_dependants(guard, group)
             && (group.1 != Kind::Domain || {
                 let loss = self.domain_loss(|key| held.contains(key));
                 loss.is_last || guard.is_many(loss.affected)
             })
     }
 
-    /// How many objects lose their names if the whole group is deleted.
-    fn dependants(&self, (scope, kind): &Group) -> usize {
+    /// Whether many objects lose their names if the whole group is deleted.
+    fn has_many_dependants(&self, guard: &DeletionGuard, (scope, kind, _): &Group) -> bool {
         let kinds: &[Kind] = match kind {
             Kind::Domain => &[Kind::ServiceRecord, Kind::IngressRecord, Kind::ForeignRrsets],
             Kind::Cluster => &[Kind::ServiceRecord, Kind::IngressRecord],
             Kind::Member | Kind::Node => &[Kind::Service, Kind::Ingress],
-            _ => &[],
+            _ => return false,
         };
-        kinds.iter().map(|kind| self.count(scope, *kind)).sum()
+        let member = if let Scope::Member(cluster) = scope { Some(cluster) } else { None };
+        let discovered = self.discovered(member).take(guard.min_objects as usize).count();
+        let imports = self
+            .counts
+            .iter()
+            .filter(|((.., other), _)| *kind == Kind::Cluster && *other == Some(ExtensionKind::ServiceImport));
+        let counts = kinds.iter().map(|kind| self.count(scope, *kind)).chain(imports.map(|(_, count)| *count));
+        guard.is_many(counts.sum::<usize>() + discovered)
     }
 
     /// Counts the deleted and all objects without those that give no names; `None` for kinds that have no such objects.
@@ -212,13 +244,16 @@ impl<'a> Draft<'a> {
         };
         let mut loss = DomainLoss { affected: 0, total: 0, is_last: names.values().all(|is_lost| *is_lost) };
         let kinds = [Kind::ServiceRecord, Kind::IngressRecord, Kind::ForeignRrsets];
-        for (_, object) in kinds.into_iter().flat_map(|kind| self.in_use(kind)) {
-            let is_affected = match &object.fact {
-                Fact::ServiceRecord(record) => names.get(&record.domain_ref).copied(),
-                Fact::IngressRecord(record) => record.hosts.iter().filter_map(|host| loses(host)).max(),
-                Fact::ForeignRrsets(rrsets) => rrsets.iter().filter_map(|rrset| loses(&rrset.owner)).max(),
-                _ => None,
-            };
+        let objects = kinds.into_iter().flat_map(|kind| self.in_use(kind)).map(|(_, object)| match &object.fact {
+            Fact::ServiceRecord(record) => names.get(&record.domain_ref).copied(),
+            Fact::IngressRecord(record) => record.hosts.iter().filter_map(|host| loses(host)).max(),
+            Fact::ForeignRrsets(rrsets) => rrsets.iter().filter_map(|rrset| loses(&rrset.owner)).max(),
+            _ => None,
+        });
+        let discovered = self.discovered(None).filter(|(key, _)| !self.has_no_claims(key));
+        let discovered =
+            discovered.map(|(_, one)| one.host.as_deref().map_or_else(|| names.get(&one.domain).copied(), loses));
+        for is_affected in objects.chain(discovered) {
             loss.total += usize::from(is_affected.is_some());
             loss.affected += usize::from(is_affected == Some(true));
         }
@@ -242,15 +277,19 @@ impl<'a> Draft<'a> {
             let NamespacedName { namespace, name } = name.clone();
             (ObjectKey { scope: Scope::Host, kind, namespace, name }, &**object)
         });
-        let changed = self.changed.iter().filter(move |(key, _)| key.kind == kind);
+        let changed = self.changed.iter().filter(move |(key, _)| key.kind == kind && key.extension_kind().is_none());
         let changed = changed.filter_map(|(key, object)| Some((key.clone(), object.as_deref()?)));
         let all = known.filter(|(key, _)| !self.changed.contains_key(key)).chain(changed);
         all.filter(|(key, object)| self.is_guarded(key) && !self.is_ignored(key, object))
     }
 
+    fn has_no_claims(&self, record: &RecordKey) -> bool {
+        self.records.get(record).is_some_and(|state| state.claims.is_empty())
+    }
+
     fn is_ignored(&self, key: &ObjectKey, object: &Object) -> bool {
         match RecordKey::of(key) {
-            Some(record) => self.records.get(&record).is_some_and(|state| state.claims.is_empty()),
+            Some(record) => self.has_no_claims(&record),
             None if key.kind == Kind::Domain => apex_of(object).is_none(),
             None => {
                 let name = NamespacedName { namespace: key.namespace.clone(), name: key.name.clone() };
@@ -260,7 +299,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-fn apex_of(domain: &Object) -> Option<OwnerName> {
+pub(super) fn apex_of(domain: &Object) -> Option<OwnerName> {
     let Fact::Domain(fact) = &domain.fact else { return None };
     OwnerName::parse_host(&fact.domain, false).ok()
 }

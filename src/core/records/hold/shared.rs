@@ -11,8 +11,12 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Holds, Reason, attached::owners, cluster_key, group_of, rule::Draft, status_kind};
+use super::{
+    Group, Holds, Reason, attached::owners, cluster_key, discovered::is_used, discovered_kind, group_of, kind_name,
+    originals::Originals, rule::Draft, status_kind,
+};
 use crate::{
+    discovery::Discovery,
     model::{
         Extension, Fact, HostWord, Kind, Model, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope,
         Timestamp,
@@ -25,11 +29,13 @@ use crate::{
 pub struct SharedHolds {
     holds: Vec<SharedHold>,
     released: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Originals::is_empty")]
+    originals: Originals,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SharedHold {
-    group: Group,
+    group: (Scope, Kind),
     checksum: String,
     reason: Reason,
     until: Option<Timestamp>,
@@ -41,6 +47,12 @@ pub(super) struct SharedHold {
     attached: Vec<Observation>,
 }
 
+impl SharedHold {
+    fn full_group(&self) -> Group {
+        (self.group.0.clone(), self.group.1, self.objects.first().and_then(|one| discovered_kind(&one.key)))
+    }
+}
+
 impl SharedHolds {
     /// The checksums of the holds.
     pub fn checksums(&self) -> impl Iterator<Item = &str> {
@@ -49,15 +61,17 @@ impl SharedHolds {
 
     /// One line for each hold: checksum, number, kind and cluster.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        self.holds.iter().map(|SharedHold { group: (scope, kind), checksum, objects, .. }| {
-            format!("{checksum} {} {} {}", objects.len(), kind.as_str(), super::report::place(scope))
+        self.holds.iter().map(|hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
+            format!("{checksum} {} {} {}", objects.len(), kind_name(&hold.full_group()), super::report::place(scope))
         })
     }
 
     /// The part for a server that watches members, or for one that sees only the host.
     #[must_use]
     pub fn for_server(mut self, host_only: bool) -> Self {
-        self.holds.retain(|hold| !host_only || hold.group.0 == Scope::Host && hold.group.1 != Kind::ServiceStatus);
+        self.holds.retain(|hold| {
+            !host_only || matches!(hold.full_group(), (Scope::Host, kind, None) if kind != Kind::ServiceStatus)
+        });
         for hold in &mut self.holds {
             hold.carried.retain(|one| (one.key.scope == Scope::Host) == host_only);
         }
@@ -71,8 +85,8 @@ impl SharedHolds {
         self.released.extend(other.released);
         let added = other.holds.into_iter().filter(|hold| hold.until.is_none() && wanted(&hold.checksum));
         let holds = self.holds.into_iter().chain(added).filter(|hold| !self.released.contains(&hold.checksum));
-        let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.group.clone(), hold)).collect();
-        Self { holds: by_group.into_values().collect(), released: self.released }
+        let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
+        Self { holds: by_group.into_values().collect(), ..self }
     }
 }
 
@@ -81,8 +95,8 @@ impl Engine {
     pub fn shared_holds(&self) -> SharedHolds {
         let (model, namespace) = (&self.model, &self.options.system_namespace);
         let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
-        if self.holds.held.keys().any(|(scope, kind)| *scope != Scope::Host || *kind == Kind::Cluster) {
-            for observation in member_objects(model) {
+        if self.holds.held.keys().any(|(scope, kind, _)| *scope != Scope::Host || *kind == Kind::Cluster) {
+            for observation in member_objects(model).into_iter().chain(self.member_extensions()) {
                 in_members.entry(observation.key.scope.clone()).or_default().push(observation);
             }
         }
@@ -104,12 +118,12 @@ impl Engine {
                 }
             }
             let attached = self.attached_to(&hold.keys);
-            let (group, checksum) = (group.clone(), hold.checksum.clone());
+            let (group, checksum) = ((group.0.clone(), group.1), hold.checksum.clone());
             let shared =
                 SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried, attached };
             (!shared.objects.is_empty()).then_some(shared)
         });
-        SharedHolds { holds: holds.collect(), released: self.holds.released.clone() }
+        SharedHolds { holds: holds.collect(), released: self.holds.released.clone(), originals: self.originals() }
     }
 
     /// Takes over the holds and releases of other replicas. Call it after the first objects of the host are observed.
@@ -122,6 +136,16 @@ impl Engine {
     pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
         self.holds.released.extend(shared.released);
         self.holds.local.incoming = shared.holds;
+        self.holds.local.restored.adopt(shared.originals);
+    }
+
+    /// The discovered objects of members that are held, or that a name relies on.
+    fn member_extensions(&self) -> impl Iterator<Item = Observation> {
+        let groups = self.counts.keys().filter(|(scope, ..)| *scope != Scope::Host);
+        let groups = groups.filter_map(|(scope, _, kind)| Some((scope, (*kind)?)));
+        let keys = groups.flat_map(|(scope, kind)| Discovery::keys_of(kind, scope, &self.model));
+        let keys = keys.filter(|key| self.holds.is_held(key) || is_used(key, &self.discovery, &self.model));
+        keys.map(|key| Observation { object: self.model.extension_at(&key).map(|(object, _)| object.clone()), key })
     }
 
     /// The deleted extensions that these objects keep in effect, and the `status.pools` of the records among them.
@@ -153,10 +177,12 @@ impl Holds {
         if incoming.is_empty() {
             return;
         }
-        for SharedHold { group, checksum, reason, until, objects, carried, attached } in incoming {
+        for hold in incoming {
+            let group = hold.full_group();
+            let SharedHold { checksum, reason, until, objects, carried, attached, .. } = hold;
             let is_over = self.released.contains(&checksum)
                 || self.local.ended.contains(&checksum)
-                || until.zip(now).is_some_and(|(until, now)| until <= now)
+                || self.restore.is_none() && until.zip(now).is_some_and(|(until, now)| until <= now)
                 || matches!(&group.0, Scope::Member(name) if !draft.exists(&cluster_key(name, draft.system_namespace)));
             if is_over {
                 continue;
@@ -201,7 +227,7 @@ impl Holds {
             let is_valid = observation.object.as_ref().is_some_and(|object| object.fact.fits(key.kind));
             if is_valid && draft.is_guarded(&key) && !draft.exists(&key) {
                 draft.accept(observation);
-            } else if !self.local.series.get_mut(&key.kind).is_some_and(|series| series.keys.remove(&key)) {
+            } else if !self.local.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key)) {
                 continue;
             }
             groups.entry(group_of(&key)).or_default().insert(key);

@@ -12,7 +12,8 @@ use std::{
     sync::Arc,
 };
 
-use admission::Restriction;
+use admission::Admission;
+pub(crate) use admission::Denial;
 
 use super::{
     INFRASTRUCTURE_TTL, NameServer, Options, StaticZone,
@@ -23,7 +24,10 @@ use crate::{
     answer::{Levels, Soa},
     check::{Diagnostic, Finding, FindingCode, mistakes::host_correction},
     dns::{OwnerName, RecordType, Rrset},
-    model::{DomainFact, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Timestamp},
+    model::{
+        DomainFact, DomainRules, Extension, ExtensionKind, Fact, Kind, Model, NamespacedName, Object, ObjectKey, Scope,
+        Timestamp,
+    },
     plan::Infrastructure,
 };
 
@@ -32,7 +36,8 @@ use crate::{
 pub(crate) struct DomainInfo {
     pub(crate) apex: OwnerName,
     /// Namespaces that may claim names; all if absent.
-    allowed_namespaces: Option<Vec<Arc<str>>>,
+    allowed_namespaces: Option<Arc<BTreeSet<Arc<str>>>>,
+    rules: Arc<DomainRules>,
     created: Option<Timestamp>,
     pub(crate) name: Arc<str>,
     name_server: Option<NameServer>,
@@ -62,7 +67,7 @@ pub(crate) struct ZoneInfo {
     pub(crate) is_cluster_set: bool,
     /// True if the settings name its servers.
     pub(crate) has_configured_servers: bool,
-    restriction: Option<Arc<Restriction>>,
+    admission: Arc<Admission>,
 }
 
 /// All zones, and the index from names to zones.
@@ -73,6 +78,7 @@ pub(crate) struct Zones {
     /// How many zones each name server has.
     server_uses: NameMap<usize>,
     domains: BTreeMap<Arc<str>, DomainInfo>,
+    levels: Levels,
     pub(crate) findings: Vec<Diagnostic>,
 }
 
@@ -102,7 +108,7 @@ impl Zones {
         for server in list.iter().flat_map(|zone| &zone.name_servers) {
             *server_uses.entry(server.name.clone()).or_default() += 1;
         }
-        let mut zones = Self { list, by_apex, server_uses, domains, findings };
+        let mut zones = Self { list, by_apex, server_uses, domains, levels: levels.clone(), findings };
         zones.restrict();
         zones.settle_servers();
         zones.delegate();
@@ -347,7 +353,7 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
         is_cluster_set: false,
         name_servers,
         has_configured_servers: set.is_some_and(|zone| !zone.name_servers.is_empty()),
-        restriction: None,
+        admission: Arc::default(),
     };
     for NameServer { name, addresses } in zone.name_servers.clone() {
         if name.is_at_or_below(&zone.apex) {
@@ -423,16 +429,16 @@ fn read_domains(model: &Model, options: &Options, findings: &mut Vec<Diagnostic>
         match OwnerName::parse_host(&fact.domain, false) {
             Ok(apex) => {
                 let name_server = read_name_server(key, object, fact, &apex, options, findings);
-                domains.insert(
-                    key.name.clone(),
-                    DomainInfo {
-                        apex,
-                        allowed_namespaces: fact.allowed_namespaces.clone(),
-                        created: object.created,
-                        name: key.name.clone(),
-                        name_server,
-                    },
-                );
+                let rules = match model.extension(ExtensionKind::DomainRules, &Scope::Host, key) {
+                    Some((_, Extension::DomainRules(rules))) => rules.clone(),
+                    _ => Arc::default(),
+                };
+                let allowed_namespaces =
+                    fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect()));
+                let (created, name) = (object.created, key.name.clone());
+                let domain = DomainInfo { apex, allowed_namespaces, rules, created, name, name_server };
+                findings.extend(domain.rule_findings().into_iter().map(|finding| locate(finding, key, object)));
+                domains.insert(key.name.clone(), domain);
             }
             Err(error) => {
                 let message = format!("`{}` is not a valid zone name: {error}", fact.domain);
@@ -494,6 +500,9 @@ fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &
 }
 
 fn about(code: FindingCode, key: &NamespacedName, object: &Object, message: &str) -> Diagnostic {
-    let key = ObjectKey::host(Kind::Domain, &key.namespace, &key.name);
-    Finding::new(code, message).with_subject(key).at_origin(object.origin.as_ref())
+    locate(Finding::new(code, message), key, object)
+}
+
+fn locate(finding: Finding, key: &NamespacedName, object: &Object) -> Diagnostic {
+    finding.with_subject(ObjectKey::host(Kind::Domain, &key.namespace, &key.name)).at_origin(object.origin.as_ref())
 }

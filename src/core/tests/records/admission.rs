@@ -1,9 +1,13 @@
-//! `allowedNamespaces` applies to every kind of object that a tenant can create.
+//! The restrictions of a Domain apply to every kind of object that a tenant can create.
 
-use mcdns_core::model::{ObjectKey, Observation, RecordKind};
+use mcdns_core::model::{
+    DomainRules, Extension, ExtensionKind, NamespaceRule, ObjectKey, Observation, RecordKind, ServiceRecordFact,
+};
 use rstest::rstest;
 
-use crate::records::federation::{Federation, SYSTEM, dns_endpoint, domain, domain_for, of, with_static};
+use crate::records::federation::{
+    Federation, SYSTEM, dns_endpoint, domain, domain_for, gone, of, present, with_static,
+};
 
 #[rstest]
 fn a_dns_endpoint_of_another_namespace_gets_no_name(
@@ -52,4 +56,85 @@ fn a_zone_without_a_domain_has_the_restriction_of_the_zone_above() {
     assert!(federation.at("a.corp.example.com").is_empty() && federation.at("b.corp.example.com").is_empty());
     assert_eq!(federation.findings(), ["namespace-not-allowed"; 2]);
     assert!(federation.conditions(RecordKind::Ingress).contains(" Degraded:NamespaceNotAllowed"));
+}
+
+fn rules(rules: Option<&[(&str, &str)]>, reserve_service_names: bool) -> Observation {
+    let rule =
+        |&(namespace, name): &(&str, &str)| NamespaceRule { namespace: namespace.into(), names: vec![name.into()] };
+    let namespace_rules = rules.map(|rules| rules.iter().map(rule).collect());
+    let rules = DomainRules { namespace_rules, reserve_service_names, ..DomainRules::default() };
+    present(ExtensionKind::DomainRules.host_key(SYSTEM, "galactic"), Extension::DomainRules(rules.into()).to_fact())
+}
+
+/// Whether the namespace `test` gets a name. An ingress record and a DNSEndpoint must agree.
+fn is_admitted(objects: &[Observation], name: &str) -> bool {
+    let [with_record, with_endpoint] = [true, false].map(|is_record| {
+        let mut federation = Federation::of("c1 us/us1: 10.0.0.1");
+        if is_record {
+            federation = federation.ingress_record(&[name], 0);
+        } else {
+            federation.observe(vec![dns_endpoint("test", "own", &[format!("{name} A 60 10.0.0.1")])]);
+        }
+        let before = federation.served();
+        federation.observe(objects.to_vec());
+        let is_served = !federation.at(name).is_empty();
+        assert_ne!(is_served, federation.findings().contains(&"namespace-not-allowed".to_owned()), "{name}");
+        federation.observe(objects.iter().map(|one| gone(one.key.clone())).collect());
+        assert_eq!(federation.served(), before);
+        is_served
+    });
+    assert_eq!(with_record, with_endpoint, "{name}");
+    with_record
+}
+
+#[rstest]
+#[case("www.example.com", true)]
+#[case("a.www.example.com", false)]
+#[case("*.www.example.com", false)]
+#[case("a.b.test.example.com", true)]
+#[case("*.test.example.com", true)]
+#[case("test.example.com", false)]
+#[case("a.shop.example.com", false)]
+#[case("pay.example.com", false)]
+#[case("*.example.com", false)]
+#[case("example.com", false)]
+#[case("a.test.galactic.svc.us1.us.example.com", true)]
+#[case("a.test.galactic.svc.shop.example.com", false)]
+#[case("a.shop.galactic.svc.example.com", false)]
+fn a_namespace_gets_the_names_of_its_rules(#[case] name: &str, #[case] expected: bool) {
+    let written = [("test", "WWW.example.com."), ("*", "*.{namespace}.example.com"), ("shop", "pay.example.com")];
+    assert_eq!(is_admitted(&[rules(Some(&written), false)], name), expected);
+}
+
+#[rstest]
+#[case("www.example.com", true)]
+#[case("*.shop.example.com", true)]
+#[case("a.test.galactic.svc.example.com", true)]
+#[case("*.test.galactic.svc.us.example.com", true)]
+#[case("a.shop.other.svc.example.com", true)]
+#[case("a.shop.galactic.svc.example.com", false)]
+#[case("test.shop.galactic.svc.us.example.com", false)]
+#[case("a.b.shop.galactic.svc.us1.us.example.com", false)]
+#[case("a.shop.galactic.svc.future.example.com", false)]
+#[case("a.shop.galactic.svc.eu.example.com", false)]
+#[case("*.shop.galactic.svc.example.com", false)]
+#[case("*.galactic.svc.example.com", false)]
+#[case("*.svc.us1.us.example.com", false)]
+#[case("*.us.example.com", false)]
+#[case("*.example.com", false)]
+fn service_names_are_reserved_at_every_level(#[case] name: &str, #[case] expected: bool) {
+    // The Domain of a child zone does not lift the reservation.
+    assert_eq!(is_admitted(&[rules(None, true), domain("child", "eu.example.com")], name), expected);
+}
+
+#[test]
+fn a_service_record_keeps_its_levels_and_needs_a_rule_for_its_prefix() {
+    let spec = ServiceRecordFact { dns_prefix: "www".to_owned(), ..ServiceRecordFact::default() };
+    let mut federation = Federation::of("c1 us/us1: 10.0.0.1; c2 eu/eu1: -").service_record(spec);
+    let mut expected = federation.served();
+    federation.observe(vec![rules(Some(&[]), true)]);
+    expected.retain(|line| !line.starts_with("www."));
+    assert_eq!(federation.served(), expected);
+    assert!(federation.conditions(RecordKind::Service).contains(" Degraded:NamespaceNotAllowed"));
+    assert!(federation.report().contains("add the name to the namespaceRules for test"), "{}", federation.report());
 }

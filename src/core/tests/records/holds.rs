@@ -1,6 +1,8 @@
 //! Mass deletions are held until objects return or an operator releases them.
 
+mod discovered;
 mod replicas;
+mod restore;
 mod rule;
 
 use std::{collections::BTreeSet, sync::Arc};
