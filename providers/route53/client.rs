@@ -27,6 +27,7 @@ use aws_sdk_route53::{
     },
 };
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
+use mcdns_aws::http_client;
 use mcdns_backoff::Backoff;
 use mcdns_core::dns::OwnerName;
 use tokio::time::{Instant, sleep};
@@ -35,7 +36,6 @@ use tracing::debug;
 use crate::{
     access::{Access, connect},
     limiter::{Limiter, Urgency},
-    proxy::http_client,
     settings::Settings,
     trouble::Trouble,
     wire::{name_text, parse_name},

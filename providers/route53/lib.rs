@@ -33,7 +33,6 @@ mod forbidden;
 mod limiter;
 mod nested;
 mod policy;
-mod proxy;
 mod reading;
 mod routing;
 mod settings;

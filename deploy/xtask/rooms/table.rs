@@ -132,6 +132,7 @@ pub(super) const ROOMS: &[Room] = &[
             "src/core",
             "src/api",
             "src/skydns",
+            "src/aws",
             "src/backoff",
             "src/etcd",
             "src/catalog",
@@ -226,6 +227,15 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "the SkyDNS source and the etcd provider share this client",
     },
     Room {
+        folder: "src/aws",
+        may_use: Rooms::These(&["src/core"]),
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[KUBERNETES, PRESENTATION],
+        reaches_never: &[],
+        reason: "the Route 53 provider and IAM authentication to EKS share this client",
+    },
+    Room {
         folder: "src/config",
         may_use: Rooms::These(&["src/core", "src/serve", "src/skydns", "src/state"]),
         tests_may_use: NOBODY,
@@ -281,7 +291,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "providers/*",
-        may_use: Rooms::These(&["src/etcd", "src/core", "src/publish", "src/skydns", "src/backoff"]),
+        may_use: Rooms::These(&["src/aws", "src/etcd", "src/core", "src/publish", "src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, PRESENTATION],

@@ -20,7 +20,7 @@ use http::Uri;
 use mcdns_core::proxy::{Proxy, select};
 
 /// Returns a client that honours `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
-pub(crate) fn http_client() -> SharedHttpClient {
+pub fn http_client() -> SharedHttpClient {
     let by_timeouts = Mutex::new(BTreeMap::new());
     aws_smithy_runtime_api::client::http::http_client_fn(move |settings, _| {
         let mut known = by_timeouts.lock().unwrap_or_else(PoisonError::into_inner);
