@@ -6,6 +6,7 @@ use anyhow::Result;
 use mcdns_admin::drain::DrainSummary;
 use mcdns_api::KubeFedCluster;
 use mcdns_core::{
+    discovery::Inventory,
     health::Health,
     model::{ClusterName, LoadBalancerItem, Timestamp},
     records::{CORDON_ANNOTATION, ClusterState, Engine},
@@ -24,8 +25,11 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {
-    /// Name of the KubeFedCluster.
+    /// Name of the cluster.
     name: String,
+    /// `karmada`, `argocd` or `flomesh` for a cluster without a KubeFedCluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inventory: Option<&'static str>,
     /// `Ready`, `NotReady` or `Unknown`.
     health: &'static str,
     /// Reason of the condition Ready, else of Offline; of a Ready cluster, the condition that reports what cannot be
@@ -111,9 +115,13 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
     if let Some((condition, why)) = fact.unreadable_conditions().next().filter(|_| state.health == Health::Ready) {
         (reason, message) = (Some(condition), Some(why.message.to_string()));
     }
+    if fact.is_under_traffic_control() {
+        (reason, message) = (Some("TrafficControl"), None);
+    }
     let annotation = live.and_then(|cluster| cluster.metadata.annotations.get(CORDON_ANNOTATION));
     Row {
         name: name.to_owned(),
+        inventory: fact.inventory().map(Inventory::as_str),
         health: match state.health {
             Health::Ready => "Ready",
             Health::NotReady => "NotReady",
@@ -143,9 +151,11 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
         (true, false) => heads.extend(["SERVER", "MESSAGE"]),
         (true, true) => heads.push("FILE"),
     }
-    // The last column, and only if needed, so that scripts find the others where they were.
+    // The last columns, and only if needed, so that scripts find the others where they were.
     let has_drains = rows.iter().any(|row| !row.drains.is_empty());
     heads.extend(has_drains.then_some("DRAINS"));
+    let has_inventories = rows.iter().any(|row| row.inventory.is_some());
+    heads.extend(has_inventories.then_some("INVENTORY"));
     let dash = |text: Option<String>| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
     let cells = |row: &Row| {
         let health = match row.health {
@@ -175,6 +185,7 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
         }
         let drains = row.drains.iter().map(|drain| format!("{}: {} {}%", drain.name, drain.phase, drain.percent));
         cells.extend(has_drains.then(|| dash(Some(drains.collect::<Vec<_>>().join(", ")))));
+        cells.extend(has_inventories.then(|| row.inventory.unwrap_or("kubefed").to_owned()));
         cells
     };
     output.table(&heads, &rows.iter().map(cells).collect::<Vec<_>>())

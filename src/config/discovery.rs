@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use mcdns_core::{
-    discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind},
+    discovery::{ClusterSetOptions, DiscoveryOptions, InventoryOptions, SourceKind},
     dns::OwnerName,
     model::LabelSelector,
 };
@@ -28,6 +28,8 @@ pub struct DiscoverySettings {
     pub cluster_set: Option<ClusterSetOptions>,
     /// `karmada`, if it is enabled.
     pub karmada: Option<KarmadaSettings>,
+    /// `karmada.members`, `argocd` and `eks`.
+    pub inventories: InventoryOptions,
     /// `nacos`.
     pub nacos: Vec<NacosSettings>,
 }
@@ -64,6 +66,7 @@ impl DiscoverySettings {
             domain: self.domain.value.as_deref().unwrap_or_default().into(),
             selector: self.selector.value.clone(),
             cluster_set: self.cluster_set.clone(),
+            inventories: self.inventories.clone(),
         }
     }
 
@@ -79,13 +82,15 @@ impl DiscoverySettings {
 
     /// Each key or section with its value, for comparing.
     fn values(&self) -> Vec<(&'static str, String)> {
-        let Self { domain, from, selector, cluster_set, karmada, nacos } = self;
+        let Self { domain, from, selector, cluster_set, karmada, inventories, nacos } = self;
         vec![
             ("sources.discovery.domain", format!("{:?}", domain.value)),
             ("sources.discovery.from", format!("{:?}", from.value)),
             ("sources.discovery.selector", format!("{:?}", selector.value)),
             ("sources.clusterSet", format!("{cluster_set:?}")),
-            ("sources.karmada", format!("{karmada:?}")),
+            ("sources.karmada", format!("{karmada:?} {:?}", inventories.karmada_members)),
+            ("sources.argocd", format!("{:?}", inventories.argocd_namespace)),
+            ("sources.eks", format!("{:?} {:?}", inventories.eks_servers, inventories.eks_roles)),
             ("sources.nacos", format!("{nacos:?}")),
         ]
     }
@@ -97,6 +102,7 @@ pub(super) fn read(layers: &mut Layers<'_>, sources: &schema::Sources) -> Discov
     let selector = selector::read(layers, &discovery.selector, Vec::new());
     let cluster_set = read_cluster_set(layers, cluster_set);
     let kubeconfig = layers.optional(&karmada.kubeconfig, None).value;
+    let inventories = read_inventories(layers, sources);
     let karmada = layers.mentions(karmada).then_some(KarmadaSettings { kubeconfig });
     let nacos = nacos.iter().map(|entry| NacosSettings {
         servers: layers.parse_list(&entry.servers, crate::parse::not_empty).unwrap_or_default(),
@@ -104,7 +110,20 @@ pub(super) fn read(layers: &mut Layers<'_>, sources: &schema::Sources) -> Discov
         group: layers.file_value(&entry.group).unwrap_or_else(|| "DEFAULT_GROUP".to_owned()),
         target_namespace: layers.file_value(&entry.target_namespace).unwrap_or_else(|| "default".to_owned()),
     });
-    DiscoverySettings { domain, from, selector, cluster_set, karmada, nacos: nacos.collect() }
+    DiscoverySettings { domain, from, selector, cluster_set, karmada, inventories, nacos: nacos.collect() }
+}
+
+fn read_inventories(layers: &mut Layers<'_>, sources: &schema::Sources) -> InventoryOptions {
+    let (schema::Sources { karmada, argocd, eks, .. }, defaults) = (sources, InventoryOptions::default());
+    let karmada_members = layers.value(&karmada.members, defaults.karmada_members).value;
+    let namespace = layers.value(&argocd.namespace, "argocd".to_owned()).value;
+    InventoryOptions {
+        karmada_members,
+        argocd_namespace: layers.mentions(argocd).then(|| namespace.into()),
+        eks_servers: layers.values(&eks.servers, defaults.eks_servers, None).value,
+        eks_roles: layers.values(&eks.roles, defaults.eks_roles, None).value,
+        ..defaults
+    }
 }
 
 fn read_cluster_set(layers: &mut Layers<'_>, section: &Field<schema::ClusterSet>) -> Option<ClusterSetOptions> {

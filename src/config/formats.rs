@@ -11,7 +11,7 @@ use std::{
 
 use ipnet::IpNet;
 use mcdns_core::{
-    discovery::SourceKind,
+    discovery::{KarmadaMembers, SourceKind},
     dns::OwnerName,
     model::LabelOperator,
     plan::{ManagerId, Policy},
@@ -144,6 +144,10 @@ choices! {
     DiscoverySource: SourceKind = [
         SourceKind::Labels, SourceKind::Annotations, SourceKind::GatewayRoutes, SourceKind::ServiceExports, SourceKind::Flomesh,
     ].map(|source| (source.as_str(), source));
+    KarmadaRoute: KarmadaMembers = [
+        ("auto", KarmadaMembers::Auto), ("direct", KarmadaMembers::Direct),
+        ("proxy", KarmadaMembers::Proxy), ("none", KarmadaMembers::None),
+    ];
     Emptying: bool = [("hold", false), ("allow", true)];
     LogFormat: LineFormat = LOG_FORMATS;
     LogLevel: &'static str = ["error", "warn", "info", "debug", "trace"].map(|level| (level, level));

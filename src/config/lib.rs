@@ -374,7 +374,9 @@ impl Settings {
 
     /// The options of discovery.
     pub fn discovery_options(&self) -> DiscoveryOptions {
-        self.discovery.options()
+        let mut options = self.discovery.options();
+        options.inventories.system_namespace = self.system_namespace.value.as_str().into();
+        options
     }
 
     /// The options that queries are steered with.

@@ -70,6 +70,8 @@ sections! {
         discovery: Discovery, "Names from the objects in members, without record objects.";
         cluster_set: ClusterSet, "The zone of the MCS API, from ServiceImports.";
         karmada: Karmada, "Clusters and services of Karmada; {} if the host is its API server.";
+        argocd: ArgoCd, "Members from the cluster Secrets of Argo CD; {} for the default namespace.";
+        eks: Eks, "Limits of IAM authentication to EKS members.";
         nacos: List<Nacos>, "Services in Nacos.";
     }
     Discovery {
@@ -83,6 +85,14 @@ sections! {
     }
     Karmada {
         kubeconfig: FilePath, "Kubeconfig of the Karmada API server.";
+        members: KarmadaRoute, "How the members of Karmada are read.";
+    }
+    ArgoCd {
+        namespace: Text, "Namespace of Argo CD in the host cluster.";
+    }
+    Eks {
+        servers: Values<Text>, "Host names that may receive IAM tokens; * stands for any text.";
+        roles: Values<Text>, "ARNs of the roles that may be assumed; * stands for any text.";
     }
     Nacos {
         servers: Values<Text>, "Addresses of the servers, as host:port of their HTTP API.";

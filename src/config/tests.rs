@@ -112,6 +112,10 @@ sources.discovery.selector                  everything                  default
 sources.clusterSet.zone                     clusterset.local            default
 sources.clusterSet.cluster                  -                           default
 sources.karmada.kubeconfig                  -                           default
+sources.karmada.members                     auto                        default
+sources.argocd.namespace                    argocd                      default
+sources.eks.servers                         *.eks.amazonaws.com         default
+sources.eks.roles                           -                           default
 serve.advertise                             -                           default
 serve.listen                                127.0.0.1:5300              default
 serve.nsid                                  -                           default

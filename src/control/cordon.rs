@@ -17,6 +17,9 @@ use crate::join::{ControlError, Place, objects};
 const MANAGER: &str = "mcdns-cordon";
 /// Value of the annotation if no reason is given.
 const NO_REASON: &str = "true";
+/// What to do for a cluster without a KubeFedCluster, whose object may be on another API server.
+const OTHER_INVENTORIES: &str = "\n  help: for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate` on its Cluster \
+                                 or Secret: mcdns.io/cordon=true cordons it, and mcdns.io/cordon- undoes that";
 
 /// Sets the annotation, with the reason as its value, or removes it (`None`). Returns its previous value.
 ///
@@ -33,7 +36,11 @@ pub async fn set(
     let what = if cordon.is_some() { "cordon" } else { "uncordon" };
     let doing = || ControlError::api(format!("{what} {cluster}"), Place::Host);
     let Some(before) = find(host, &clusters, cluster).await? else {
-        return Err(unknown(&clusters, namespace, cluster).await);
+        let mut error = unknown(&clusters, namespace, cluster).await;
+        if let ControlError::NoCluster { known, .. } = &mut error {
+            known.push_str(OTHER_INVENTORIES);
+        }
+        return Err(error);
     };
     let before = before.metadata.annotations.unwrap_or_default().remove(CORDON_ANNOTATION);
     if is_cordon(before.as_deref()) && cordon == Some("") {

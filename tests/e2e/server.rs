@@ -56,6 +56,7 @@ pub struct ApiServer {
     scratch: Scratch,
     signer: KeyPair,
     etcd: u16,
+    flags: Vec<String>,
 }
 
 impl Etcd {
@@ -109,6 +110,12 @@ impl ApiServer {
     /// Starts one; [`ApiServer::until_ready`] waits for it, so that several start beside each other.
     #[track_caller]
     pub fn start(name: &str, etcd: u16, authority: &Authority, identity: &Identity) -> Self {
+        Self::start_with(name, etcd, authority, identity, Vec::new())
+    }
+
+    /// Starts one with additional flags.
+    #[track_caller]
+    pub fn start_with(name: &str, etcd: u16, authority: &Authority, identity: &Identity, flags: Vec<String>) -> Self {
         let scratch = Scratch::new(name);
         let write = |file: &str, text: &str| fs::write(scratch.file(file), text).expect("a file that can be written");
         write("server.crt", &identity.certificate.pem());
@@ -119,8 +126,8 @@ impl ApiServer {
         write("tokens.csv", &format!("{ADMINISTRATOR},administrator,administrator,\"system:masters\"\n"));
         let port = free_address().port();
         let api = Api::new(&format!("https://127.0.0.1:{port}"), authority.der(), ADMINISTRATOR);
-        let process = Self::process(name, &scratch, port, etcd);
-        Self { name: name.to_owned(), port, api, process, scratch, signer, etcd }
+        let process = Self::process(name, &scratch, port, etcd, &flags);
+        Self { name: name.to_owned(), port, api, process, scratch, signer, etcd, flags }
     }
 
     /// Waits until it is ready.
@@ -196,11 +203,11 @@ impl ApiServer {
     pub fn begin_again(&mut self) {
         self.process.signal(Signal::CONT);
         if self.process.ended().is_some() {
-            self.process = Self::process(&self.name, &self.scratch, self.port, self.etcd);
+            self.process = Self::process(&self.name, &self.scratch, self.port, self.etcd, &self.flags);
         }
     }
 
-    fn process(name: &str, scratch: &Scratch, port: u16, etcd: u16) -> Kept {
+    fn process(name: &str, scratch: &Scratch, port: u16, etcd: u16, flags: &[String]) -> Kept {
         let file = |name: &str| scratch.file(name).to_string_lossy().into_owned();
         let mut command = Command::new(programs::kube_apiserver());
         // Two cores are shared by many servers; what is left of the environment is not ours to know.
@@ -227,6 +234,7 @@ impl ApiServer {
             // Ended by a signal, it ends.
             "--shutdown-delay-duration=0s",
         ]);
+        command.args(flags);
         Kept::start(logged(&mut command, &scratch.file("log")))
     }
 }

@@ -16,6 +16,7 @@ mod export;
 mod flomesh;
 mod gateway;
 mod index;
+mod inventory;
 mod karmada;
 mod mcs;
 mod nacos;
@@ -30,6 +31,7 @@ pub(crate) use export::{ClientPolicy, Discovered, EndpointCount, Export};
 pub use flomesh::*;
 pub use gateway::*;
 pub(crate) use index::Discovery;
+pub use inventory::*;
 pub use karmada::*;
 pub use mcs::*;
 pub use nacos::*;
@@ -49,6 +51,9 @@ fn derive(view: &mut view::View<'_>, fact: &Extension) {
         Extension::Flomesh(fact) => flomesh::derive(view, fact),
         Extension::Nacos(fact) => nacos::derive(view, fact),
         _ => {}
+    }
+    if view.options.has(SourceKind::Karmada) {
+        karmada::restrict(view);
     }
 }
 
@@ -71,6 +76,7 @@ fn carry_over(new: &Extension, previous: &Extension, now: Option<Timestamp>) -> 
 /// Returns the name under which [`View::children`](view::View::children) finds a fact, in its own namespace.
 fn parent(fact: &Extension) -> Option<&std::sync::Arc<str>> {
     match fact {
+        Extension::Karmada(fact) => fact.parent(),
         Extension::Slice(slice) => Some(&slice.service),
         Extension::Nacos(service) => service.label.as_ref(),
         _ => None,

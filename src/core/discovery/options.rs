@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use super::InventoryOptions;
 use crate::{
     dns::OwnerName,
     model::{ClusterName, LabelSelector},
@@ -45,6 +46,8 @@ pub struct DiscoveryOptions {
     pub selector: LabelSelector,
     /// Set if [`SourceKind::ClusterSet`] is enabled.
     pub cluster_set: Option<ClusterSetOptions>,
+    /// Where clusters without a KubeFedCluster come from, and how members are reached.
+    pub inventories: InventoryOptions,
 }
 
 /// `sources.clusterSet`.

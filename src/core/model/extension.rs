@@ -81,10 +81,14 @@ pub enum ExtensionKind {
     KarmadaService,
     /// The template of an Ingress in Karmada.
     KarmadaIngress,
-    /// A MultiClusterService of Karmada.
-    MultiClusterService,
-    /// A MultiClusterIngress of Karmada.
-    MultiClusterIngress,
+    /// The template of a Deployment in Karmada.
+    KarmadaDeployment,
+    /// The template of a `StatefulSet` in Karmada.
+    KarmadaStatefulSet,
+    /// A Cluster of Karmada; see [`Inventories`](crate::discovery::Inventories).
+    KarmadaCluster,
+    /// A cluster Secret of Argo CD; see [`Inventories`](crate::discovery::Inventories).
+    ArgoCluster,
     /// A Cluster of ErieCanal or FSM.
     FlomeshCluster,
     /// The gateway of such a Cluster.
@@ -173,8 +177,10 @@ const KINDS: &[(ExtensionKind, &str, &str)] = &[
     (ExtensionKind::KarmadaBinding, "mcdns.io/karmada-binding", "ResourceBinding"),
     (ExtensionKind::KarmadaService, "mcdns.io/karmada-service", "Service"),
     (ExtensionKind::KarmadaIngress, "mcdns.io/karmada-ingress", "Ingress"),
-    (ExtensionKind::MultiClusterService, "mcdns.io/karmada-mcs", "MultiClusterService"),
-    (ExtensionKind::MultiClusterIngress, "mcdns.io/karmada-mci", "MultiClusterIngress"),
+    (ExtensionKind::KarmadaDeployment, "mcdns.io/karmada-deployment", "Deployment"),
+    (ExtensionKind::KarmadaStatefulSet, "mcdns.io/karmada-stateful-set", "StatefulSet"),
+    (ExtensionKind::KarmadaCluster, "mcdns.io/karmada-cluster", "Cluster"),
+    (ExtensionKind::ArgoCluster, "mcdns.io/argocd-cluster", "Secret"),
     (ExtensionKind::FlomeshCluster, "mcdns.io/flomesh-cluster", "Cluster"),
     (ExtensionKind::FlomeshGateway, "mcdns.io/flomesh-gateway", "Cluster"),
     (ExtensionKind::FlomeshExport, "mcdns.io/flomesh-export", "ServiceExport"),

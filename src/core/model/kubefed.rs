@@ -15,7 +15,7 @@ use std::{
 use super::{
     Backends, Cluster, ClusterFact, ClusterName, ClusterSelection, ConditionStatus, Endpoint, Fact, IngressFacts, Kind,
     LoadBalancerItem, Locality, Model, NameClaim, NameTemplate, Names, NamespacedName, Object, ObjectKey, ObjectRef,
-    Placement, PlacementFact, Readiness, RecordKey, RecordKind, Scope, ServiceFacts, ServiceShard,
+    Placement, PlacementFact, Readiness, RecordKey, RecordKind, Scope, ServiceFacts, ServiceShard, Timestamp,
 };
 use crate::discovery::Discovered;
 
@@ -250,6 +250,10 @@ impl<'a> Workload<'a> {
 impl ClusterFact {
     /// Reads the Ready condition. Without one, a true Offline condition supplies the time.
     pub(crate) fn readiness(&self) -> Readiness {
+        // As an outage whose grace is over, a Remedy that hits all clusters leaves their names with addresses.
+        if self.is_under_traffic_control() {
+            return Readiness { status: ConditionStatus::False, since: Some(Timestamp(0)) };
+        }
         let offline = self.offline.as_ref().filter(|offline| offline.status == ConditionStatus::True);
         Readiness {
             status: self.ready.as_ref().map_or(ConditionStatus::Unknown, |ready| ready.status),

@@ -50,6 +50,7 @@ impl Engine {
                     .into(),
             );
         }
+        findings.retain_mut(|finding| self.adapt_to_inventory(finding));
         findings.sort();
         findings.dedup();
         findings

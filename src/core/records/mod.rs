@@ -42,6 +42,7 @@ mod findings;
 mod foreign;
 mod hold;
 mod host_users;
+mod inventories;
 mod memory;
 mod options;
 mod record_state;

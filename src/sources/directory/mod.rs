@@ -58,7 +58,7 @@ use std::{
 
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode, Severity},
-    discovery::DiscoveryOptions,
+    discovery::{DiscoveryOptions, Inventories, InventoryOptions},
     model::{Fact, LabelSelector, Object, ObjectKey, Observation, Origin, Scope},
 };
 use thiserror::Error;
@@ -155,6 +155,7 @@ pub struct Directory {
     shown: String,
     options: Options,
     discovery: Vec<DiscoveryResource>,
+    inventories: Inventories,
     table: Table,
     scanned: bool,
     lost: Option<String>,
@@ -185,6 +186,7 @@ impl Directory {
             shown,
             options,
             discovery: Vec::new(),
+            inventories: Inventories::new(&InventoryOptions::default().system_namespace),
             table: Table::default(),
             scanned: false,
             lost: None,
@@ -196,7 +198,8 @@ impl Directory {
     /// Also reads the objects that these sources need.
     #[must_use]
     pub fn with_discovery(self, options: &DiscoveryOptions) -> Self {
-        Self { discovery: objects::discovery_resources(options), ..self }
+        let inventories = Inventories::new(&options.inventories.system_namespace);
+        Self { discovery: objects::discovery_resources(options), inventories, ..self }
     }
 
     /// Reads a directory for the first time.
@@ -214,6 +217,7 @@ impl Directory {
             let file = object.origin.as_ref().map_or("", |origin| &origin.file);
             // Objects from elsewhere are filed under a name that no file has, and so are gone at the first scan.
             let path = file.strip_prefix(&self.shown).and_then(|path| path.strip_prefix('/')).unwrap_or(ELSEWHERE);
+            let key = self.inventories.recover(key, &object);
             files.entry(path.to_owned()).or_default().objects.push((key, object));
         }
         for (path, mut content) in files {
@@ -259,7 +263,8 @@ impl Directory {
         let was_lost = std::mem::replace(&mut self.told_lost, self.lost.is_some());
         if self.scanned {
             let changed = changes.is_some() || was_lost != self.told_lost;
-            return changed.then(|| self.batch(changes.unwrap_or_default()));
+            let observations = self.inventories.merge(changes.unwrap_or_default());
+            return changed.then(|| self.batch(observations));
         }
         if self.lost.is_some() {
             return (was_lost != self.told_lost).then(|| self.batch(Vec::new()));
@@ -269,12 +274,14 @@ impl Directory {
         observations.retain(|observation| observation.object.is_none());
         observations.extend(self.table.all());
         observations.sort_by(|one, other| one.key.cmp(&other.key));
+        let observations = self.inventories.merge(observations);
         Some(self.batch(observations))
     }
 
     /// Returns the findings of the latest batch with their subjects, sorted.
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
         let mut findings = self.table.findings();
+        findings.extend_from_slice(self.inventories.findings());
         if let Some(reason) = &self.lost {
             findings.push(
                 Finding::new(FindingCode::Unreadable, format!("{reason}; the last known state stays"))

@@ -35,9 +35,12 @@ impl KubernetesSource {
     /// The name of this source.
     pub const ID: SourceId = SourceId("kubernetes");
 
-    /// Starts the watches. Once an event is served, `listener` gets the rest of its batch, if any, and the report.
+    /// Starts the watches. `karmada` is the Karmada API server, unless that is the host.
+    ///
+    /// Once an event is served, `listener` gets the rest of its batch, if any, and the report.
     pub fn open(
         client: kube::Client,
+        karmada: Option<kube::Client>,
         settings: &Settings,
         recovered: RecoveredObjects,
         listener: impl Fn(Option<Batch>, &Report) + Send + Sync + 'static,
@@ -63,7 +66,7 @@ impl KubernetesSource {
         let system_namespace = options.system_namespace.clone();
         let discovery = settings.discovery_options();
         let unread = (!discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
-        let mut watches = Kubernetes::new(client, options).with_discovery(discovery);
+        let mut watches = Kubernetes::new(client, options).with_karmada(karmada).with_discovery(discovery);
         watches.adopt(recovered);
         let (sender, batches) = mpsc::channel(QUEUE);
         let handle = Arc::new(watches.spawn(sender));

@@ -19,6 +19,7 @@ use std::{
 use mcdns_api::{FIELD_MANAGER, Standing, StandingChange, StandingKey};
 use mcdns_core::{
     check::Diagnostic,
+    discovery::Inventories,
     health::{ProbeOutcome, Verdict, VerdictCondition},
     model::{ClusterName, Condition, Fact, HostWord, Kind, NodeFact, Object, ObjectKey, Observation, Scope, Timestamp},
 };
@@ -33,7 +34,7 @@ use super::{
     host_status::{Held, Place},
     known::SecretSink,
     member::{Cluster, Common, Member, Start},
-    member_spec::MemberSpec,
+    member_spec::{MemberSpec, Route},
     now,
     report::Meter,
     resource,
@@ -43,6 +44,7 @@ use crate::objects::{ResourceType, discovery_resources};
 
 mod discovery;
 mod inbox;
+mod inventories;
 mod members;
 mod reporting;
 
@@ -78,7 +80,7 @@ struct Pending {
     since: Option<Instant>,
 }
 
-/// A KubeFedCluster as written in the host.
+/// A cluster as its inventory has it.
 struct Written {
     key: ObjectKey,
     object: Arc<Object>,
@@ -101,6 +103,9 @@ pub(super) struct Desk {
     pub(super) diagnostics: watch::Sender<Vec<Diagnostic>>,
     host: Cluster,
     members: BTreeMap<ClusterName, Member>,
+    inventories: Inventories,
+    /// The connection settings of each inventory entry.
+    specs: BTreeMap<ObjectKey, MemberSpec>,
     written: BTreeMap<ClusterName, Written>,
     /// Nodes of each member.
     nodes: BTreeMap<ClusterName, BTreeMap<Arc<str>, NodeFact>>,
@@ -130,15 +135,20 @@ pub(super) struct Desk {
     first_sent: bool,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
-    _link: watch::Sender<Link>,
+    _links: [watch::Sender<Link>; 2],
     _tasks: JoinSet<()>,
 }
 
 impl Desk {
     pub(super) fn new(setup: Kubernetes, clients: Clients, report: watch::Sender<Arc<Report>>) -> Self {
-        let Kubernetes { client, options, discovery, mut adopted, connect } = setup;
+        let Kubernetes { client, options, discovery, karmada, adopted, connect } = setup;
         let discovered = discovery_resources(&discovery);
-        let observations = discovery::take_disabled(&mut adopted, &discovered);
+        let mut inventories = Inventories::new(&options.system_namespace);
+        let mut adopted =
+            adopted.into_iter().map(|(key, object)| (inventories.recover(key, &object), object)).collect();
+        let disabled = discovery::take_disabled(&mut adopted, &discovered);
+        let karmada = karmada.unwrap_or_else(|| client.clone());
+        let (karmada_link, karmada_links) = watch::channel(Link { client: Some(karmada.clone()), ..Link::default() });
         let (inbox, messages) = mpsc::channel(INBOX);
         let (link, links) = watch::channel(Link { client: Some(client.clone()), ..Link::default() });
         let (has_adopted, started) = (!adopted.is_empty(), Instant::now());
@@ -155,9 +165,10 @@ impl Desk {
         let host_only = options.host_only;
         let mut resources = resource::of_host(&options.system_namespace, &options.endpoint_groups, host_only);
         resources.extend(resource::of_discovery(&discovered, &options.system_namespace, ResourceType::is_in_host));
+        resource::limit_argocd(&mut resources, discovery.inventories.argocd_namespace.as_deref());
         let sender = Sender::new(From::default(), inbox.clone());
         let mut host = Cluster::default();
-        let start = Start { scope: &Scope::Host, link: &links, sender: &sender, host_only };
+        let start = Start { scope: &Scope::Host, link: &links, karmada: &karmada_links, sender: &sender, host_only };
         host.spawn(resources, of_host, &start, &mut tasks);
         let secrets = Arc::new(Meter::new("Secret"));
         if !host_only {
@@ -176,6 +187,8 @@ impl Desk {
         resources.extend(resource::of_discovery(&discovered, &options.system_namespace, |row| !row.is_in_host()));
         let common = Common {
             host: client,
+            karmada,
+            inventories: discovery.inventories,
             namespace: options.system_namespace.clone(),
             health: options.health,
             connect,
@@ -183,7 +196,7 @@ impl Desk {
             secrets,
             resources,
         };
-        Self {
+        let mut desk = Self {
             options,
             common: Arc::new(common),
             clients,
@@ -191,6 +204,8 @@ impl Desk {
             diagnostics: watch::Sender::default(),
             host,
             members: BTreeMap::new(),
+            inventories,
+            specs: BTreeMap::new(),
             written: BTreeMap::new(),
             nodes: BTreeMap::new(),
             held: Vec::new(),
@@ -202,16 +217,19 @@ impl Desk {
             writers: BTreeMap::new(),
             foreign: None,
             judged: BTreeSet::new(),
-            pending: Pending { observations, ..Pending::default() },
+            pending: Pending::default(),
             epoch: 0,
             started,
             answerable: None,
             first_sent: false,
             inbox,
             messages,
-            _link: link,
+            _links: [link, karmada_link],
             _tasks: tasks,
-        }
+        };
+        let observations = disabled.into_iter().map(|(key, object)| Observation { key, object }).collect();
+        desk.news(&From::default(), News { observations, ..News::default() });
+        desk
     }
 
     /// Collects and hands over batches until nobody takes them any more.
@@ -339,6 +357,11 @@ impl Desk {
                     (None, _) => tracing::info!(cluster = &*name, "the connection settings of a member can be used"),
                 }
             }
+            Message::Identified(from, uid) => {
+                let Some((name, _)) = self.member(&from) else { return };
+                self.inventories.set_uid(&name, uid);
+                self.review_inventories(Vec::new());
+            }
             Message::Probed(from, outcome, at) => {
                 let Some((name, member)) = self.member(&from) else { return };
                 let outcome = member.unasked().cloned().map(ProbeOutcome::Misconfigured).or(outcome);
@@ -362,16 +385,7 @@ impl Desk {
         let moved = observations.iter().any(|one| one.key.kind == Kind::Node);
         for Observation { key, object } in observations {
             match (key.kind, &member) {
-                (Kind::Cluster, None) => {
-                    self.pending.word.heard.insert(Arc::clone(&key.name));
-                    let before = self.written.remove(&key.name);
-                    if let Some(object) = object {
-                        let told = before.and_then(|written| written.told);
-                        self.written.insert(Arc::clone(&key.name), Written { key, object, told });
-                    } else {
-                        self.pending.observations.insert(key, None);
-                    }
-                }
+                (_, None) if self.inventories.is_entry(&key) => self.set_entry(key, object),
                 (Kind::Node, Some(cluster)) => {
                     let nodes = self.nodes.entry(Arc::clone(cluster)).or_default();
                     match object.as_deref() {
@@ -397,12 +411,7 @@ impl Desk {
                 None => self.writers.remove(&cluster),
             };
         }
-        for (cluster, spec) in clusters {
-            match spec {
-                Some(spec) => self.described(&cluster, &spec),
-                None => self.remove(&cluster),
-            }
-        }
+        self.review_inventories(clusters);
         for (cluster, place) in localities {
             if self.places.get(&cluster) != Some(&place) {
                 self.places.insert(Arc::clone(&cluster), place);
@@ -411,20 +420,25 @@ impl Desk {
         }
     }
 
-    /// Handles a new or changed KubeFedCluster.
+    /// Handles a new or changed inventory entry.
     fn described(&mut self, name: &ClusterName, spec: &MemberSpec) {
         if self.options.host_only {
             self.tell_cluster(name);
             return;
         }
+        if self.members.get(name).is_some_and(|member| !member.reach().is_like(&spec.reach)) {
+            self.remove(name);
+        }
+        self.pending.word.left.remove(name);
+        let mut adopted = self.left.remove(name).map(|left| left.objects).unwrap_or_default();
+        let out_of_reach = adopted.extract_if(.., |key, _| !spec.reach.covers(key));
+        self.pending.observations.extend(out_of_reach.map(|(key, _)| (key, None)));
         if let Some(member) = self.members.get(name) {
             member.set_reach(&spec.reach);
-        } else {
+        } else if spec.reach.route != Route::None {
             self.epoch += 1;
             let from = From { member: Some((Arc::clone(name), self.epoch)), index: 0 };
             let sender = Sender::new(from, self.inbox.clone());
-            let adopted = self.left.remove(name).map(|left| left.objects).unwrap_or_default();
-            self.pending.word.left.remove(name);
             let mut member = Member::spawn(&self.common, name, self.epoch, spec, adopted, &sender);
             if let Some(Written { object, .. }) = self.written.get(name)
                 && let Fact::Cluster(fact) = &object.fact
@@ -506,7 +520,7 @@ impl Desk {
         self.judge(name);
     }
 
-    /// Reports the KubeFedCluster with the health that counts, if that has changed.
+    /// Reports the cluster with the health that counts, if that has changed.
     fn tell_cluster(&mut self, name: &ClusterName) {
         let fresh = self.fresh();
         let Some(written) = self.written.get_mut(name) else { return };
@@ -515,7 +529,7 @@ impl Desk {
             let mut fact = fact.clone();
             if let Some(member) = self.members.get_mut(name) {
                 let own = member.monitor.conditions();
-                let is_fresh = member.written.is_some_and(|(_, seen)| seen.elapsed() < fresh);
+                let is_fresh = member.has_fresh_health(fresh);
                 member.written_counts = is_fresh || own.is_none();
                 if let Some((ready, offline)) = own.filter(|_| !is_fresh) {
                     fact.ready = Some(going_on(ready, fact.ready.as_ref()));
@@ -540,10 +554,7 @@ impl Desk {
     /// Written health expires by itself.
     fn look_at_ages(&mut self) {
         let fresh = self.fresh();
-        let stale = |member: &Member| {
-            let is_fresh = member.written.is_some_and(|(_, seen)| seen.elapsed() < fresh);
-            member.written_counts && !is_fresh
-        };
+        let stale = |member: &Member| member.written_counts && !member.has_fresh_health(fresh);
         let names: Vec<ClusterName> =
             self.members.iter().filter(|(_, member)| stale(member)).map(|(name, _)| Arc::clone(name)).collect();
         for name in names {

@@ -1,4 +1,4 @@
-//! Keeps the client of a member up to date with its KubeFedCluster and Secret.
+//! Keeps the client of a member up to date with its inventory entry and Secret.
 //!
 //! ```text
 //!   KubeFedCluster ──┐
@@ -12,7 +12,7 @@
 
 use std::{
     sync::{Arc, PoisonError},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use k8s_openapi::api::core::v1::Secret;
@@ -22,7 +22,7 @@ use mcdns_api::{
     token::{IssuedToken, Validity},
 };
 use mcdns_backoff::Backoff;
-use mcdns_core::model::ClusterName;
+use mcdns_core::{discovery::Inventory, model::ClusterName};
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
 
@@ -30,10 +30,11 @@ use super::{
     MemberClient,
     ask::{self, Form},
     desk::{Message, Sender},
+    eks,
     fault::Fault,
     member::Common,
-    member_client,
-    member_spec::Reach,
+    member_client::{self, Access, CONNECT_TIME},
+    member_spec::{Reach, Route},
     resource::escape,
     watch::{Link, jittered},
 };
@@ -57,7 +58,7 @@ const TOKEN_PAUSE: Duration = Duration::from_mins(5);
 /// How long after a start the replacement of tokens is left to the holder of the lease.
 const HOLDERS_TURN: Duration = Duration::from_secs(20);
 
-/// Keeps the client of a member up to date with its KubeFedCluster and Secret.
+/// Keeps the client of a member up to date with its inventory entry and Secret.
 pub(super) struct Keeper {
     name: ClusterName,
     common: Arc<Common>,
@@ -67,7 +68,7 @@ pub(super) struct Keeper {
     digest: Option<u64>,
     /// The settings that the client was made from.
     reach: Option<Reach>,
-    /// Name and content of the Secret as last read.
+    /// Namespace, name and content of the Secret as last read.
     secret: Option<(String, Value)>,
     /// A token that only this replica has, and the one in the Secret that it replaces.
     own_token: Option<(Value, IssuedToken)>,
@@ -75,6 +76,18 @@ pub(super) struct Keeper {
     overdue: Option<jiff::Timestamp>,
     /// When one may be requested.
     request_at: Instant,
+    iam: eks::Tokens,
+    /// The server that was asked for its identity and has answered.
+    identified: Option<u64>,
+}
+
+/// Wakes the keeper of a member.
+#[derive(Default)]
+pub(super) struct Signals {
+    /// Its Secret has changed.
+    pub(super) secret_changed: Notify,
+    /// It has refused the credentials.
+    pub(super) refused: Notify,
 }
 
 impl Keeper {
@@ -95,22 +108,30 @@ impl Keeper {
             own_token: None,
             overdue: None,
             request_at: Instant::now() + HOLDERS_TURN,
+            iam: eks::Tokens::default(),
+            identified: None,
         }
     }
 
     /// Runs until the member is dropped.
-    pub(super) async fn run(mut self, mut reaches: watch::Receiver<Reach>, secret_changed: Arc<Notify>) {
+    pub(super) async fn run(mut self, mut reaches: watch::Receiver<Reach>, signals: Arc<Signals>) {
         let mut after_failure = BACKOFF.first;
         loop {
             let reach = reaches.borrow_and_update().clone();
             let found = self.look(&reach).await;
+            let Link { client, server, .. } = self.link.borrow().clone();
+            let is_identified = match client {
+                Some(client) => self.identify(&client, server).await,
+                None => true,
+            };
+            let is_watched = reach.inventory != Some(Inventory::Karmada) && self.common.secrets.is_synced();
             let pause = match &found {
-                Ok(()) if self.common.secrets.is_synced() => SECRET_PERIOD,
+                Ok(()) if is_watched && is_identified => SECRET_PERIOD,
                 Ok(()) => SECRET_POLL,
                 Err(_) => after_failure,
             };
             after_failure = if found.is_ok() { BACKOFF.first } else { BACKOFF.after(after_failure) };
-            let pause = pause.min(self.until_overdue());
+            let pause = pause.min(self.until_overdue()).min(self.iam.until_due(SystemTime::now()).max(BACKOFF.first));
             let misconfigured = match found {
                 Ok(()) => Some(None),
                 Err(Trouble::Wrong(why)) => Some(Some(why)),
@@ -131,7 +152,8 @@ impl Keeper {
             }
             tokio::select! {
                 changed = reaches.changed() => if changed.is_err() { return },
-                () = secret_changed.notified() => {}
+                () = signals.secret_changed.notified() => {}
+                () = signals.refused.notified() => self.iam.refuse(SystemTime::now()),
                 () = tokio::time::sleep(jittered(pause)) => {}
             }
         }
@@ -139,18 +161,32 @@ impl Keeper {
 
     /// Replaces the client if anything about it has changed.
     async fn look(&mut self, reach: &Reach) -> Result<(), Trouble> {
-        let name = &reach.secret_ref.name;
-        if name.is_empty() {
-            return Err(Trouble::Wrong("spec.secretRef.name is missing; join it again with `mcdns join`".to_owned()));
+        let borrowed = match reach.route {
+            Route::Host => Some(Access::of_host(&self.common.host)),
+            Route::KarmadaProxy => Some(Access::through_karmada(&self.common.karmada, &self.name)),
+            Route::Direct | Route::None => None,
+        };
+        if let Some(access) = borrowed {
+            (self.reach, self.overdue, self.iam) = (None, None, eks::Tokens::default());
+            return if self.digest == Some(access.digest) { Ok(()) } else { self.switch_to(access, None).await };
         }
-        let read = self.read(name).await.map(|secret| self.secret = Some((name.clone(), secret)));
+        if reach.secret_ref.name.is_empty() {
+            let advice = if reach.inventory.is_none() { "join it again with `mcdns join`" } else { reach.advice() };
+            return Err(Trouble::Wrong(format!("spec.secretRef.name is missing; {advice}")));
+        }
+        let name = &format!("{}/{}", self.namespace(reach), reach.secret_ref.name);
+        let read = self.read(reach).await.map(|secret| self.secret = Some((name.clone(), secret)));
         // One that cannot be read now, for whatever reason, is used as it was.
         if let Some((_, secret)) = self.secret.clone().filter(|(known, _)| known == name) {
+            // The tokens of other inventories are theirs to renew.
+            if reach.inventory.is_some() {
+                return self.connect(reach, secret).await.and(read);
+            }
             let validity = Validity::of_secret(&secret);
             let secret = self.with_valid_token(reach, secret).await;
             // A token that the member refuses for certain is no reason to give up its client, which may have a better one.
             if self.reach.as_ref() != Some(reach) || !has_run_out(&secret) {
-                self.connect(reach, secret)?;
+                self.connect(reach, secret).await?;
             }
             let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
             if let Some(member) = clients.get_mut(&self.name) {
@@ -160,15 +196,20 @@ impl Keeper {
         read
     }
 
+    /// The namespace of the Secret.
+    fn namespace<'a>(&'a self, reach: &'a Reach) -> &'a str {
+        reach.secret_ref.namespace.as_ref().unwrap_or(&self.common.namespace)
+    }
+
     /// Reads the Secret.
-    async fn read(&self, name: &str) -> Result<Value, Trouble> {
-        let namespace = &self.common.namespace;
+    async fn read(&self, reach: &Reach) -> Result<Value, Trouble> {
+        let (namespace, name) = (self.namespace(reach), &reach.secret_ref.name);
+        let server = if reach.inventory == Some(Inventory::Karmada) { &self.common.karmada } else { &self.common.host };
         let path = format!("/api/v1/namespaces/{}/secrets/{}", escape(namespace), escape(name));
-        let text = ask::whole(&self.common.host, &path, Form::Objects, SECRET_TIME, MAX_SECRET).await;
+        let text = ask::whole(server, &path, Form::Objects, SECRET_TIME, MAX_SECRET).await;
         let text = text.map_err(|fault| match fault {
             Fault::NotFound => {
-                let help = "create it, or join the cluster again with `mcdns join`";
-                Trouble::Wrong(format!("Secret {namespace}/{name} does not exist; {help}"))
+                Trouble::Wrong(format!("Secret {namespace}/{name} does not exist; create it, or {}", reach.advice()))
             }
             Fault::Forbidden(_) => {
                 let help = "let the service account of mcdns get Secrets in that namespace";
@@ -182,20 +223,31 @@ impl Keeper {
     }
 
     /// Makes a client, unless the current one was made from the same.
-    fn connect(&mut self, reach: &Reach, secret: Value) -> Result<(), Trouble> {
+    async fn connect(&mut self, reach: &Reach, secret: Value) -> Result<(), Trouble> {
         let secret: Secret = serde_json::from_value(secret).map_err(|_| not_a_secret())?;
-        let plan = member_client::plan(reach, &secret, &self.common.namespace).map_err(Trouble::Wrong)?;
+        let plan = member_client::plan(reach, &secret, self.namespace(reach), &self.common.inventories);
+        let mut plan = plan.map_err(Trouble::Wrong)?;
+        match plan.eks.clone() {
+            Some(request) => plan.set_token(self.iam.get(&request).await.map_err(Trouble::Wrong)?),
+            None => self.iam = eks::Tokens::default(),
+        }
         self.reach = Some(reach.clone());
         if self.digest == Some(plan.digest) {
             return Ok(());
         }
-        let mut access = member_client::make(plan).map_err(Trouble::Wrong)?;
+        let renewed = (reach.inventory.is_none() && plan.eks.is_none()).then(|| reach.secret_ref.name.clone());
+        self.switch_to(member_client::make(plan).map_err(Trouble::Wrong)?, renewed).await
+    }
+
+    /// Hands a new client to the watches and probes. `secret` is the Secret whose token mcdns renews.
+    async fn switch_to(&mut self, mut access: Access, secret: Option<String>) -> Result<(), Trouble> {
         if let Some(connect) = &self.common.connect {
             access.client = connect(&self.name).ok_or_else(|| Trouble::Wrong("nobody knows it".to_owned()))?;
         }
+        // A duplicate is recognised before anything is read from it.
+        self.identify(&access.client, access.server).await;
         let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
-        let (client, secret) = (access.client.clone(), reach.secret_ref.name.clone());
-        clients.insert(Arc::clone(&self.name), MemberClient { client, secret, validity: None });
+        clients.insert(Arc::clone(&self.name), MemberClient { client: access.client.clone(), secret, validity: None });
         drop(clients);
         if self.digest.replace(access.digest).is_some() {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");
@@ -204,6 +256,25 @@ impl Keeper {
             *link = Link { client: Some(access.client), server: access.server, epoch: link.epoch + 1 }
         });
         Ok(())
+    }
+
+    /// Reports the UID of `kube-system`, by which clusters of Argo CD are recognised. False if it must be asked again.
+    async fn identify(&mut self, client: &Client, server: u64) -> bool {
+        if self.common.inventories.argocd_namespace.is_none() || self.identified == Some(server) {
+            return true;
+        }
+        match ask::whole(client, "/api/v1/namespaces/kube-system", Form::Objects, CONNECT_TIME, MAX_TOKEN).await {
+            Ok(text) => {
+                let namespace: Value = serde_json::from_slice(&text).unwrap_or_default();
+                if let Some(uid) = namespace["metadata"]["uid"].as_str() {
+                    self.sender.message(Message::Identified(self.sender.from(), uid.to_owned())).await;
+                }
+            }
+            Err(Fault::Forbidden(_) | Fault::NotFound) => {}
+            Err(_) => return false,
+        }
+        self.identified = Some(server);
+        true
     }
 
     /// The Secret, with a token of this replica in place of one that nobody has replaced in time.

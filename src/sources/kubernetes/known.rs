@@ -16,6 +16,7 @@ use std::{
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_core::{
     check::{Diagnostic, Finding, Severity},
+    discovery::Inventory,
     model::{Kind, Object, ObjectKey, Observation, Scope},
 };
 use tokio::sync::mpsc;
@@ -251,9 +252,10 @@ impl Sink for ObjectSink {
         if is_kept {
             return Ok(resource_version);
         }
-        if self.resource.kind == Kind::Cluster {
-            let member = object.is_some().then(|| member_spec::read(text)).flatten();
-            self.news.clusters.push((key.name.clone(), member));
+        let inventory = self.resource.extension.and_then(Inventory::of_kind);
+        if self.resource.kind == Kind::Cluster || inventory.is_some() {
+            let member = object.is_some().then(|| member_spec::read(text, inventory)).flatten();
+            self.news.clusters.push((key.clone(), member));
         }
         if self.host_only {
             if let Some((status_key, status, localities)) = host_status::read(text, &key) {
@@ -336,8 +338,8 @@ impl News {
                 self.standings.push(StandingChange { key, standing: None });
             }
         }
-        if key.kind == Kind::Cluster {
-            self.clusters.push((key.name.clone(), None));
+        if key.kind == Kind::Cluster || Inventory::of_key(&key).is_some() {
+            self.clusters.push((key.clone(), None));
         }
         if slot.object.is_some() {
             self.observations.push(Observation { key, object: None });

@@ -3,17 +3,18 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use kube::Client;
 use mcdns_api::StandingKind;
 use mcdns_core::{
+    discovery::{Inventory, InventoryOptions},
     health::{Monitor, ProbeOutcome, Thresholds},
     model::{ClusterName, Kind, Object, ObjectKey, Scope, Timestamp, Unreadable},
 };
 use tokio::{
-    sync::{Notify, oneshot, watch},
+    sync::{oneshot, watch},
     task::JoinSet,
 };
 
@@ -21,12 +22,12 @@ use super::{
     Clients, Connect, HealthOptions,
     desk::{Message, Sender},
     health,
-    keeper::Keeper,
+    keeper::{Keeper, Signals},
     known::{Known, ObjectSink, SharedKnown},
     member_spec::{MemberSpec, Reach},
     now,
     report::Meter,
-    resource::Subscription,
+    resource::{self, Subscription},
     watch::{Link, Streaming, Watch, jittered},
 };
 use crate::objects::{ResourceType, Role};
@@ -119,6 +120,8 @@ impl Watched {
 pub(super) struct Start<'a> {
     pub(super) scope: &'a Scope,
     pub(super) link: &'a watch::Receiver<Link>,
+    /// The connection for the kinds of Karmada.
+    pub(super) karmada: &'a watch::Receiver<Link>,
     pub(super) sender: &'a Sender,
     pub(super) host_only: bool,
 }
@@ -132,7 +135,7 @@ impl Cluster {
         start: &Start<'_>,
         tasks: &mut JoinSet<()>,
     ) {
-        let Start { scope, link, sender, host_only } = *start;
+        let Start { scope, link, karmada, sender, host_only } = *start;
         let cluster: ClusterName = match scope {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
@@ -152,7 +155,8 @@ impl Cluster {
                         && super::host_status::key_of(&ObjectKey { kind, ..key.clone() })
                             .is_some_and(|status| status == *key))
             };
-            let mine = adopted.extract_if(.., |key, _| covers(key));
+            let is_within = |key: &ObjectKey| resource.namespace.as_ref().is_none_or(|only| **only == *key.namespace);
+            let mine = adopted.extract_if(.., |key, _| covers(key) && is_within(key));
             let known = Known::adopted(mine);
             let meter = Arc::new(Meter::new(&resource.name));
             let sender = sender.at(index);
@@ -170,15 +174,11 @@ impl Cluster {
                 turn: (kind == Kind::Endpoints).then_some(turn),
             });
             let sink = ObjectSink::new(row, scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
-            let mut watch = Watch {
-                cluster: Arc::clone(&cluster),
-                resource,
-                link: link.clone(),
-                streaming: Arc::clone(&self.streaming),
-                meter,
-                sender,
-                sink,
-            };
+            // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
+            let (link, streaming) =
+                if row.is_in_karmada() { (karmada, Arc::default()) } else { (link, Arc::clone(&self.streaming)) };
+            let mut watch =
+                Watch { cluster: Arc::clone(&cluster), resource, link: link.clone(), streaming, meter, sender, sink };
             tasks.spawn(async move {
                 // Other kinds have nobody to wait for.
                 if has_slices.await == Ok(true) {
@@ -296,13 +296,16 @@ pub(super) struct Member {
     pub(super) probed: Option<Timestamp>,
     reach: watch::Sender<Reach>,
     link: Arc<watch::Sender<Link>>,
-    secret_changed: Arc<Notify>,
+    signals: Arc<Signals>,
     _tasks: JoinSet<()>,
 }
 
 /// State that members share.
 pub(super) struct Common {
     pub(super) host: Client,
+    /// The Karmada API server, which may be the host.
+    pub(super) karmada: Client,
+    pub(super) inventories: InventoryOptions,
     pub(super) namespace: String,
     pub(super) health: HealthOptions,
     pub(super) connect: Option<Connect>,
@@ -325,16 +328,16 @@ impl Member {
         let (reach, reaches) = watch::channel(spec.reach.clone());
         let (link, links) = watch::channel(Link::default());
         let link = Arc::new(link);
-        let secret_changed = Arc::new(Notify::new());
+        let signals = Arc::new(Signals::default());
         let mut tasks = JoinSet::new();
         let mut cluster = Cluster::default();
         let known_before = adopted.contains_key(&ObjectKey::observed_member(name));
         let scope = Scope::Member(Arc::clone(name));
-        let start = Start { scope: &scope, link: &links, sender, host_only: false };
-        cluster.spawn(common.resources.clone(), adopted, &start, &mut tasks);
+        let start = Start { scope: &scope, link: &links, karmada: &links, sender, host_only: false };
+        cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);
         let keeper = Keeper::new(name, common, &link, sender);
-        tasks.spawn(keeper.run(reaches, Arc::clone(&secret_changed)));
-        tasks.spawn(probe(name.clone(), links, common.health, sender.clone(), Arc::clone(&secret_changed)));
+        tasks.spawn(keeper.run(reaches, Arc::clone(&signals)));
+        tasks.spawn(probe(name.clone(), links, common.health, sender.clone(), Arc::clone(&signals)));
         let thresholds =
             Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
         Self {
@@ -351,9 +354,21 @@ impl Member {
             probed: None,
             reach,
             link,
-            secret_changed,
+            signals,
             _tasks: tasks,
         }
+    }
+
+    /// Its connection settings.
+    pub(super) fn reach(&self) -> watch::Ref<'_, Reach> {
+        self.reach.borrow()
+    }
+
+    /// Whether the health in its entry counts, and not that of our probes. Karmada's always does: a failure of its
+    /// proxy would otherwise take all members out together.
+    pub(super) fn has_fresh_health(&self, fresh: Duration) -> bool {
+        self.reach().inventory == Some(Inventory::Karmada)
+            || self.written.is_some_and(|(_, seen)| seen.elapsed() < fresh)
     }
 
     /// Applies changed connection settings.
@@ -368,7 +383,7 @@ impl Member {
     /// Rereads the member's Secret if it is the one that changed.
     pub(super) fn secret_changed(&self, name: &str) {
         if self.reach.borrow().secret_ref.name == name {
-            self.secret_changed.notify_one();
+            self.signals.secret_changed.notify_one();
         }
     }
 
@@ -415,7 +430,7 @@ async fn probe(
     mut link: watch::Receiver<Link>,
     options: HealthOptions,
     sender: Sender,
-    secret_changed: Arc<Notify>,
+    signals: Arc<Signals>,
 ) {
     loop {
         let Link { client, epoch, server: _ } = link.borrow_and_update().clone();
@@ -425,7 +440,7 @@ async fn probe(
         };
         if matches!(outcome, Some(ProbeOutcome::Unauthorized(_))) {
             // There may be a newer token.
-            secret_changed.notify_one();
+            signals.refused.notify_one();
         }
         if !sender.message(Message::Probed(sender.from(), outcome, now())).await {
             return;

@@ -1,4 +1,4 @@
-//! Makes the client of a member from its KubeFedCluster and the Secret named there.
+//! Makes the client of a member from its inventory entry and the Secret named there.
 //!
 //! Whoever can write that Secret must not gain more than a connection to some server: a kubeconfig in it is accepted
 //! only if it runs nothing and reads no file here.
@@ -9,16 +9,21 @@ use std::{
     time::Duration,
 };
 
-use http::Uri;
+use http::{Request, Uri};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::{
     Client, Config,
-    config::{AuthInfo, Kubeconfig},
+    client::Body,
+    config::{AuthInfo, ExecConfig, Kubeconfig},
 };
 use mcdns_api::has_valid_port;
-use mcdns_core::text;
+use mcdns_core::{
+    discovery::{Inventory, InventoryOptions},
+    text,
+};
+use tower::BoxError;
 
-use super::{kubeconfig, member_spec::Reach, proxy, tls};
+use super::{argocd, eks, kubeconfig, member_spec::Reach, proxy, resource::escape, tls};
 
 /// Time limit for connecting, including TLS. A member that takes longer is not reached by its probes (3 s) either.
 pub(super) const CONNECT_TIME: Duration = Duration::from_secs(3);
@@ -39,55 +44,108 @@ pub(super) struct Access {
 pub(super) struct Plan {
     config: Config,
     unchecked: tls::Unchecked,
+    /// Set if the member needs an IAM token.
+    pub(super) eks: Option<eks::Request>,
     pub(super) digest: u64,
     server: u64,
 }
 
+impl Plan {
+    /// Authenticates with this token alone.
+    pub(super) fn set_token(&mut self, token: &str) {
+        self.config.auth_info = AuthInfo { token: Some(token.to_owned().into()), ..AuthInfo::default() };
+        self.digest = digest(&(self.digest, token));
+    }
+}
+
+impl Access {
+    /// Access to a member that is the host.
+    pub(super) fn of_host(host: &Client) -> Self {
+        Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host") }
+    }
+
+    /// Access to a member through the cluster proxy of Karmada.
+    pub(super) fn through_karmada(karmada: &Client, name: &str) -> Self {
+        let prefix = format!("/apis/cluster.karmada.io/v1alpha1/clusters/{}/proxy", escape(name));
+        let (karmada, server) = (karmada.clone(), digest(&prefix));
+        let service = tower::service_fn(move |mut request: Request<Body>| {
+            let (karmada, uri) = (karmada.clone(), format!("{prefix}{}", request.uri()));
+            async move {
+                *request.uri_mut() = uri.parse()?;
+                Ok::<_, BoxError>(karmada.send(request).await?)
+            }
+        });
+        Self { client: Client::new(service, "default"), digest: server, server }
+    }
+}
+
 /// Makes the client of a member.
 pub(super) fn make(plan: Plan) -> Result<Access, String> {
-    let Plan { config, unchecked, digest, server } = plan;
+    let Plan { config, unchecked, digest, server, .. } = plan;
     let client = tls::client(config, unchecked)?;
     Ok(Access { client, digest, server })
 }
 
 /// Works out how to reach a member; the error says what to correct.
-pub(super) fn plan(reach: &Reach, secret: &Secret, namespace: &str) -> Result<Plan, String> {
+pub(super) fn plan(
+    reach: &Reach,
+    secret: &Secret,
+    namespace: &str,
+    options: &InventoryOptions,
+) -> Result<Plan, String> {
     let name = &reach.secret_ref.name;
     let data = secret.data.as_ref();
     let value = |key: &str| data.and_then(|data| data.get(key)).map(|ByteString(octets)| octets.as_slice());
+    let text = |key: &str| {
+        let decoded = value(key).map(text::decode).transpose();
+        let decoded = decoded.map_err(|error| format!("`{key}` in Secret {namespace}/{name}: {error}"))?;
+        Ok::<_, String>(decoded.map(|text| text.trim().to_owned()))
+    };
     let unchecked = tls::Unchecked::read(reach.disabled_tls_validations.as_deref().unwrap_or_default())?;
-    let mut config = if let Some(token) = value("token") {
-        let token = text::decode(token).map_err(|error| format!("`token` in Secret {namespace}/{name}: {error}"))?;
-        let mut config = Config::new(endpoint(&reach.api_endpoint)?);
-        config.auth_info = AuthInfo { token: Some(token.trim().to_owned().into()), ..AuthInfo::default() };
-        config.root_cert = authorities(reach.ca_bundle.as_deref(), value("ca.crt"))?;
-        config
+    let (mut config, request) = if reach.inventory == Some(Inventory::ArgoCd) {
+        argocd::connection(&text("server")?.unwrap_or_default(), value("config").unwrap_or_default())?
+    } else if value("token").is_some() || value("eks-cluster").is_some() {
+        let mut config = Config::new(endpoint("spec.apiEndpoint", &reach.api_endpoint)?);
+        config.auth_info = AuthInfo { token: text("token")?.map(Into::into), ..AuthInfo::default() };
+        let of_secret = value("ca.crt").or_else(|| value("caBundle").filter(|_| reach.inventory.is_some()));
+        config.root_cert = authorities("spec.caBundle", reach.ca_bundle.as_deref(), of_secret)?;
+        let (region, role) = (text("eks-region")?.unwrap_or_default(), text("eks-role-arn")?);
+        (config, text("eks-cluster")?.map(|cluster| eks::Request { cluster, region, role }))
     } else if let Some(bytes) = KUBECONFIG_KEYS.iter().find_map(|key| value(key)) {
         let text =
             text::decode(bytes).map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}"))?;
         of_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
     } else {
-        return Err(format!("Secret {namespace}/{name} has no `token`; join the cluster again with `mcdns join`"));
+        return Err(format!("Secret {namespace}/{name} has no `token`; {}", reach.advice()));
     };
     if let Some(url) = reach.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         config.proxy_url = Some(proxy::parse("spec.proxyURL", url)?);
     }
+    let is_unverified = config.accept_invalid_certs || unchecked != tls::Unchecked::default();
+    if request.is_some() && (is_unverified || config.proxy_url.is_some()) {
+        return Err("an IAM token is not sent through a proxy that the entry names, or without verifying the server; \
+                    remove these settings, and set HTTPS_PROXY for mcdns if it needs one"
+            .to_owned());
+    }
+    let eks = request.map(|request| eks::admit(request, &config, options)).transpose()?;
     proxy::add_from_environment(&mut config)?;
     config.connect_timeout = Some(CONNECT_TIME);
     // Watches and probes wait and retry by themselves.
     config.default_retry = false;
-    let mut hasher = DefaultHasher::new();
-    (config.cluster_url.to_string(), &config.root_cert).hash(&mut hasher);
-    let server = hasher.finish();
+    let server = digest(&(config.cluster_url.to_string(), &config.root_cert));
     let sorted: BTreeMap<_, _> = data.into_iter().flatten().map(|(key, value)| (key, &value.0)).collect();
-    (reach, sorted).hash(&mut hasher);
-    Ok(Plan { config, unchecked, digest: hasher.finish(), server })
+    Ok(Plan { config, unchecked, eks, digest: digest(&(server, reach, sorted)), server })
 }
 
-/// Parses `spec.apiEndpoint`: a URL, or a host with or without a port, which means HTTPS.
-fn endpoint(text: &str) -> Result<Uri, String> {
-    let wrong =
-        || "spec.apiEndpoint is missing or not a valid address; write for example https://192.0.2.1:6443".to_owned();
+fn digest(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Parses the address in `field`: a URL, or a host with or without a port, which means HTTPS.
+pub(super) fn endpoint(field: &str, text: &str) -> Result<Uri, String> {
+    let wrong = || format!("{field} is missing or not a valid address; write for example https://192.0.2.1:6443");
     let text = text.trim();
     if text.is_empty() {
         return Err(wrong());
@@ -97,23 +155,27 @@ fn endpoint(text: &str) -> Result<Uri, String> {
     let has_port = uri.authority().is_some_and(|authority| has_valid_port(authority.as_str()));
     match (uri.scheme_str(), uri.host()) {
         // A bearer token is worth as much as a password.
-        (Some("http"), _) => Err("spec.apiEndpoint must not be http://, since the token would be sent in the clear; \
-                                  write https://"
-            .to_owned()),
+        (Some("http"), _) => {
+            Err(format!("{field} must not be http://, since the token would be sent in the clear; write https://"))
+        }
         (Some("https"), Some(host)) if !host.is_empty() && has_port => Ok(uri),
         _ => Err(wrong()),
     }
 }
 
 /// The accepted certificate authorities, in DER; `None` for those of the system.
-fn authorities(bundle: Option<&str>, of_secret: Option<&[u8]>) -> Result<Option<Vec<Vec<u8>>>, String> {
+pub(super) fn authorities(
+    field: &str,
+    bundle: Option<&str>,
+    of_secret: Option<&[u8]>,
+) -> Result<Option<Vec<Vec<u8>>>, String> {
     let bundle = bundle.map(str::trim).filter(|bundle| !bundle.is_empty());
     let (field, pem) = match (bundle, of_secret.filter(|pem| !pem.is_empty())) {
         (Some(bundle), _) => {
             // The same decoder that reads Secrets.
             let quoted = serde_json::Value::String(bundle.split_ascii_whitespace().collect());
             let decoded: Result<ByteString, _> = serde_json::from_value(quoted);
-            ("spec.caBundle", decoded.map_err(|_| "spec.caBundle is not valid base64".to_owned())?.0)
+            (field, decoded.map_err(|_| format!("{field} is not valid base64"))?.0)
         }
         (None, Some(pem)) => ("`ca.crt` in the Secret", pem.to_vec()),
         (None, None) => return Ok(None),
@@ -126,12 +188,12 @@ fn authorities(bundle: Option<&str>, of_secret: Option<&[u8]>) -> Result<Option<
 }
 
 /// Reads a kubeconfig written by somebody who may write Secrets, who need not be the operator of mcdns.
-fn of_kubeconfig(text: &str) -> Result<Config, String> {
+fn of_kubeconfig(text: &str) -> Result<(Config, Option<eks::Request>), String> {
     // The parser's error message may quote what it read, which is secret.
     let config = Kubeconfig::from_yaml(text).map_err(|_| "is not a valid kubeconfig".to_owned())?;
     for user in config.auth_infos.iter().filter_map(|user| user.auth_info.as_ref()) {
         let refused = [
-            ("an exec plug-in", user.exec.is_some()),
+            ("an exec plug-in", user.exec.as_ref().is_some_and(|exec| of_exec(exec).is_none())),
             ("an auth-provider", user.auth_provider.is_some()),
             ("a tokenFile", user.token_file.is_some()),
             ("a client-certificate file", user.client_certificate.is_some()),
@@ -149,11 +211,19 @@ fn of_kubeconfig(text: &str) -> Result<Config, String> {
         }
     }
     let config = kubeconfig::config(&config, None);
-    let config = config.map_err(|_| "has no usable context, cluster or user".to_owned())?;
+    let mut config = config.map_err(|_| "has no usable context, cluster or user".to_owned())?;
     if config.cluster_url.scheme_str() == Some("http") {
         return Err("has a server with http://, which would send the token in the clear".to_owned());
     }
-    Ok(config)
+    let request = config.auth_info.exec.take().as_ref().and_then(of_exec);
+    Ok((config, request))
+}
+
+/// Translates an exec plug-in that prints an EKS token.
+fn of_exec(exec: &ExecConfig) -> Option<eks::Request> {
+    let variables = exec.env.iter().flatten().map(|one| Some((one.get("name")?.clone(), one.get("value")?.clone())));
+    let variables = variables.collect::<Option<_>>()?;
+    eks::of_command(exec.command.as_deref()?, exec.args.as_deref().unwrap_or_default(), &variables)
 }
 
 #[cfg(test)]
@@ -168,6 +238,10 @@ mod tests {
 
     fn reach(api_endpoint: &str) -> Reach {
         Reach { api_endpoint: api_endpoint.to_owned(), ..Reach::default() }
+    }
+
+    fn plan(reach: &Reach, secret: &Secret, namespace: &str) -> Result<Plan, String> {
+        super::plan(reach, secret, namespace, &InventoryOptions::default())
     }
 
     fn why(result: Result<Plan, String>) -> String {
@@ -195,7 +269,7 @@ mod tests {
             "https://a.example:0",
             "https://[2001:db8::1]:65536",
         ] {
-            assert!(endpoint(address).is_err(), "{address}");
+            assert!(endpoint("spec.apiEndpoint", address).is_err(), "{address}");
         }
     }
 
@@ -233,6 +307,32 @@ mod tests {
             ("token: abc", ", certificate-authority: /etc/passwd"),
         ] {
             assert!(why(read(user, cluster)).contains("refused"), "{user} {cluster}");
+        }
+    }
+
+    #[test]
+    fn an_iam_token_needs_a_connection_that_the_entry_cannot_intercept() {
+        let server = "https://a.gr7.eu-west-1.eks.amazonaws.com";
+        let kubeconfig = format!(
+            "{{current-context: c, contexts: [{{name: c, context: {{cluster: c, user: u}}}}],
+              clusters: [{{name: c, cluster: {{server: '{server}'}}}}],
+              users: [{{name: u, user: {{exec: {{command: aws, args: [eks, get-token, --cluster-name, prod]}}}}}}]}}"
+        );
+        let argocd = Reach { inventory: Some(Inventory::ArgoCd), ..Reach::default() };
+        for (reach, secret) in [
+            (reach(server), secret(&[("eks-cluster", "prod")])),
+            (Reach::default(), secret(&[("kubeconfig", &kubeconfig)])),
+            (argocd, secret(&[("server", server), ("config", r#"{"awsAuthConfig": {"clusterName": "prod"}}"#)])),
+        ] {
+            let planned = plan(&reach, &secret, "system").expect("a plan");
+            let expected = eks::Request { cluster: "prod".to_owned(), region: "eu-west-1".to_owned(), role: None };
+            assert_eq!((planned.eks, planned.config.auth_info.exec.is_none()), (Some(expected), true));
+            for intercepted in [
+                Reach { proxy_url: Some("http://proxy.example".to_owned()), ..reach.clone() },
+                Reach { disabled_tls_validations: Some(vec!["SubjectName".to_owned()]), ..reach },
+            ] {
+                assert!(why(plan(&intercepted, &secret, "system")).contains("an IAM token is not sent"));
+            }
         }
     }
 

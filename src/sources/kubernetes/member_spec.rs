@@ -1,7 +1,20 @@
-//! What a KubeFedCluster says about reaching its member, and when a probe last wrote its status.
+//! What an inventory entry says about reaching its member, and when a probe last wrote its status.
 
-use mcdns_core::model::Timestamp;
+use std::collections::BTreeSet;
+
+use mcdns_core::{
+    discovery::{Inventory, KarmadaMembers},
+    model::{Kind, ObjectKey, Timestamp},
+};
 use serde::Deserialize;
+use serde_json::Value;
+
+use crate::objects::secret_text;
+
+/// The annotation of a KubeFedCluster that stands for the host itself.
+const IN_CLUSTER_ANNOTATION: &str = "mcdns.io/in-cluster";
+/// The server by which Argo CD means the cluster that it runs in.
+const IN_CLUSTER_SERVER: &str = "https://kubernetes.default.svc";
 
 /// A member as the host describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,7 +25,7 @@ pub(super) struct MemberSpec {
     pub(super) probed: Option<Timestamp>,
 }
 
-/// `spec` of a KubeFedCluster.
+/// How a member is reached. It has the form of a KubeFedCluster's `spec`, and holds no credential.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Reach {
@@ -26,8 +39,33 @@ pub(super) struct Reach {
     /// Proxy to connect through.
     #[serde(rename = "proxyURL")]
     pub(super) proxy_url: Option<String>,
-    /// Secret in the same namespace as the object.
+    /// The Secret with the credentials.
     pub(super) secret_ref: SecretReference,
+    /// `None` for a KubeFedCluster.
+    #[serde(skip)]
+    pub(super) inventory: Option<Inventory>,
+    #[serde(skip)]
+    pub(super) route: Route,
+    /// The only namespaces that may be read; empty for all.
+    #[serde(skip)]
+    pub(super) namespaces: BTreeSet<String>,
+    /// Whether kinds without a namespace may not be read.
+    #[serde(skip)]
+    pub(super) lacks_cluster_scope: bool,
+}
+
+/// The connection that a member is read over.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) enum Route {
+    /// Its own, with the credentials in its Secret.
+    #[default]
+    Direct,
+    /// That of the host, which it is.
+    Host,
+    /// The cluster proxy of Karmada.
+    KarmadaProxy,
+    /// It is not read.
+    None,
 }
 
 /// `spec.secretRef`.
@@ -36,30 +74,93 @@ pub(super) struct Reach {
 pub(super) struct SecretReference {
     /// Name of the Secret.
     pub(super) name: String,
+    /// Its namespace, unless that is the system namespace.
+    #[serde(skip)]
+    pub(super) namespace: Option<String>,
+    /// Its version, if the Secret is the entry itself.
+    #[serde(skip)]
+    pub(super) version: String,
 }
 
-/// Reads the object; fields of the wrong shape count as missing, which is reported when they are used.
-pub(super) fn read(text: &str) -> Option<MemberSpec> {
-    #[derive(Deserialize)]
-    struct Object {
-        spec: Option<serde_json::Value>,
-        status: Option<Status>,
+impl Reach {
+    /// Applies `sources.karmada.members`.
+    pub(super) fn choose_route(&mut self, members: KarmadaMembers) {
+        self.route = match members {
+            KarmadaMembers::Direct if self.inventory == Some(Inventory::Karmada) => Route::Direct,
+            KarmadaMembers::Proxy if self.inventory == Some(Inventory::Karmada) => Route::KarmadaProxy,
+            KarmadaMembers::None if self.inventory == Some(Inventory::Karmada) => Route::None,
+            _ => self.route,
+        };
     }
-    #[derive(Default, Deserialize)]
-    #[serde(default)]
-    struct Status {
-        conditions: Option<Vec<Condition>>,
+
+    /// Says how to replace missing or refused credentials.
+    pub(super) fn advice(&self) -> &'static str {
+        match self.inventory {
+            None => "join the cluster again with `mcdns join`",
+            Some(Inventory::ArgoCd) => "check the cluster's Secret in Argo CD, and the rights of its credentials",
+            Some(_) if self.route == Route::KarmadaProxy => {
+                "check that mcdns may get clusters/proxy in Karmada and read the member, or set sources.karmada.members"
+            }
+            Some(_) => "check the Cluster and its Secret in Karmada, or set sources.karmada.members",
+        }
     }
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Condition {
-        last_probe_time: Option<String>,
+
+    /// Whether both need the same watches and the same kind of health.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        let watches = |reach: &Self| (reach.inventory, reach.route == Route::None, reach.lacks_cluster_scope);
+        watches(self) == watches(other) && self.namespaces == other.namespaces
     }
-    let object: Object = serde_json::from_str(text).ok()?;
-    let reach = object.spec.and_then(|spec| serde_json::from_value(spec).ok()).unwrap_or_default();
-    let conditions = object.status.unwrap_or_default().conditions.unwrap_or_default();
-    let times = conditions.iter().filter_map(|condition| condition.last_probe_time.as_deref()?.parse().ok());
-    let probed = times.map(|time: jiff::Timestamp| Timestamp(time.as_millisecond())).max();
+
+    /// Whether an object of the member is within what may be read.
+    pub(super) fn covers(&self, key: &ObjectKey) -> bool {
+        let is_allowed = match &*key.namespace {
+            "" => key.kind == Kind::Member || !self.lacks_cluster_scope,
+            namespace => self.namespaces.is_empty() || self.namespaces.contains(namespace),
+        };
+        is_allowed && self.route != Route::None
+    }
+}
+
+/// Reads an entry; fields of the wrong shape count as missing, which is reported when they are used.
+pub(super) fn read(text: &str, inventory: Option<Inventory>) -> Option<MemberSpec> {
+    let object: Value = serde_json::from_str(text).ok()?;
+    let (metadata, spec) = (&object["metadata"], &object["spec"]);
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let (mut reach, mut probed) = (Reach { inventory, ..Reach::deserialize(spec).unwrap_or_default() }, None);
+    match inventory {
+        None => {
+            if metadata["annotations"][IN_CLUSTER_ANNOTATION] == "true" {
+                reach.route = Route::Host;
+            }
+            let conditions = object["status"]["conditions"].as_array().into_iter().flatten();
+            let times = conditions.filter_map(|condition| condition["lastProbeTime"].as_str()?.parse().ok());
+            probed = times.map(|time: jiff::Timestamp| Timestamp(time.as_millisecond())).max();
+        }
+        Some(Inventory::Karmada) => {
+            reach.secret_ref.namespace = Some(text(&spec["secretRef"]["namespace"]));
+            reach.disabled_tls_validations =
+                (spec["insecureSkipTLSVerification"] == true).then(|| vec!["*".to_owned()]);
+            // Only Karmada can send `proxyHeader`.
+            let has_headers = spec["proxyHeader"].as_object().is_some_and(|headers| !headers.is_empty());
+            let is_incomplete = reach.api_endpoint.is_empty() || reach.secret_ref.name.is_empty();
+            if spec["syncMode"] == "Pull" || has_headers || is_incomplete {
+                reach.route = Route::KarmadaProxy;
+            }
+        }
+        Some(Inventory::ArgoCd) => {
+            let key = |key| secret_text(&object, key).unwrap_or_default();
+            let (name, namespace) = (text(&metadata["name"]), Some(text(&metadata["namespace"])));
+            reach.secret_ref = SecretReference { name, namespace, version: text(&metadata["resourceVersion"]) };
+            reach.api_endpoint = key("server");
+            if reach.api_endpoint.trim_end_matches('/') == IN_CLUSTER_SERVER {
+                reach.route = Route::Host;
+            }
+            reach.namespaces = key("namespaces").split(',').map(|namespace| namespace.trim().to_owned()).collect();
+            reach.namespaces.remove("");
+            reach.lacks_cluster_scope = !reach.namespaces.is_empty() && key("clusterResources") != "true";
+        }
+        Some(Inventory::Flomesh) => reach = Reach { inventory, route: Route::None, ..Reach::default() },
+    }
     Some(MemberSpec { reach, probed })
 }
 
@@ -72,7 +173,7 @@ mod tests {
         let text = r#"{"spec": {"apiEndpoint": "https://a", "secretRef": {"name": "s"}, "proxyURL": "http://p:1"},
             "status": {"conditions": [{"type": "Ready", "lastProbeTime": "1970-01-01T00:00:01Z"},
             {"type": "Offline", "lastProbeTime": "1970-01-01T00:00:02Z"}]}}"#;
-        let spec = read(text).expect("a cluster");
+        let spec = read(text, None).expect("a cluster");
         assert_eq!(spec.probed, Some(Timestamp(2000)));
         assert_eq!(spec.reach.secret_ref.name, "s");
         assert_eq!(spec.reach.proxy_url.as_deref(), Some("http://p:1"));
@@ -80,7 +181,7 @@ mod tests {
 
     #[test]
     fn a_spec_of_the_wrong_shape_counts_as_missing() {
-        let spec = read(r#"{"spec": {"apiEndpoint": 7}}"#).expect("a cluster");
+        let spec = read(r#"{"spec": {"apiEndpoint": 7}}"#, None).expect("a cluster");
         assert_eq!(spec.reach, Reach::default());
     }
 }

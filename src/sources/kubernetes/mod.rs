@@ -15,11 +15,13 @@
 //! * A member that is slow, hangs or answers nonsense delays nobody: it has tasks, connections and limits of its own,
 //!   and every wait has a time limit.
 //! * No object is written, and credentials are neither stored nor logged. Secrets are read by name when a member's client is
-//!   made; the watch on them receives only names and versions.
+//!   made; the watch on them receives only names and versions. Only the cluster Secrets of Argo CD are watched in full.
 
+mod argocd;
 mod ask;
 mod client;
 mod desk;
+mod eks;
 mod fault;
 mod health;
 mod host_status;
@@ -164,6 +166,7 @@ pub struct Kubernetes {
     client: Client,
     options: Options,
     discovery: DiscoveryOptions,
+    karmada: Option<Client>,
     adopted: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
 }
@@ -179,8 +182,8 @@ type Clients = Arc<RwLock<BTreeMap<ClusterName, MemberClient>>>;
 
 struct MemberClient {
     client: Client,
-    /// Name of the Secret that it was made from.
-    secret: String,
+    /// Name of the Secret that it was made from, if mcdns renews the token there.
+    secret: Option<String>,
     /// Validity of the token in that Secret, if it expires.
     validity: Option<Validity>,
 }
@@ -207,13 +210,20 @@ impl fmt::Debug for SharedClients {
 impl Kubernetes {
     /// The host that `client` connects to.
     pub fn new(client: Client, options: Options) -> Self {
-        Self { client, options, discovery: DiscoveryOptions::default(), adopted: BTreeMap::new(), connect: None }
+        let discovery = DiscoveryOptions::default();
+        Self { client, options, discovery, karmada: None, adopted: BTreeMap::new(), connect: None }
     }
 
     /// Also watches the kinds that these sources need. Adopted objects of other sources are reported as gone.
     #[must_use]
     pub fn with_discovery(self, discovery: DiscoveryOptions) -> Self {
         Self { discovery, ..self }
+    }
+
+    /// Reads the kinds of Karmada with this client, if any, instead of from the host.
+    #[must_use]
+    pub fn with_karmada(self, karmada: Option<Client>) -> Self {
+        Self { karmada, ..self }
     }
 
     /// Adds what was known before a restart. It stays known until its kind was listed completely in its cluster;
@@ -261,10 +271,10 @@ impl Handle {
         clients.get(cluster).map(|member| member.client.clone())
     }
 
-    /// Every member that has a client, with the name of the Secret in the system namespace that it was made from.
+    /// Every member whose client has a token from a Secret in the system namespace, with the name of that Secret.
     pub fn member_secrets(&self) -> Vec<(ClusterName, String)> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
-        clients.iter().map(|(name, member)| (name.clone(), member.secret.clone())).collect()
+        clients.iter().filter_map(|(name, member)| Some((name.clone(), member.secret.clone()?))).collect()
     }
 
     /// The validity of the token in each member's Secret, if it expires. A replica that starts now depends on that token.

@@ -2,6 +2,7 @@
 
 use mcdns_core::model::{ExtensionKind, LabelOperator, LabelSelector};
 
+use super::member_spec::Reach;
 use crate::objects::{DiscoveryResource, Location, RESOURCES, ResourceType};
 
 /// Starts the name of each watch of discovery, which may read the same kind as a watch for KubeFed.
@@ -17,6 +18,8 @@ pub(super) struct Resource {
     pub(super) name: String,
     /// Where it may be found; the first path that the server has is used.
     pub(super) choices: Vec<String>,
+    /// The namespace that it is limited to, if it is one of several watches of its kind.
+    pub(super) namespace: Option<String>,
     /// Label selector in the form of a query.
     pub(super) labels: String,
     /// Field selector in the form of a query.
@@ -53,7 +56,15 @@ pub(super) fn secrets(system_namespace: &str) -> Resource {
     let path = format!("/api/v1/namespaces/{system_namespace}/secrets");
     let fields = "type!=helm.sh/release.v1".to_owned();
     let (name, labels) = ("Secret".to_owned(), String::new());
-    Resource { name, choices: vec![path], labels, fields, metadata_only: true, may_be_forbidden: false }
+    Resource {
+        name,
+        choices: vec![path],
+        namespace: None,
+        labels,
+        fields,
+        metadata_only: true,
+        may_be_forbidden: false,
+    }
 }
 
 /// The resources of a member.
@@ -80,11 +91,36 @@ pub(super) fn of_discovery(
     resources.iter().filter(|one| is_here(one.resource)).map(subscribe).collect()
 }
 
+/// Limits the watch of Argo CD's cluster Secrets to its namespace.
+pub(super) fn limit_argocd(resources: &mut [Subscription], namespace: Option<&str>) {
+    for (row, resource) in resources.iter_mut().filter(|(row, _)| row.gives(ExtensionKind::ArgoCluster)) {
+        resource.choices = row.paths(namespace).collect();
+    }
+}
+
+/// Narrows the resources of a member to what may be read there: one watch for each of its namespaces.
+pub(super) fn within(resources: &[Subscription], reach: &Reach) -> Vec<Subscription> {
+    let mut narrowed = Vec::new();
+    for (row, resource) in resources {
+        if row.location == Location::MemberClusterScoped || reach.namespaces.is_empty() {
+            narrowed.extend((!reach.lacks_cluster_scope).then(|| (*row, resource.clone())));
+            continue;
+        }
+        narrowed.extend(reach.namespaces.iter().map(|namespace| {
+            let (name, choices) =
+                (format!("{} in {namespace}", resource.name), row.paths(Some(&escape(namespace))).collect());
+            (*row, Resource { name, choices, namespace: Some(namespace.clone()), ..resource.clone() })
+        }));
+    }
+    narrowed
+}
+
 fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {
     let kind = row.kind_name();
     Resource {
         name: row.family.map_or_else(|| kind.to_owned(), |family| format!("{kind}.{family}")),
         choices: row.paths(namespace).collect(),
+        namespace: None,
         labels: String::new(),
         fields: String::new(),
         metadata_only: false,

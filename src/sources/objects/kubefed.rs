@@ -82,18 +82,26 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
         Some((kind, Unreadable { reason: text(&found.reason), message: text(&found.message) }))
     });
     let unreadable = unreadable.collect();
-    // Any reason that a person writes there, except for the word that means the opposite.
-    let cordon = input.meta.annotations.as_ref().and_then(|annotations| annotations.cordon.as_deref());
     Ok(Some(Fact::Cluster(ClusterFact {
-        cordoned: cordon.is_some_and(|value| value != "false"),
         ready: condition("Ready"),
         offline: condition("Offline"),
         region: status.region.as_ref().and_then(shared),
         availability_zones: status.zones.unwrap_or_default().iter().map(|zone| zone.as_str().into()).collect(),
+        unreadable,
+        ..cluster_metadata(input)
+    })))
+}
+
+/// Returns a cluster with what the labels and annotations of its inventory entry say.
+pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
+    // Any reason that a person writes there, except for the word that means the opposite.
+    let cordon = input.meta.annotations.as_ref().and_then(|annotations| annotations.cordon.as_deref());
+    ClusterFact {
+        cordoned: cordon.is_some_and(|value| value != "false"),
         labels: input.meta.labels.as_ref().map(to_map).unwrap_or_default(),
         release: release(input.meta),
-        unreadable,
-    })))
+        ..ClusterFact::default()
+    }
 }
 
 /// Parses a ServiceDNSRecord.

@@ -33,6 +33,7 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use discovery::secret_text;
 pub use discovery::{DiscoveryResource, discovery_resources};
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};

@@ -3,7 +3,7 @@
 use mcdns_api::StandingChange;
 use mcdns_core::{
     health::ProbeOutcome,
-    model::{ClusterName, Observation, Timestamp},
+    model::{ClusterName, ObjectKey, Observation, Timestamp},
 };
 use tokio::sync::mpsc;
 
@@ -35,6 +35,8 @@ pub(in crate::kubernetes) enum Message {
     Secrets(Vec<String>),
     /// Whether the connection settings of a member can be used, and if not, why.
     Reachable(From, Option<String>),
+    /// The UID of the namespace `kube-system` in a member.
+    Identified(From, String),
     /// A probe ended; without an outcome if there is no client.
     Probed(From, Option<ProbeOutcome>, Timestamp),
 }
@@ -44,8 +46,8 @@ pub(in crate::kubernetes) enum Message {
 pub(in crate::kubernetes) struct News {
     pub(in crate::kubernetes) observations: Vec<Observation>,
     pub(in crate::kubernetes) standings: Vec<StandingChange>,
-    /// KubeFedClusters as they are now; `None` for those that are gone.
-    pub(in crate::kubernetes) clusters: Vec<(ClusterName, Option<MemberSpec>)>,
+    /// The connection settings of inventory entries; `None` for those that are gone.
+    pub(in crate::kubernetes) clusters: Vec<(ObjectKey, Option<MemberSpec>)>,
     /// Who last wrote the status of each KubeFedCluster.
     pub(in crate::kubernetes) status_writers: Vec<(ClusterName, Option<String>)>,
     /// Locations of clusters according to the statuses of records.

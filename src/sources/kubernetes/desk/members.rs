@@ -24,7 +24,11 @@ use mcdns_api::StandingKind;
 use mcdns_core::model::{ClusterName, Fact, Kind, Object, ObjectKey, Scope};
 
 use super::{Desk, From, Left, REMEMBERED, discovery::Stage};
-use crate::kubernetes::{Progress, known::lock, member::Watched};
+use crate::kubernetes::{
+    Progress,
+    known::lock,
+    member::{Member, Watched},
+};
 
 impl Desk {
     /// Handles the loss of a KubeFedCluster: its member is no longer watched.
@@ -84,7 +88,8 @@ impl Desk {
         }
         let mut recalled = BTreeSet::new();
         for (name, key, object) in std::mem::take(&mut self.held) {
-            let Some(member) = self.members.get(&name).filter(|member| !member.known_before) else { continue };
+            let is_recalled = |member: &&Member| !member.known_before && member.reach().namespaces.is_empty();
+            let Some(member) = self.members.get(&name).filter(is_recalled) else { continue };
             let watched = member.cluster.watches.iter().find(|watched| match key.extension_kind() {
                 Some(kind) => watched.row.gives(kind),
                 None => watched.kind == key.kind,
@@ -110,7 +115,8 @@ impl Desk {
             watched.settle();
             if watched.kind == Kind::Cluster && watched.meter.is_synced() {
                 // Members whose KubeFedCluster disappeared while mcdns was not running, and those that left before.
-                self.pending.word.left.extend(self.left.keys().cloned());
+                let unlisted = self.left.keys().filter(|name| self.inventories.chosen(name).is_none());
+                self.pending.word.left.extend(unlisted.cloned());
             }
             self.review_host(None);
             return;

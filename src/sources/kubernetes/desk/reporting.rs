@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode, Severity},
     health::ProbeOutcome,
-    model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectKey, ObjectRef, Unreadable},
+    model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectRef, Unreadable},
 };
 
 use super::{Desk, Member, discovery};
@@ -36,11 +36,13 @@ impl Desk {
             findings.extend(about_secrets(&secrets));
             host.kinds.push(secrets);
         }
+        findings.extend_from_slice(self.inventories.findings());
         let mut report = Report { host, ..Report::default() };
         let is_judged_here = self.mode().0 == HealthMode::Own;
         let mut changed = Vec::new();
         for (name, member) in &self.members {
-            let object = ObjectKey::host(Kind::Cluster, &self.options.system_namespace, name);
+            let Some((object, _)) = self.inventories.chosen(name).cloned() else { continue };
+            let is_kubefed = member.reach().inventory.is_none();
             let mut of_member = of_cluster(&member.cluster, &mut findings);
             let unreadable = unreadable(member, &of_member.kinds);
             let about = |unreadable: &Unreadable| {
@@ -48,10 +50,14 @@ impl Desk {
             };
             findings.extend(unreadable.values().map(about));
             let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
-            let fix = format!("run `mcdns join {name}` again to grant the rights of the enabled sources");
+            let fix = if is_kubefed {
+                format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
+            } else {
+                member.reach().advice().to_owned()
+            };
             findings.extend(discovery::findings(&member.cluster, is_ready, &fix, |_| (&object).into()));
             // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
-            let lost = lost(member).filter(|_| !is_judged_here);
+            let lost = lost(member).filter(|_| !(is_judged_here && is_kubefed));
             match member.unasked() {
                 Some(why) => findings.push(Finding::new(FindingCode::Unreadable, why).with_subject(object)),
                 None => findings.extend(lost.as_ref().map(about)),
@@ -90,7 +96,8 @@ impl Desk {
 
     /// Decides what is to be written about a member, from its probes and its nodes, if mcdns maintains that.
     pub(super) fn judge(&mut self, name: &ClusterName) {
-        if self.mode().0 != HealthMode::Own {
+        let has_no_status = self.members.get(name).is_some_and(|member| member.reach().inventory.is_some());
+        if self.mode().0 != HealthMode::Own || has_no_status {
             return;
         }
         let nodes = self.nodes.get(name).cloned().unwrap_or_default();
@@ -174,7 +181,13 @@ fn about_secrets(report: &KindReport) -> Option<Diagnostic> {
 fn lost(member: &Member) -> Option<Unreadable> {
     member.monitor.outcome().filter(|outcome| **outcome != ProbeOutcome::Ready)?;
     let ready = member.monitor.verdict(None, Vec::new())?.ready;
-    let message = format!("mcdns cannot read this cluster: {}", ready.message);
+    let reach = member.reach();
+    let message = match ready.message.rsplit_once("; ") {
+        // The advice at the end is for a KubeFedCluster.
+        Some((why, _)) if reach.inventory.is_some() => format!("{why}; {}", reach.advice()),
+        _ => ready.message,
+    };
+    let message = format!("mcdns cannot read this cluster: {message}");
     Some(Unreadable { reason: ready.reason.into(), message: message.into() })
 }
 

@@ -3,6 +3,7 @@
 //! These rows are independent of [`RESOURCES`](super::RESOURCES). A Service can be read through both, with different
 //! selectors, so enabling a source changes nothing for the records of KubeFed.
 
+mod argocd;
 mod builtin;
 mod flomesh;
 mod gateway;
@@ -11,6 +12,7 @@ mod mcs;
 
 use mcdns_core::{discovery::DiscoveryOptions, model::LabelSelector};
 
+pub(crate) use self::argocd::secret_text;
 use super::ResourceType;
 
 /// A row that an enabled source needs, and the objects that it reads.
@@ -24,7 +26,8 @@ pub struct DiscoveryResource {
 
 /// Returns the resources that the enabled sources need.
 pub fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource> {
-    let rows = [builtin::ROWS, gateway::ROWS, mcs::ROWS, karmada::ROWS, flomesh::ROWS].into_iter().flatten();
+    let rows =
+        [builtin::ROWS, gateway::ROWS, mcs::ROWS, karmada::ROWS, flomesh::ROWS, argocd::ROWS].into_iter().flatten();
     rows.filter_map(|resource| Some(DiscoveryResource { resource, selector: (resource.selection?)(options)? }))
         .collect()
 }

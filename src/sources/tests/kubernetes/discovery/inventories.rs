@@ -1,1 +1,191 @@
-//! Members from other inventories.
+//! Members from the cluster Secrets of Argo CD, and the choice among inventories.
+
+use std::sync::Arc;
+
+use data_encoding::BASE64;
+use mcdns_core::{
+    discovery::{CLUSTER_NAME_LABEL, DiscoveryOptions, Inventories, SourceKind},
+    model::{ClusterFact, ExtensionKind, Fact, Kind, Object, ObjectKey, Observation},
+};
+use mcdns_sources::kubernetes::Report;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use support::api_server::{ApiServer, Resource};
+
+use super::files::Files;
+use crate::world::{SYSTEM, View, World, service};
+
+const TOKEN: &str = "hunter2";
+
+fn secret(name: &str, keys: &[(&str, &str)]) -> Value {
+    let config = json!({"bearerToken": TOKEN}).to_string();
+    let defaults = [("server", format!("https://{name}.example")), ("config", config)];
+    let keys = defaults.iter().map(|(key, text)| (*key, text.as_str())).chain(keys.iter().copied());
+    let data: serde_json::Map<_, _> =
+        keys.map(|(key, text)| (key.into(), BASE64.encode(text.as_bytes()).into())).collect();
+    json!({"apiVersion": "v1", "kind": "Secret", "data": data,
+        "metadata": {"name": name, "namespace": "argocd", "labels": {"argocd.argoproj.io/secret-type": "cluster"}}})
+}
+
+/// A world in which the members `argocd` can be reached, but have no Secret yet.
+fn world(joined: &[&str], argocd: &[&str]) -> World {
+    let mut world = World::new(joined);
+    world.discovery.inventories.argocd_namespace = Some("argocd".into());
+    world.members.lock().expect("no panic").extend(argocd.iter().map(|&name| (name.to_owned(), ApiServer::member())));
+    world
+}
+
+fn has_service(view: &View, cluster: &str, namespace: &str) -> bool {
+    view.has(&ObjectKey::member(&cluster.into(), Kind::Service, namespace, "web"))
+}
+
+#[tokio::test]
+async fn a_secret_is_a_member_whose_credentials_rotate_without_a_list() {
+    let world = world(&[], &["prod-eu"]);
+    let (member, name) = (world.member("prod-eu"), ("name", "arn:aws:eks:eu-west-1:111122223333:cluster/Prod_EU"));
+    member.put(service("web", "192.0.2.1"));
+    world.host.put(secret("one", &[name]));
+    let mut elsewhere = secret("two", &[]);
+    elsewhere["metadata"]["namespace"] = "shop".into();
+    world.host.put(elsewhere);
+    let mut view = world.observe();
+    view.until("it is read", |view| has_service(view, "prod-eu", "shop")).await;
+    assert_eq!(view.engine.clusters().count(), 1);
+    assert!(view.verdicts.is_empty() && view.handle.member_secrets().is_empty());
+    let stored = format!("{:?}", view.objects);
+    assert!(!stored.contains(TOKEN) && !stored.contains("one.example"), "{stored}");
+
+    world.host.put(secret("one", &[name, ("config", r#"{"bearerToken": "next"}"#)]));
+    // A watch checks the server's version before it resumes.
+    let has_resumed = || member.requests("services?limit=1") > 0;
+    let is_read = |report: &Report| report.members.get("prod-eu").is_some_and(|one| one.trouble().is_none());
+    let report = view.report("the watches resume", |report| has_resumed() && is_read(report)).await;
+    assert!(report.members["prod-eu"].kinds.iter().all(|kind| kind.lists == 1));
+
+    world.host.delete("secrets", "argocd", "one");
+    view.until("it is gone", |view| view.cluster("prod-eu").is_none()).await;
+}
+
+#[tokio::test]
+async fn commands_files_and_unlisted_servers_are_refused_without_quoting_the_secret() {
+    let cases = [
+        (json!({"execProviderConfig": {"command": "login", "args": [TOKEN]}}), "it would run here"),
+        (json!({"tlsClientConfig": {"keyFile": TOKEN}}), "names a file"),
+        (json!({"awsAuthConfig": {"clusterName": "prod", "profile": TOKEN}}), "profile is refused"),
+        (json!({"awsAuthConfig": {"clusterName": "prod"}}), "sources.eks.servers"),
+        (json!({"tlsClientConfig": TOKEN}), "not the JSON"),
+    ];
+    let world = world(&[], &[]);
+    for (index, (config, _)) in cases.iter().enumerate() {
+        world.host.put(secret(&format!("c{index}"), &[("config", &config.to_string())]));
+    }
+    let report = world.observe().report("a finding each", |report| report.findings.len() == cases.len()).await;
+    for (index, (_, words)) in cases.iter().enumerate() {
+        let object = Some(format!("Secret argocd/c{index}"));
+        let finding = report.findings.iter().find(|finding| finding.object == object).expect("a finding");
+        assert!(finding.message.contains(words) && !finding.message.contains(TOKEN), "{finding}");
+    }
+}
+
+#[tokio::test]
+async fn a_duplicate_is_ignored_until_the_other_member_leaves() {
+    let world = world(&["us"], &["twin"]);
+    for name in ["us", "twin"] {
+        let member = world.member(name);
+        member.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
+        member
+            .put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "uid": "same"}}));
+        member.put(service("web", "192.0.2.1"));
+    }
+    world.host.put(secret("twin", &[]));
+    world.host.put(secret("alias", &[("server", "https://us.example:6443/")]));
+    let mut view = world.observe();
+    let is_duplicate = |finding: &&mcdns_core::check::Finding| finding.message.contains("already the member us");
+    let report =
+        view.report("both are recognised", |report| report.findings.iter().filter(is_duplicate).count() == 2).await;
+    assert_eq!(report.members.len(), 1);
+    world.host.delete("kubefedclusters", SYSTEM, "us");
+    view.until("the twin is read", |view| has_service(view, "twin", "shop")).await;
+}
+
+#[tokio::test]
+async fn only_the_namespaces_of_a_secret_are_read() {
+    let world = world(&[], &["one"]);
+    let member = world.member("one");
+    for namespace in ["shop", "blog", "bank"] {
+        let mut object = service("web", "192.0.2.1");
+        object["metadata"]["namespace"] = namespace.into();
+        member.put(object);
+    }
+    world.host.put(secret("one", &[("namespaces", "shop, blog")]));
+    let mut view = world.observe();
+    let read = |view: &View| ["shop", "blog", "bank"].map(|namespace| has_service(view, "one", namespace));
+    view.until("two namespaces", |view| read(view) == [true, true, false]).await;
+    assert_eq!((member.requests("/v1/services"), member.requests("/nodes")), (0, 0));
+    world.host.put(secret("one", &[("namespaces", "shop,bank")]));
+    view.until("the other two", |view| read(view) == [true, false, true]).await;
+    assert!(!view.gone.iter().any(|key| &*key.namespace == "shop"));
+}
+
+#[tokio::test]
+async fn the_host_is_read_over_its_own_connection_without_credentials() {
+    let world = world(&[], &["host", "in-cluster"]);
+    let mut host = crate::world::cluster("host");
+    host["metadata"]["annotations"] = json!({"mcdns.io/in-cluster": "true"});
+    world.host.put(host);
+    world.host.put(secret("in-cluster", &[("server", "https://kubernetes.default.svc"), ("config", "")]));
+    for name in ["host", "in-cluster"] {
+        world.member(name).put(service("web", "192.0.2.1"));
+    }
+    let mut view = world.observe();
+    view.until("both are read", |view| ["host", "in-cluster"].iter().all(|name| has_service(view, name, "shop"))).await;
+    assert_eq!((world.host.requests("/secrets/"), view.handle.member_secrets().len()), (0, 0));
+}
+
+#[test]
+fn names_that_collide_or_are_unusable_get_findings() {
+    let mut options = DiscoveryOptions { sources: [SourceKind::Labels].into(), ..DiscoveryOptions::default() };
+    options.inventories.argocd_namespace = Some("argocd".into());
+    let mut files = Files::with(options);
+    for (name, written) in [("a", "Prod EU"), ("b", "prod.eu"), ("c", "???")] {
+        files.put(&format!("host/{name}.json"), &secret(name, &[("name", written)]).to_string());
+    }
+    let findings = files.findings();
+    assert!(findings.contains("Secret argocd/b: is ignored, because Secret argocd/a also has"), "{findings}");
+    assert!(findings.contains("has no letter or digit") && !findings.contains("KubeFedCluster"), "{findings}");
+    let mut renamed = secret("b", &[("name", "prod.eu")]);
+    renamed["metadata"]["labels"][CLUSTER_NAME_LABEL] = "other".into();
+    files.put("host/b.json", &renamed.to_string());
+    let names: Vec<_> = files.engine.clusters().map(|(name, _)| name.to_string()).collect();
+    assert_eq!(names, ["ohio", "other", "paris", "prod-eu"]);
+}
+
+/// An entry of one of four inventories, for one of two clusters; a version of 0 deletes it.
+fn entry((inventory, name, version): (usize, bool, u8)) -> Observation {
+    let name = if name { "a" } else { "b" };
+    let key = [
+        ObjectKey::host(Kind::Cluster, SYSTEM, name),
+        ExtensionKind::KarmadaCluster.host_key("", name),
+        ExtensionKind::ArgoCluster.host_key("argocd", name),
+        ExtensionKind::FlomeshCluster.host_key("", name),
+    ];
+    let labels = [(CLUSTER_NAME_LABEL.to_owned(), if version == 1 { "a" } else { "b" }.to_owned())].into();
+    let fact = Fact::Cluster(ClusterFact { labels, ..ClusterFact::default() });
+    Observation { key: key[inventory].clone(), object: (version > 0).then(|| Arc::new(Object::new(fact))) }
+}
+
+proptest! {
+    #[test]
+    fn the_order_of_changes_does_not_matter(changes in prop::collection::vec((0..4_usize, any::<bool>(), 0..3_u8), 0..20)) {
+        let changes: Vec<Observation> = changes.into_iter().map(entry).collect();
+        let outcome = |observations: Vec<Observation>| {
+            let mut clusters: std::collections::BTreeMap<_, _> =
+                observations.into_iter().map(|one| (one.key, one.object)).collect();
+            clusters.retain(|_, object| object.is_some());
+            clusters
+        };
+        let mut inventories = Inventories::new(SYSTEM);
+        let stepwise = changes.iter().flat_map(|change| inventories.merge(vec![change.clone()])).collect();
+        prop_assert_eq!(outcome(stepwise), outcome(Inventories::new(SYSTEM).merge(changes)));
+    }
+}

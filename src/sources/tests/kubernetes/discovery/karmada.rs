@@ -1,1 +1,246 @@
 //! The source `karmada`.
+
+use mcdns_core::{
+    discovery::{KarmadaMembers, SourceKind},
+    health::Health,
+    model::ExtensionKind,
+};
+use serde_json::{Value, json};
+use support::api_server::{ApiServer, Resource};
+
+use super::files::{Files, slice};
+use crate::world::{SYSTEM, View, World};
+
+const GLOBAL: &str = "web.shop.galactic.svc.example.com";
+const BOTH: [&str; 2] = ["192.0.2.1", "192.0.2.2"];
+
+fn cluster(name: &str, is_ready: bool, actions: &[&str]) -> Value {
+    json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster", "metadata": {"name": name},
+        "spec": {"syncMode": "Push", "region": format!("r-{name}"), "zone": "a", "apiEndpoint": format!("https://{name}"),
+            "secretRef": {"namespace": "karmada-cluster", "name": name}},
+        "status": {"conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}],
+            "remedyActions": actions}})
+}
+
+/// A binding that is placed in the clusters of these statuses, except for those that it is evicted from.
+fn binding(kind: &str, name: &str, statuses: &[(&str, Value)], evicted: &[&str]) -> Value {
+    let api_version = match kind {
+        "Service" => "v1",
+        "Ingress" => "networking.k8s.io/v1",
+        _ => "apps/v1",
+    };
+    let placed = statuses.iter().filter(|(cluster, _)| !evicted.contains(cluster));
+    let placed: Vec<Value> = placed.map(|(cluster, _)| json!({"name": cluster})).collect();
+    let task = |cluster| json!({"fromCluster": cluster, "producer": "TaintManager", "reason": "TaintUntolerated"});
+    let entry = |(cluster, status): &(&str, Value)| match status {
+        Value::Null => json!({"clusterName": cluster, "applied": false}),
+        status => json!({"clusterName": cluster, "applied": true, "health": "Healthy", "status": status}),
+    };
+    json!({"apiVersion": "work.karmada.io/v1alpha2", "kind": "ResourceBinding",
+        "metadata": {"name": format!("{name}-{}", kind.to_lowercase()), "namespace": "shop"},
+        "spec": {"resource": {"apiVersion": api_version, "kind": kind, "namespace": "shop", "name": name},
+            "clusters": placed, "gracefulEvictionTasks": evicted.iter().map(task).collect::<Vec<_>>()},
+        "status": {"aggregatedStatus": statuses.iter().map(entry).collect::<Vec<_>>()}})
+}
+
+fn balanced(address: &str) -> Value {
+    json!({"loadBalancer": {"ingress": [{"ip": address}]}})
+}
+
+fn web(evicted: &[&str]) -> Value {
+    binding("Service", "web", &[("k1", balanced(BOTH[0])), ("k2", balanced(BOTH[1]))], evicted)
+}
+
+fn replicas(name: &str, ready: [u32; 2], evicted: &[&str]) -> Value {
+    let [first, second] = ready.map(|ready| json!({"replicas": 2, "readyReplicas": ready}));
+    binding("Deployment", name, &[("k1", first), ("k2", second)], evicted)
+}
+
+/// Writes an object of Karmada into a file of its own.
+fn put(files: &mut Files, object: &Value) {
+    let [kind, name] = [&object["kind"], &object["metadata"]["name"]].map(|text| text.as_str().expect("text"));
+    files.put(&format!("host/{kind}-{name}.json"), &object.to_string());
+}
+
+/// The clusters `k1` and `k2`, and the Service `shop/web` in both.
+fn karmada(others: &[SourceKind]) -> Files {
+    let mut files = Files::new(&[&[SourceKind::Karmada], others].concat());
+    for object in [cluster("k1", true, &[]), cluster("k2", true, &[]), web(&[])] {
+        put(&mut files, &object);
+    }
+    files
+}
+
+fn service(labels: &Value, address: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop", "labels": labels},
+        "spec": {"type": "LoadBalancer", "selector": {"app": "shop"}}, "status": balanced(address)})
+}
+
+#[test]
+fn clusters_and_bindings_give_placement_and_addresses() {
+    let mut files = karmada(&[]);
+    put(&mut files, &service(&json!({}), "203.0.113.9"));
+    assert_eq!(files.addresses(GLOBAL), BOTH, "the status of the template is not read");
+    assert_eq!(files.addresses("web.shop.galactic.svc.a.r-k2.example.com"), [BOTH[1]]);
+    assert_eq!(files.findings(), "");
+
+    let mut moved = web(&[]);
+    moved["spec"]["clusters"] = json!([{"name": "k1"}]);
+    put(&mut files, &moved);
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0]]);
+    moved["spec"]["requiredBy"] = json!([{"name": "web-ingress", "clusters": [{"name": "k2"}]}]);
+    put(&mut files, &moved);
+    assert_eq!(files.addresses(GLOBAL), BOTH);
+
+    put(&mut files, &binding("Service", "web", &[("k1", Value::Null), ("k2", json!({"loadBalancer": {}}))], &[]));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0]], "a failed apply keeps the address, and an empty status does not");
+    put(&mut files, &service(&json!({"mcdns.io/publish": "false"}), "203.0.113.9"));
+    assert_eq!(files.engine.record_keys().count(), 0);
+}
+
+#[test]
+fn an_ingress_has_the_hosts_of_its_template() {
+    let mut files = karmada(&[]);
+    let ingress = json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+        "metadata": {"name": "web", "namespace": "shop"}, "spec": {"rules": [{"host": "www.example.com"}]}});
+    put(&mut files, &ingress);
+    put(&mut files, &binding("Ingress", "web", &[("k2", balanced("192.0.2.7"))], &[]));
+    assert_eq!(files.addresses("www.example.com"), ["192.0.2.7"]);
+}
+
+#[test]
+fn readiness_comes_from_the_member_or_else_from_the_selected_workloads() {
+    let mut files = karmada(&[]);
+    put(&mut files, &replicas("web", [0, 1], &[]));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[1]], "without templates, the workload of the same name counts");
+
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "v2", "namespace": "shop"},
+        "spec": {"template": {"metadata": {"labels": {"app": "shop", "version": "2"}}}}});
+    for object in [service(&json!({}), BOTH[0]), deployment, replicas("v2", [1, 0], &[])] {
+        put(&mut files, &object);
+    }
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0]]);
+
+    files.put("members/k2/web.json", &service(&json!({"karmada.io/managed": "true"}), "192.0.2.22").to_string());
+    files.put("members/k2/slice.yaml", &slice("web", true));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0], "192.0.2.22"]);
+}
+
+#[test]
+fn an_eviction_takes_traffic_from_every_source_once_another_cluster_can_serve() {
+    let mut files = karmada(&[SourceKind::Labels, SourceKind::Annotations]);
+    for (member, address) in [("k1", BOTH[0]), ("k2", BOTH[1]), ("ohio", "192.0.2.3")] {
+        let mut copy = service(&json!({"mcdns.io/publish": "true"}), address);
+        copy["metadata"]["annotations"] = json!({"external-dns.alpha.kubernetes.io/hostname": "shop.example.com"});
+        files.put(&format!("members/{member}/web.json"), &copy.to_string());
+        files.put(&format!("members/{member}/slice.yaml"), &slice("web", member != "k2"));
+    }
+    put(&mut files, &web(&["k1"]));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0], "192.0.2.3"]);
+    files.put("members/k2/slice.yaml", &slice("web", true));
+    for name in [GLOBAL, "shop.example.com"] {
+        assert_eq!(files.addresses(name), [BOTH[1], "192.0.2.3"], "{name}");
+    }
+    put(&mut files, &web(&[]));
+    put(&mut files, &replicas("web", [2, 2], &["k2"]));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0], "192.0.2.3"], "the eviction of the workload counts too");
+}
+
+#[test]
+fn traffic_control_has_no_grace_and_never_empties_a_name() {
+    let mut files = karmada(&[]);
+    put(&mut files, &cluster("k1", false, &[]));
+    assert_eq!(files.addresses(GLOBAL), BOTH);
+    files.wait(3600);
+    assert_eq!(files.addresses(GLOBAL), [BOTH[1]]);
+
+    put(&mut files, &cluster("k1", true, &[]));
+    put(&mut files, &cluster("k2", true, &["TrafficControl"]));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0]]);
+    let findings = files.findings();
+    assert!(findings.contains(": Cluster k2: ") && findings.contains("a Remedy of Karmada"), "{findings}");
+    put(&mut files, &cluster("k1", true, &["TrafficControl"]));
+    assert_eq!(files.addresses(GLOBAL), BOTH);
+}
+
+#[test]
+fn a_kubefedcluster_takes_precedence_but_a_remedy_still_applies() {
+    let mut files = karmada(&[]);
+    put(&mut files, &cluster("ohio", false, &[]));
+    put(&mut files, &binding("Service", "web", &[("k1", balanced(BOTH[0])), ("ohio", balanced(BOTH[1]))], &[]));
+    files.wait(3600);
+    assert_eq!(files.addresses("web.shop.galactic.svc.us.example.com"), [BOTH[1]]);
+    put(&mut files, &cluster("ohio", true, &["TrafficControl"]));
+    assert_eq!(files.addresses(GLOBAL), [BOTH[0]]);
+
+    let mut cordoned = cluster("k1", true, &[]);
+    cordoned["metadata"]["annotations"] = json!({"mcdns.io/cordon": "maintenance"});
+    put(&mut files, &cordoned);
+    put(&mut files, &cluster("ohio", true, &[]));
+    files.remove("host/ohio.yaml");
+    assert_eq!(files.addresses("web.shop.galactic.svc.r-ohio.example.com"), [BOTH[1]]);
+    assert_eq!(files.addresses(GLOBAL), [BOTH[1]]);
+}
+
+/// A host that is the Karmada API server, with the objects of [`karmada`] and a server for each member.
+fn watched(members: KarmadaMembers) -> World {
+    let mut world = World::new(&[]);
+    world.discovery.sources = [SourceKind::Karmada].into();
+    world.discovery.domain = "galactic".into();
+    world.discovery.inventories.karmada_members = members;
+    for (api_version, kind, plural) in [
+        ("cluster.karmada.io/v1alpha1", "Cluster", "clusters"),
+        ("work.karmada.io/v1alpha2", "ResourceBinding", "resourcebindings"),
+    ] {
+        world.host.add_resource(Resource { api_version, kind, plural });
+    }
+    world.host.put(json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "Domain",
+        "metadata": {"name": "galactic", "namespace": SYSTEM}, "domain": "example.com"}));
+    for name in ["k1", "k2"] {
+        world.members.lock().expect("no panic").insert(name.to_owned(), ApiServer::member());
+        world.host.put(cluster(name, true, &[]));
+        world.host.put(json!({"apiVersion": "v1", "kind": "Secret",
+            "metadata": {"name": name, "namespace": "karmada-cluster"}, "data": {"token": "Zmlyc3Q="}}));
+    }
+    world.host.put(web(&[]));
+    world
+}
+
+fn has(view: &View, addresses: &[&str]) -> bool {
+    view.addresses(GLOBAL) == addresses
+}
+
+#[tokio::test]
+async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas() {
+    let world = watched(KarmadaMembers::Auto);
+    world.host.put(replicas("web", [1, 1], &[]));
+    world.member("k1").put(service(&json!({}), BOTH[0]));
+    let mut view = world.observe();
+    view.until("k1 has no endpoint", |view| has(view, &[BOTH[1]])).await;
+    assert!(view.verdicts.is_empty() && view.handle.member_secrets().is_empty(), "there is no KubeFedCluster to write");
+    let known = view.objects.clone().into_iter().collect();
+    drop(view);
+
+    world.member("k1").set_readyz(Some((503, "no route to the member")));
+    let mut view = world.observe_after(known);
+    view.until("the replicas count", |view| has(view, &BOTH)).await;
+    assert_eq!(view.cluster("k1").map(Health::of), Some(Health::Ready));
+    assert_eq!(view.gone, []);
+    let diagnostics = view.handle.diagnostics();
+    let entry = ExtensionKind::KarmadaCluster.host_key("", "k1");
+    let finding = diagnostics.iter().find(|one| one.key() == Some(&entry)).expect("a finding");
+    assert!(finding.message.contains("cannot read this cluster") && finding.message.contains("Karmada"), "{finding:?}");
+}
+
+#[tokio::test]
+async fn members_need_not_be_read_and_leave_with_their_source() {
+    let mut world = watched(KarmadaMembers::None);
+    let mut view = world.observe();
+    view.until("both addresses", |view| has(view, &BOTH)).await;
+    assert_eq!((world.member("k1").requests(""), world.host.requests("karmada-cluster")), (0, 0));
+
+    let known = view.objects.clone().into_iter().collect();
+    world.discovery.sources.clear();
+    let mut view = world.observe_after(known);
+    view.until("the clusters are gone", |view| view.cluster("k1").is_none() && view.cluster("k2").is_none()).await;
+}

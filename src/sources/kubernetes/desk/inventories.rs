@@ -1,0 +1,61 @@
+//! From the entries of all inventories to members.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_core::{
+    discovery::Inventory,
+    model::{ClusterFact, Fact, Object, ObjectKey},
+};
+
+use super::{Desk, Written};
+use crate::kubernetes::member_spec::MemberSpec;
+
+impl Desk {
+    /// Stores or removes an entry.
+    pub(super) fn set_entry(&mut self, key: ObjectKey, mut object: Option<Arc<Object>>) {
+        // Until the first probe, a cluster of Argo CD has the health that it had before a restart.
+        if Inventory::of_key(&key) == Some(Inventory::ArgoCd)
+            && !self.options.host_only
+            && let Some(Object { fact: Fact::Cluster(fact), .. }) = object.as_mut().map(Arc::make_mut)
+        {
+            let ClusterFact { ready, offline, .. } = self.inventories.entry(&key).cloned().unwrap_or_default();
+            (fact.ready, fact.offline) = (ready, offline);
+        }
+        self.inventories.set(key, object);
+    }
+
+    /// Applies the entries that were set, and these connection settings: starts, changes and ends members.
+    pub(super) fn review_inventories(&mut self, specs: Vec<(ObjectKey, Option<MemberSpec>)>) {
+        let mut described = Vec::new();
+        for (key, spec) in specs {
+            let Some(mut spec) = spec else {
+                self.specs.remove(&key);
+                continue;
+            };
+            spec.reach.choose_route(self.common.inventories.karmada_members);
+            self.inventories.set_server(&key, &spec.reach.api_endpoint);
+            self.specs.insert(key.clone(), spec);
+            described.push(key);
+        }
+        let mut names = BTreeSet::new();
+        for name in self.inventories.refresh() {
+            self.pending.word.heard.insert(Arc::clone(&name));
+            let key = self.inventories.cluster_key(&name);
+            let told = self.written.remove(&name).and_then(|written| written.told);
+            if let Some((_, object)) = self.inventories.chosen(&name) {
+                self.written.insert(Arc::clone(&name), Written { key, object: Arc::clone(object), told });
+                names.insert(name);
+            } else {
+                self.pending.observations.insert(key, None);
+                self.remove(&name);
+            }
+        }
+        names.extend(described.iter().filter_map(|key| self.inventories.name_of(key)));
+        for name in names {
+            match self.inventories.chosen(&name).and_then(|(key, _)| self.specs.get(key)).cloned() {
+                Some(spec) => self.described(&name, &spec),
+                None => self.tell_cluster(&name),
+            }
+        }
+    }
+}

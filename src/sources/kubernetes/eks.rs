@@ -1,0 +1,195 @@
+//! IAM authentication to EKS members: what an inventory entry may ask for, and when its token is renewed.
+//!
+//! Whoever writes an entry chooses both the cluster that a token is valid for and the server that receives it. So the
+//! settings limit servers and roles, and the connection must be one that the entry cannot intercept.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, SystemTime},
+};
+
+use kube::Config;
+pub(super) use mcdns_aws::eks::Request;
+use mcdns_aws::eks::Token;
+use mcdns_core::{check::shorten, discovery::InventoryOptions};
+
+/// How long before it expires a token is replaced.
+const MARGIN: Duration = Duration::from_mins(1);
+/// Time limit for finding credentials.
+const CREDENTIALS_TIME: Duration = Duration::from_secs(20);
+
+/// Translates a command that prints an EKS token; `None` for any other command, option or variable.
+pub(super) fn of_command(command: &str, arguments: &[String], variables: &BTreeMap<String, String>) -> Option<Request> {
+    let (mut request, mut words) = (Request::default(), vec![command.rsplit('/').next()?]);
+    for (name, value) in variables {
+        match name.as_str() {
+            "AWS_REGION" | "AWS_DEFAULT_REGION" => request.region.clone_from(value),
+            "AWS_STS_REGIONAL_ENDPOINTS" => {}
+            _ => return None,
+        }
+    }
+    let mut arguments = arguments.iter();
+    while let Some(argument) = arguments.next() {
+        if !argument.starts_with('-') {
+            words.push(argument.as_str());
+            continue;
+        }
+        let (option, value) =
+            argument.split_once('=').or_else(|| Some((argument.as_str(), arguments.next()?.as_str())))?;
+        match option {
+            "--cluster-name" | "--cluster-id" | "-i" => value.clone_into(&mut request.cluster),
+            "--role-arn" | "--role" | "-r" => request.role = Some(value.to_owned()),
+            "--region" => value.clone_into(&mut request.region),
+            "--output" => {}
+            _ => return None,
+        }
+    }
+    let known: [&[&str]; 3] =
+        [&["aws", "eks", "get-token"], &["aws-iam-authenticator", "token"], &["argocd-k8s-auth", "aws"]];
+    known.contains(&&words[..]).then_some(request)
+}
+
+/// Checks a request against the settings and completes its region. The error says what to correct.
+pub(super) fn admit(mut request: Request, config: &Config, options: &InventoryOptions) -> Result<Request, String> {
+    let server = config.cluster_url.host().unwrap_or_default().to_ascii_lowercase();
+    if !options.eks_servers.iter().any(|pattern| matches(&pattern.to_ascii_lowercase(), &server)) {
+        return Err(format!("the server {server} may not receive an IAM token; add it to sources.eks.servers"));
+    }
+    request.role.take_if(|role| role.is_empty());
+    if let Some(role) = &request.role
+        && !options.eks_roles.iter().any(|pattern| matches(pattern, role))
+    {
+        return Err(format!("the role {} may not be assumed; add it to sources.eks.roles", shorten(role)));
+    }
+    if request.region.is_empty() {
+        // Endpoints have the form ID.CELL.REGION.eks.amazonaws.com.
+        let region = server.split_once(".eks.amazonaws.com").and_then(|(before, _)| before.rsplit('.').next());
+        region.unwrap_or("us-east-1").clone_into(&mut request.region);
+    }
+    let is_word = |text: &str, others: &[u8]| {
+        !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
+    };
+    if !is_word(&request.cluster, b"-_.") {
+        return Err("the name of the EKS cluster is missing or invalid".to_owned());
+    }
+    if !is_word(&request.region, b"-") {
+        return Err(format!("`{}` is not an AWS region", shorten(&request.region)));
+    }
+    Ok(request)
+}
+
+/// Whether a text matches a pattern in which each `*` stands for any text.
+fn matches(pattern: &str, text: &str) -> bool {
+    let Some((first, rest)) = pattern.split_once('*') else { return pattern == text };
+    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = text.strip_prefix(first).and_then(|text| text.strip_suffix(last));
+    inner.and_then(|inner| middle.split('*').try_fold(inner, |inner, part| Some(inner.split_once(part)?.1))).is_some()
+}
+
+/// The current token of a member.
+#[derive(Default)]
+pub(super) struct Tokens {
+    current: Option<(Request, Token)>,
+    /// When a token was last dropped because the member had refused it.
+    refused: Option<SystemTime>,
+}
+
+impl Tokens {
+    /// Returns a token that is not about to expire.
+    pub(super) async fn get(&mut self, request: &Request) -> Result<&str, String> {
+        let is_due = self.until_due(SystemTime::now()).is_zero();
+        let current = match self.current.take().filter(|(known, _)| known == request && !is_due) {
+            Some(current) => current,
+            None => (request.clone(), sign(request).await?),
+        };
+        Ok(&self.current.insert(current).1.text)
+    }
+
+    /// How long until the token must be replaced.
+    pub(super) fn until_due(&self, now: SystemTime) -> Duration {
+        let left = |(_, token): &(Request, Token)| token.expires.duration_since(now + MARGIN).unwrap_or_default();
+        self.current.as_ref().map_or(Duration::MAX, left)
+    }
+
+    /// Drops a token that the member has refused. If it refuses the next one too, that is kept for a minute.
+    pub(super) fn refuse(&mut self, now: SystemTime) {
+        if self.refused.is_none_or(|last| !(last..last + MARGIN).contains(&now)) {
+            (self.current, self.refused) = (None, Some(now));
+        }
+    }
+}
+
+async fn sign(request: &Request) -> Result<Token, String> {
+    let signed = tokio::time::timeout(CREDENTIALS_TIME, Box::pin(mcdns_aws::eks::token(request))).await;
+    signed.unwrap_or_else(|_| Err("AWS did not answer in time".to_owned())).map_err(|why| {
+        format!("no IAM token can be made: {why}; give mcdns AWS credentials, for example with EKS Pod Identity")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROLE: &str = "arn:aws:iam::111122223333:role/mcdns-read";
+
+    fn command(line: &str, variable: Option<&str>) -> Option<Request> {
+        let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        of_command(
+            &words[0],
+            &words[1..],
+            &variable.map(|name| (name.to_owned(), "r".to_owned())).into_iter().collect(),
+        )
+    }
+
+    #[test]
+    fn only_known_commands_are_translated() {
+        let expected = Request { cluster: "prod".to_owned(), region: "r".to_owned(), role: Some("x".to_owned()) };
+        for (line, variable) in [
+            ("aws --region r eks get-token --cluster-name=prod --output json --role-arn x", None),
+            ("/usr/bin/aws-iam-authenticator token -i prod -r x", Some("AWS_REGION")),
+            ("argocd-k8s-auth aws --cluster-name prod --role-arn x --region r", None),
+        ] {
+            assert_eq!(command(line, variable).as_ref(), Some(&expected), "{line}");
+        }
+        for (line, variable) in [
+            ("argocd-k8s-auth gcp", None),
+            ("aws eks get-token --cluster-name prod --profile admin", None),
+            ("aws eks get-token --cluster-name prod", Some("AWS_PROFILE")),
+            ("aws eks get-token --cluster-name", None),
+        ] {
+            assert_eq!(command(line, variable), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn the_settings_limit_servers_and_roles() {
+        let admitted = |server: &'static str, role: Option<&str>, region: &str, roles: &[&str]| {
+            let request = Request { cluster: "prod".to_owned(), region: region.to_owned(), role: role.map(Into::into) };
+            let eks_roles = roles.iter().map(|&role| role.to_owned()).collect();
+            let options = InventoryOptions { eks_roles, ..InventoryOptions::default() };
+            admit(request, &Config::new(http::Uri::from_static(server)), &options).map(|request| request.region)
+        };
+        let eks = "https://0A.gr7.eu-west-1.eks.amazonaws.com";
+        assert_eq!(admitted(eks, None, "", &[]).unwrap(), "eu-west-1");
+        assert!(admitted(eks, Some(ROLE), "", &["arn:aws:iam::*:role/mcdns-*"]).is_ok());
+        assert!(admitted(eks, Some(ROLE), "", &[]).unwrap_err().contains("sources.eks.roles"));
+        assert!(admitted(eks, Some(ROLE), "", &["arn:aws:iam::*:role/other-*"]).is_err());
+        assert!(admitted(eks, None, "a.example/", &[]).unwrap_err().contains("not an AWS region"));
+        for server in ["https://a.eks.amazonaws.com.example", "https://a.eks.amazonaws.com@a.example"] {
+            assert!(admitted(server, None, "", &[]).unwrap_err().contains("sources.eks.servers"), "{server}");
+        }
+    }
+
+    #[test]
+    fn a_token_is_renewed_a_minute_early_and_once_when_it_is_refused() {
+        let at = |seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
+        let token = || Some((Request::default(), Token { text: String::new(), expires: at(900) }));
+        let mut tokens = Tokens { current: token(), refused: None };
+        assert_eq!((tokens.until_due(at(830)).as_secs(), tokens.until_due(at(841)).as_secs()), (10, 0));
+        for (seconds, is_dropped) in [(10, true), (11, false), (70, true)] {
+            tokens.current = token();
+            tokens.refuse(at(seconds));
+            assert_eq!(tokens.current.is_none(), is_dropped, "after {seconds} s");
+        }
+    }
+}

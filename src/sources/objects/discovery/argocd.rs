@@ -1,0 +1,71 @@
+//! The cluster Secrets of Argo CD. Only their metadata and their plain keys are read here, never `config`.
+
+use data_encoding::BASE64;
+use mcdns_core::{
+    check::shorten,
+    discovery::{CLUSTER_NAME_LABEL, DiscoveryOptions},
+    model::{
+        ClusterFact, Condition, ConditionStatus, ExtensionKind, Fact, LabelOperator, LabelRequirement, LabelSelector,
+    },
+};
+use serde_json::Value;
+
+use crate::objects::{
+    Location, ResourceType,
+    facts::{Input, Parsed},
+    field::FieldError,
+    kinds::discovery_row,
+    kubefed,
+};
+
+pub(super) static ROWS: &[ResourceType] = &[ResourceType {
+    location: Location::Host,
+    ..discovery_row(ExtensionKind::ArgoCluster, "secrets", &["v1"], cluster, selection)
+}];
+
+/// The longest DNS label.
+const MAX_NAME: usize = 63;
+
+fn selection(options: &DiscoveryOptions) -> Option<LabelSelector> {
+    let (key, values) = ("argocd.argoproj.io/secret-type".to_owned(), vec!["cluster".to_owned()]);
+    let requirements = vec![LabelRequirement { key, operator: LabelOperator::In, values }];
+    options.inventories.argocd_namespace.is_some().then_some(LabelSelector { requirements })
+}
+
+/// Returns the text at a key of a Secret, unless that is missing, empty or not text.
+pub(crate) fn secret_text(secret: &Value, key: &str) -> Option<String> {
+    let decoded = || String::from_utf8(BASE64.decode(secret["data"][key].as_str()?.as_bytes()).ok()?).ok();
+    let text = secret["stringData"][key].as_str().map(str::to_owned).or_else(decoded)?;
+    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+fn cluster(input: &mut Input<'_>) -> Parsed {
+    // A typed parser would quote the values in its errors.
+    let secret: Value = serde_json::from_str(input.body.0).unwrap_or_default();
+    if secret_text(&secret, "server").is_none() {
+        return Err(FieldError::missing("data.server").help("add the URL of the cluster's API server"));
+    }
+    let written = input.label(CLUSTER_NAME_LABEL).map(str::to_owned).or_else(|| secret_text(&secret, "name"));
+    let written = written.unwrap_or_else(|| input.name.to_owned());
+    let name = to_label(&written).ok_or_else(|| {
+        FieldError::about("data.name", format!("`{}` has no letter or digit to name a cluster with", shorten(&written)))
+            .help(format!("name the cluster with the label {CLUSTER_NAME_LABEL}"))
+    })?;
+    let mut fact = ClusterFact {
+        // Argo CD keeps no health. Where members are contacted, the probes of mcdns replace this.
+        ready: Some(Condition { status: ConditionStatus::True, since: None, reason: None }),
+        region: input.label("topology.kubernetes.io/region").map(Into::into),
+        availability_zones: input.label("topology.kubernetes.io/zone").map(Into::into).into_iter().collect(),
+        ..kubefed::cluster_metadata(input)
+    };
+    fact.labels.insert(CLUSTER_NAME_LABEL.to_owned(), name);
+    Ok(Some(Fact::Cluster(fact)))
+}
+
+/// Turns a name into a DNS label. Of an ARN, only the name of the cluster is used.
+fn to_label(name: &str) -> Option<String> {
+    let name = if name.starts_with("arn:") { name.rsplit('/').next()? } else { name.trim_start_matches("https://") };
+    let mut label = name.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+    label.truncate(MAX_NAME);
+    Some(label.trim_matches('-').to_owned()).filter(|label| !label.is_empty())
+}
