@@ -142,7 +142,7 @@ impl Runtime {
                 Err(_) => std::thread::sleep(ERROR_PAUSE),
             }
         }
-        self.shut_down().await;
+        Box::pin(self.shut_down()).await;
     }
 
     /// Waits for one event and handles it. Returns false if the process must end.

@@ -8,6 +8,7 @@ mod exports;
 mod files;
 mod flomesh;
 mod gateway;
+mod holds;
 mod inventories;
 mod karmada;
 mod labels;
