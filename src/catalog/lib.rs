@@ -193,7 +193,11 @@ impl Catalog {
     /// Stores the snapshot of all zones.
     pub fn serve(&mut self, engine: &mut Engine) {
         self.computed = engine.snapshot().clone();
-        let snapshot = self.external.iter().cloned().fold(self.master.with(&self.computed), Snapshot::with_other);
+        let unread = engine.unread_cluster_set().map(|views| views as Arc<dyn OtherZone>);
+        let snapshot = unread
+            .into_iter()
+            .chain(self.external.iter().cloned())
+            .fold(self.master.with(&self.computed), Snapshot::with_other);
         self.publish(unread::guard(snapshot, self.is_incomplete, &engine.waiting_names()));
     }
 

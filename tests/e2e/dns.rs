@@ -3,7 +3,7 @@
 use std::{
     fmt,
     io::{Read, Write},
-    net::{SocketAddr, TcpStream, UdpSocket},
+    net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket},
     process::Command,
     str::FromStr,
     time::Duration,
@@ -41,7 +41,12 @@ impl fmt::Display for Answer {
 
 /// Asks `name TYPE`; `A` where there is no type.
 pub fn ask(server: SocketAddr, question: &str) -> Result<Answer, String> {
-    let socket = UdpSocket::bind("127.0.0.1:0").map_err(|error| error.to_string())?;
+    ask_from(Ipv4Addr::LOCALHOST, server, question)
+}
+
+/// Like [`ask`], from another loopback address.
+pub fn ask_from(source: Ipv4Addr, server: SocketAddr, question: &str) -> Result<Answer, String> {
+    let socket = UdpSocket::bind((source, 0)).map_err(|error| error.to_string())?;
     socket.set_read_timeout(Some(Duration::from_secs(5))).map_err(|error| error.to_string())?;
     let (name, kind) = parts(question);
     socket.send_to(&query(1, name, kind), server).map_err(|error| error.to_string())?;

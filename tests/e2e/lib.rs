@@ -29,6 +29,7 @@ pub mod dns;
 pub mod keeper;
 pub mod manifests;
 pub mod mcdns;
+pub mod mcs;
 pub mod objects;
 pub mod peers;
 pub mod programs;

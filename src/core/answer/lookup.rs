@@ -84,6 +84,16 @@ enum Seen<'a> {
     Cut(Outcome<'a>),
     /// The node of the name, if it has one.
     Node(Option<Node<'a>>),
+    /// Nothing was looked up, because the zone has views.
+    Views,
+}
+
+impl Miss<'_> {
+    /// True if the answer may depend on the client; see [`AuthoritativeZone::seen_from`].
+    #[inline]
+    pub fn needs_view(&self) -> bool {
+        matches!(self.0, Seen::Views)
+    }
 }
 
 /// What stands at one name.
@@ -116,15 +126,36 @@ impl AuthoritativeZone {
         record_type: RecordType,
     ) -> Result<EncodedRrset<'_>, Miss<'_>> {
         if self.cuts.mask() != 0 {
-            return self.find_below_cuts(name, apex, record_type);
+            return self.find_diverted(name, apex, record_type);
         }
         let node = self.table.find::<false>(name.hash(0), name.part(0..apex));
         node.and_then(|node| answer_of(node, record_type)).ok_or(Miss(Seen::Node(node)))
     }
 
-    /// `find_answer` for zones in which a delegation or a DNAME could hide the RRset.
+    /// `find_answer` for zones with views, delegations or DNAMEs.
     #[cold]
     #[inline(never)]
+    fn find_diverted(
+        &self,
+        name: &QueryName,
+        apex: usize,
+        record_type: RecordType,
+    ) -> Result<EncodedRrset<'_>, Miss<'_>> {
+        if self.views.is_some() { Err(Miss(Seen::Views)) } else { self.find_below_cuts(name, apex, record_type) }
+    }
+
+    /// `lookup` in the default view of a zone that has views.
+    #[cold]
+    #[inline(never)]
+    fn lookup_default_view(&self, name: &QueryName, apex: usize, record_type: RecordType) -> Outcome<'_> {
+        match self.find_below_cuts(name, apex, record_type) {
+            Ok(rrset) => Outcome::Answer(rrset),
+            Err(miss) => self.lookup_behind(name, apex, record_type, miss),
+        }
+    }
+
+    /// Finds an RRset unless a delegation or a DNAME hides it.
+    #[inline]
     fn find_below_cuts(
         &self,
         name: &QueryName,
@@ -149,6 +180,7 @@ impl AuthoritativeZone {
     ) -> Outcome<'a> {
         match miss.0 {
             Seen::Cut(outcome) => outcome,
+            Seen::Views => self.lookup_default_view(name, apex, record_type),
             Seen::Node(_) if apex == 0 && record_type == RecordType::SOA => Outcome::Answer(self.soa_record()),
             Seen::Node(Some(node)) if node.has(RRSETS) => select(node, record_type),
             Seen::Node(node) => self.without_data(name, apex, record_type, node),

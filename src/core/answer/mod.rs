@@ -26,6 +26,7 @@ mod rotation;
 mod snapshot;
 mod steering;
 mod table;
+mod views;
 mod zone;
 
 #[cfg(test)]
@@ -45,4 +46,6 @@ pub(crate) use snapshot::{max_rrset_octets, rrset_fits};
 pub use steering::{
     Chooser, Chosen, EncodedPool, PoolShare, Requester, Steered, SteeringTable, Window, explain_steering,
 };
+pub(crate) use views::ViewState;
+pub use views::{ClientView, Views};
 pub use zone::AuthoritativeZone;

@@ -18,6 +18,7 @@ use crate::dns::{OwnerName, RecordType, Ttl};
 use super::{
     patch::Soa,
     query_name::{QueryName, name_hash},
+    views::Views,
 };
 
 /// Steps that one query may cost: entries examined in all zones that take part. Zones skip what the question is not
@@ -50,6 +51,11 @@ pub trait OtherZone: fmt::Debug + Send + Sync {
     fn awaits_addresses(&self, name: &QueryName) -> bool {
         let _ = name;
         false
+    }
+
+    /// The views that answer the clients of some clusters ahead of this zone.
+    fn views(&self) -> Option<&Views> {
+        None
     }
 }
 

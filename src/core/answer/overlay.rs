@@ -70,6 +70,12 @@ impl CutDepths {
         self.mask
     }
 
+    /// Sets the bit of a depth that no name below a top-level domain has. Lookups then leave their fast path, as
+    /// they must in a zone with views, and other zones need no second test.
+    pub(super) fn divert(&mut self, is_diverted: bool) {
+        self.mask = self.mask & !(1 << MAX_LABELS) | u128::from(is_diverted) << MAX_LABELS;
+    }
+
     /// Notes that the flags of a node `depth` labels below the apex change from `before` to `after`.
     pub(super) fn change(&mut self, depth: usize, before: u8, after: u8) {
         let (was, is) = (before & (CUT | DNAME) != 0, after & (CUT | DNAME) != 0);

@@ -18,6 +18,7 @@ use super::{
     query_name::{QueryName, name_hash},
     rotation::Rotation,
     steering::SteeringTable,
+    views::Views,
     zone::AuthoritativeZone,
 };
 
@@ -172,6 +173,18 @@ impl Snapshot {
             && let Some(zone) = Arc::make_mut(&mut self.zones).get_mut(apex)
         {
             Arc::make_mut(zone).rotation = rotation;
+        }
+    }
+
+    /// Sets or removes the views of a zone. They are no part of its content, so the generation stays.
+    pub(crate) fn set_views(&mut self, apex: &OwnerName, views: Option<Arc<Views>>) {
+        let address = |views: &Option<Arc<Views>>| views.as_ref().map(Arc::as_ptr);
+        if self.authoritative(apex).is_some_and(|zone| address(&zone.views) != address(&views))
+            && let Some(zone) = Arc::make_mut(&mut self.zones).get_mut(apex)
+        {
+            let zone = Arc::make_mut(zone);
+            zone.cuts.divert(views.is_some());
+            zone.views = views;
         }
     }
 

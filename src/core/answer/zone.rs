@@ -17,6 +17,7 @@ use super::{
     rotation::Rotation,
     snapshot::PatchError,
     table::Table,
+    views::Views,
 };
 
 /// All names of one zone at one generation. A clone shares everything; see [`Snapshot`](super::Snapshot) for how
@@ -28,6 +29,7 @@ pub struct AuthoritativeZone {
     pub(super) table: Table,
     pub(super) cuts: CutDepths,
     pub(super) rotation: Rotation,
+    pub(super) views: Option<Arc<Views>>,
 }
 
 /// What there is once per zone.
@@ -122,6 +124,7 @@ impl AuthoritativeZone {
             table: Table::new(),
             cuts: CutDepths::default(),
             rotation: Rotation::None,
+            views: None,
         }
     }
 

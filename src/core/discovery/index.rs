@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::{
-    Discovered, DiscoveryOptions, carry_over, derive,
+    Discovered, DiscoveryOptions, ImportedNames, Imports, carry_over, derive,
     export::Exported,
     parent,
     view::{Children, Dependency, Output, View},
@@ -23,6 +23,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct Discovery {
     pub(crate) options: DiscoveryOptions,
+    pub(crate) imports: Imports,
     /// By object whose adapter has produced or read anything.
     derived: BTreeMap<ObjectKey, Derived>,
     readers: BTreeMap<Dependency, BTreeSet<ObjectKey>>,
@@ -125,6 +126,8 @@ impl Discovery {
                 records.extend(output.exports.iter().map(|(record, _)| record.clone()));
                 records.extend(output.client_policies.iter().map(|(record, ..)| record.clone()));
                 self.enter(&key, &object, output, model);
+            } else {
+                self.imports.replace(&key, ImportedNames::new());
             }
             changed.extend(records.into_iter().map(|record| (record, cause.clone())));
         }
@@ -162,8 +165,9 @@ impl Discovery {
     }
 
     fn enter(&mut self, key: &ObjectKey, object: &Arc<Object>, output: Output, model: &mut Model) {
-        let Output { exports, client_policies, findings, mut dependencies, deadline } = output;
-        let has_result = !exports.is_empty() || !client_policies.is_empty();
+        let Output { exports, client_policies, imported, findings, mut dependencies, deadline } = output;
+        let has_result = !exports.is_empty() || !client_policies.is_empty() || !imported.is_empty();
+        self.imports.replace(key, imported);
         if !has_result && findings.is_empty() && dependencies.is_empty() && deadline.is_none() {
             return;
         }

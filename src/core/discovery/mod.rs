@@ -78,6 +78,7 @@ fn parent(fact: &Extension) -> Option<&std::sync::Arc<str>> {
     match fact {
         Extension::Karmada(fact) => fact.parent(),
         Extension::Slice(slice) => Some(&slice.service),
+        Extension::Mcs(fact) if let McsFact::Slice(slice) = &**fact => Some(&slice.service),
         Extension::Nacos(service) => service.label.as_ref(),
         _ => None,
     }

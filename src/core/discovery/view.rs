@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{ClientPolicy, DiscoveryOptions, WorkloadKind, WorkloadRef, export::Export};
+use super::{ClientPolicy, DiscoveryOptions, ImportedNames, WorkloadKind, WorkloadRef, export::Export};
 use crate::{
     check::Finding,
     model::{
@@ -32,6 +32,8 @@ pub(super) type Children = BTreeMap<Dependency, BTreeSet<Arc<str>>>;
 pub(super) struct Output {
     pub(super) exports: Vec<(RecordKey, Export)>,
     pub(super) client_policies: Vec<(RecordKey, ClusterName, ClientPolicy)>,
+    /// Names in the zone of `sources.clusterSet`.
+    pub(super) imported: ImportedNames,
     pub(super) findings: Vec<Finding>,
     pub(super) dependencies: Vec<Dependency>,
     /// When the result changes without any input.

@@ -75,6 +75,8 @@ pub enum ExtensionKind {
     ServiceImport,
     /// An EndpointSlice of a ServiceImport.
     ImportedSlice,
+    /// Says that the imports of a member and their slices have been listed, even if there are none.
+    ImportsListed,
     /// A ResourceBinding of Karmada.
     KarmadaBinding,
     /// The template of a Service in Karmada.
@@ -174,6 +176,7 @@ const KINDS: &[(ExtensionKind, &str, &str)] = &[
     (ExtensionKind::ServiceExport, "mcdns.io/service-export", "ServiceExport"),
     (ExtensionKind::ServiceImport, "mcdns.io/service-import", "ServiceImport"),
     (ExtensionKind::ImportedSlice, "mcdns.io/imported-slice", "EndpointSlice"),
+    (ExtensionKind::ImportsListed, "mcdns.io/imports-listed", "list of"),
     (ExtensionKind::KarmadaBinding, "mcdns.io/karmada-binding", "ResourceBinding"),
     (ExtensionKind::KarmadaService, "mcdns.io/karmada-service", "Service"),
     (ExtensionKind::KarmadaIngress, "mcdns.io/karmada-ingress", "Ingress"),

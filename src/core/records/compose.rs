@@ -130,6 +130,9 @@ impl<'a> Published<'a> {
             // Below the apex of a child zone the parent holds its delegation and glue, and nothing else.
             return (!rrsets.is_empty()).then(|| Entry::fixed(rrsets));
         }
+        if zone.is_cluster_set && rrsets.is_empty() {
+            return Some(Entry::fixed(self.imported_by_default(name)?.1.to_vec()));
+        }
         let family = self.claims.families(name).next();
         let climb = family.and_then(|claimant| self.records.get(&claimant.key())).and_then(|state| state.climb);
         let mut withheld = false;

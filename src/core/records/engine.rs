@@ -34,7 +34,7 @@ use super::{
     zones::Zones,
 };
 use crate::{
-    answer::{Entry, Levels, Patch, PatchError, Snapshot, Soa, Zone, ZonePatch},
+    answer::{Entry, Levels, Patch, PatchError, Snapshot, Soa, Views, Zone, ZonePatch},
     discovery::{Discovery, DiscoveryOptions},
     dns::{OwnerName, RecordType, Rrset, Serial},
     model::{ClusterName, HostWord, Kind, Model, Object, Observation, RecordKey, Scope, Timestamp, Touched, Workload},
@@ -56,6 +56,9 @@ pub struct Engine {
     pub(super) host_users: HostUsers,
     pub(super) traffic: Traffic,
     pub(super) discovery: Discovery,
+    /// The views of `sources.clusterSet` other than the default one, and whether that has been read.
+    pub(super) views: Option<Arc<Views>>,
+    pub(super) has_default_view: bool,
     /// Names that may have changed for publishers in more than their RRsets, since the last update.
     resettled: BTreeSet<OwnerName>,
     /// Records that wait for a resolver, and their names, once somebody has asked for them.
@@ -87,6 +90,7 @@ pub(crate) struct Published<'a> {
     pub(super) claims: &'a Claims,
     pub(super) records: &'a BTreeMap<RecordKey, RecordState>,
     pub(super) foreign: &'a Foreign,
+    pub(super) discovery: &'a Discovery,
 }
 
 /// Names to compose again, by zone. A name can be in two zones: at and below a delegation.
@@ -120,6 +124,8 @@ impl Engine {
             host_users: HostUsers::default(),
             traffic: Traffic::default(),
             discovery: Discovery::default(),
+            views: None,
+            has_default_view: false,
             resettled: BTreeSet::new(),
             waiting: BTreeSet::new(),
             waiting_names: None,
@@ -192,8 +198,9 @@ impl Engine {
             (Vec::new(), false)
         };
         let domains_touched = touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
-        if first || levels_changed || domains_touched {
-            self.zones = Zones::build(&self.model, &self.options, &self.clusters.levels);
+        let cluster_set_changed = self.review_cluster_set(&clusters);
+        if first || levels_changed || cluster_set_changed || domains_touched {
+            self.zones = self.build_zones();
             self.recompute_everything();
             let update = self.update(Affected::All, accepted);
             // Those that are gone are not among all records any more.
@@ -218,14 +225,15 @@ impl Engine {
         self.discovery.review_deadlines();
         self.discovery.refresh(&mut self.model, &self.options, now);
         self.clusters.refresh(&self.model, &self.options, now);
-        self.zones = Zones::build(&self.model, &self.options, &self.clusters.levels);
+        self.zones = self.build_zones();
         self.recompute_everything();
         let update = self.update(Affected::All, Vec::new());
         Update { all_records: true, ..update }
     }
 
     /// Applies all differences to the snapshot.
-    pub(super) fn update(&mut self, affected: Affected, accepted: Vec<Observation>) -> Update {
+    pub(super) fn update(&mut self, mut affected: Affected, accepted: Vec<Observation>) -> Update {
+        self.update_views(&mut affected);
         let steered = self.steering_changes(&affected);
         let is_full = matches!(affected, Affected::All);
         let (patch, changes) = self.difference(affected);
@@ -233,6 +241,9 @@ impl Engine {
         self.snapshot = snapshot;
         for (name, answers) in steered {
             self.snapshot.steering_mut().set(name, answers);
+        }
+        if let Some((apex, views)) = self.served_views() {
+            self.snapshot.set_views(&apex, views);
         }
         if is_full {
             self.mark_generated();
@@ -335,7 +346,13 @@ impl Engine {
     }
 
     pub(super) fn published(&self) -> Published<'_> {
-        Published { context: self.context(), claims: &self.claims, records: &self.records, foreign: &self.foreign }
+        Published {
+            context: self.context(),
+            claims: &self.claims,
+            records: &self.records,
+            foreign: &self.foreign,
+            discovery: &self.discovery,
+        }
     }
 
     fn recompute_everything(&mut self) {
@@ -656,7 +673,7 @@ impl Engine {
         }
         let wanted = self.records.values().flat_map(RecordState::names);
         let claimed = self.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));
-        for name in wanted.chain(claimed).chain(self.foreign.names()) {
+        for name in wanted.chain(claimed).chain(self.foreign.names()).chain(self.default_view_names()) {
             if let Some(zone) = self.zones.zone_of(name) {
                 by_zone.entry(zone).or_default().push(name.clone());
             }

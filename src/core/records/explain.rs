@@ -94,6 +94,7 @@ impl Engine {
     pub fn explain(&self, name: &OwnerName) -> Explanation {
         let mut explanation = self.explain_name(name);
         explanation.hints.extend(self.endpoint_hints(name));
+        explanation.hints.extend(self.cluster_set_hints(name));
         let discovered = self.discovery_hints(name);
         // They repeat some hints, with help.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
@@ -166,6 +167,8 @@ impl Engine {
         } else if let Some(owners) = self.endpoints_at(name) {
             let whose = if owners.contains(", ") { "which belong" } else { "which belongs" };
             explanation.verdict = format!("{name} comes from {owners}, {whose} to no record");
+        } else if let Some(import) = self.import_at(name) {
+            explanation.verdict = format!("{name} comes from {import}");
         } else if *name == zone.apex {
             explanation.verdict = format!("{name} is the apex of a zone");
         } else if !self.exists(name) {

@@ -40,6 +40,7 @@ impl Engine {
         findings.extend(self.foreign_findings());
         findings.extend(self.discovery.findings());
         findings.extend(self.wildcard_findings());
+        findings.extend(self.cluster_set_findings());
         findings.extend(self.policy_findings());
         findings.extend(self.drain_findings());
         findings.extend(self.holds.findings(&self.options.system_namespace, &self.model));

@@ -11,6 +11,7 @@
 //! | two objects claim one name | `claims.rs` |
 //! | precedence of static records, records and foreign RRsets; climbing and withheld levels | `compose.rs` |
 //! | RRsets of foreign DNSEndpoints | `foreign.rs` |
+//! | the zone of the MCS API and its views | `cluster_set.rs` |
 //! | traffic policies, probes and drains | `traffic/` |
 //! | the deletion guard | `hold/` |
 //! | what made a name change | `causes.rs` |
@@ -28,6 +29,7 @@ mod accept;
 mod causes;
 mod claims;
 mod clock;
+mod cluster_set;
 mod clusters;
 mod compose;
 mod compute;

@@ -209,7 +209,7 @@ impl Engine {
             let reason = with_endpoints(format!("{key}: {}", clusters.join(", ")));
             return (Some(key), targets, reason);
         }
-        (None, Vec::new(), endpoints.unwrap_or_else(|| "the zone itself".to_owned()))
+        (None, Vec::new(), endpoints.or_else(|| self.import_at(owner)).unwrap_or_else(|| "the zone itself".to_owned()))
     }
 
     fn targets_by_name(&self, key: &RecordKey) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {

@@ -114,6 +114,7 @@ impl Chain<'_, '_> {
                 }
                 self.answer(rrset, place)
             }
+            Err(miss) if miss.needs_view() => self.step_viewed(zone, apex, place, record_type),
             Err(miss) => {
                 if self.snapshot.steering().has_wildcards()
                     && let Some(step) = self.step_steered(zone, apex, place, record_type)
@@ -383,6 +384,10 @@ impl Chain<'_, '_> {
         if self.add_steered(zone, apex, place) {
             return;
         }
+        let Some(zone) = zone.seen_from(self.snapshot.clients(), self.source_address(), &self.scratch.extra, apex)
+        else {
+            return;
+        };
         let owner = Owner::within(place, &self.scratch.extra, 0);
         let mut is_known = false;
         for addresses in zone.addresses(&self.scratch.extra, apex) {

@@ -19,8 +19,9 @@ mod steered;
 mod subnet;
 mod transfer;
 mod unusual;
+mod viewed;
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use mcdns_core::{
     answer::{QueryName, Records, Requester, Snapshot},
@@ -98,6 +99,8 @@ struct Scratch {
     records: Records,
     clock: Clock,
     steering: Steering,
+    /// The source address of a query with a client subnet. Other queries have it in their [`Requester`].
+    source: IpAddr,
 }
 
 /// Answers requests, with buffers of its own; create one per thread.
@@ -124,7 +127,8 @@ impl Responder {
     pub fn with_clock(options: ListenerOptions, clock: Clock) -> Self {
         let out = vec![0; STREAM_PAYLOAD].into_boxed_slice();
         let (records, steering) = Default::default();
-        let scratch = Scratch { extra: QueryName::new(), records, clock: clock.clone(), steering };
+        let scratch =
+            Scratch { extra: QueryName::new(), records, clock: clock.clone(), steering, source: [0; 4].into() };
         let (transfers, failures) = Default::default();
         Self { options, clock, transfers, failures, transfers_permitted: true, name: QueryName::new(), scratch, out }
     }

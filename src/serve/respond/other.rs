@@ -4,6 +4,8 @@
 //! section does not fit. The zone itself follows aliases to other zones, by asking for their answers ([`Elsewhere`]);
 //! so its answer ends a chain.
 
+use std::net::IpAddr;
+
 use mcdns_core::{
     answer::{
         AuthoritativeZone, Chosen, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef,
@@ -39,6 +41,9 @@ impl Chain<'_, '_> {
         place: usize,
         record_type: RecordType,
     ) -> Step {
+        if let Some(step) = zone.views().and_then(|views| self.step_own_view(views, apex, place, record_type)) {
+            return step;
+        }
         if place == HEADER {
             self.zone = tag(self.snapshot, zone);
             self.message.authoritative = true;
@@ -99,11 +104,16 @@ impl Chain<'_, '_> {
     }
 
     fn ask_other(&mut self, zone: &dyn OtherZone, record_type: RecordType) -> Verdict {
+        let source = self.source_address();
         let Self { name, scratch: Scratch { records, clock, steering, .. }, snapshot, message, requester, .. } = self;
         records.start(message.room());
         let now = clock.now();
         let question = OtherQuestion { name, record_type, part: Part::Answer, now };
-        zone.answer(&question, &mut Others { snapshot, steering, requester: *requester, now, depth: 0 }, records)
+        zone.answer(
+            &question,
+            &mut Others { snapshot, steering, requester: *requester, source, now, depth: 0 },
+            records,
+        )
     }
 
     /// Copies all records into the message. Additional records that do not fit are left out: the client can ask for
@@ -137,6 +147,7 @@ struct Others<'a> {
     snapshot: &'a Snapshot,
     steering: &'a mut Steering,
     requester: Requester<'a>,
+    source: IpAddr,
     now: u64,
     depth: usize,
 }
@@ -166,7 +177,10 @@ impl Elsewhere for Others<'_> {
                         Chosen::NoData => None,
                     }
                 }
-                Some((Zone::Authoritative(zone), apex)) => match zone.lookup(&next, apex, record_type) {
+                Some((Zone::Authoritative(zone), apex)) => match zone
+                    .seen_from(snapshot.clients(), self.source, &next, apex)
+                    .map_or(Outcome::Negative(Negative::NoData), |view| view.lookup(&next, apex, record_type))
+                {
                     Outcome::Negative(Negative::NxDomain) => match snapshot.other_zone(zone.apex()) {
                         Some(other) => self.ask(&**other, &next, record_type, part, records),
                         None => None,

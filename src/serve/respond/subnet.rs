@@ -45,6 +45,7 @@ impl Responder {
             }
             (NOERROR, zone.tag(), steered.identity(record_type), message.finish(octets, NOERROR, payload))
         } else {
+            scratch.source = client.address.ip();
             let mut message = Message::start(out, octets, question.end, limit, Some(edns));
             let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
             let (rcode, zone, source) = (chain.follow(record_type), chain.zone, chain.source);

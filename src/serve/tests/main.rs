@@ -21,4 +21,5 @@ mod streams;
 mod support;
 mod taps;
 mod transfers;
+mod views;
 mod wildcard;

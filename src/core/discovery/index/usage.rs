@@ -17,7 +17,9 @@ impl Discovery {
     /// Whether the object gives names, or decides their answers.
     pub(crate) fn gives_names(&self, key: &ObjectKey) -> bool {
         match key.extension_kind() {
-            Some(ExtensionKind::ServiceImport) => self.options.has(SourceKind::ClusterSet),
+            Some(ExtensionKind::ServiceImport | ExtensionKind::ImportsListed) => {
+                self.options.has(SourceKind::ClusterSet)
+            }
             Some(ExtensionKind::FlomeshPolicy) => self.options.has(SourceKind::Flomesh),
             _ => self.derived.get(key).is_some_and(|derived| !derived.records.is_empty()),
         }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode, Severity},
-    model::{Object, ObjectKey, ObjectRef},
+    model::{ExtensionKind, Object, ObjectKey, ObjectRef},
 };
 
 use super::Desk;
@@ -50,6 +50,16 @@ fn is_awaited(watched: &Watched, is_late: bool, definite: &[&str]) -> bool {
     (is_listing || !is_late) && !report.error.is_some_and(|error| definite.contains(&error.reason))
 }
 
+/// Whether the imports of a member and their slices have been listed.
+pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
+    let is_read = |kind| {
+        // A member that is limited to some namespaces has a watch for each.
+        let mut watches = cluster.watches.iter().filter(|watched| watched.row.gives(kind)).peekable();
+        watches.peek().is_some() && watches.all(|watched| watched.read)
+    };
+    is_read(ExtensionKind::ServiceImport) && is_read(ExtensionKind::ImportedSlice)
+}
+
 /// Removes the recovered facts that no enabled source reads, and returns their deletions.
 pub(super) fn take_disabled(
     adopted: &mut BTreeMap<ObjectKey, Arc<Object>>,
@@ -57,6 +67,8 @@ pub(super) fn take_disabled(
 ) -> BTreeMap<ObjectKey, Option<Arc<Object>>> {
     let is_disabled = |key: &ObjectKey| {
         let kind = key.extension_kind().filter(|kind| kind.is_discovered());
+        let kind =
+            kind.map(|kind| if kind == ExtensionKind::ImportsListed { ExtensionKind::ServiceImport } else { kind });
         kind.is_some_and(|kind| !enabled.iter().any(|one| one.resource.gives(kind)))
     };
     adopted.extract_if(.., |key, _| is_disabled(key)).map(|(key, _)| (key, None)).collect()

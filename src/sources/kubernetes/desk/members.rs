@@ -21,7 +21,10 @@ use std::{
 };
 
 use mcdns_api::StandingKind;
-use mcdns_core::model::{ClusterName, Fact, Kind, Object, ObjectKey, Scope};
+use mcdns_core::{
+    discovery::imports_listed,
+    model::{ClusterName, Fact, Kind, Object, ObjectKey, Scope},
+};
 
 use super::{Desk, From, Left, REMEMBERED, discovery::Stage};
 use crate::kubernetes::{
@@ -129,10 +132,12 @@ impl Desk {
         member.cluster.begin_endpoints();
         let is_synced = |kind| member.cluster.is_synced(kind);
         let read = is_synced(Kind::Service) && (is_synced(Kind::EndpointSlice) || is_synced(Kind::Endpoints));
+        let listed = super::discovery::has_listed_imports(&member.cluster).then(|| imports_listed(&name));
         if read && !std::mem::replace(&mut member.observed, true) {
             let object = Arc::new(Object::new(Fact::Member));
             self.pending.observations.insert(ObjectKey::observed_member(&name), Some(object));
         }
+        self.pending.observations.extend(listed.map(|listed| (listed.key, listed.object)));
     }
 
     /// Notes when enough is known of the host. `missing` is a watch that has just found its kind missing.

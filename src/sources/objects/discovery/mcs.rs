@@ -1,5 +1,148 @@
 //! The kinds of the MCS API.
 
-use crate::objects::ResourceType;
+use std::net::IpAddr;
 
-pub(super) static ROWS: &[ResourceType] = &[];
+use mcdns_core::{
+    check::shorten,
+    discovery::{
+        DiscoveryOptions, IMPORT_LABEL, ImportedPort, ImportedSlice, McsFact, SOURCE_CLUSTER_LABEL, SourceKind,
+    },
+    model::{Extension, ExtensionKind, Fact, LabelOperator, LabelRequirement, LabelSelector},
+};
+use serde::Deserialize;
+
+use crate::objects::{
+    ResourceType,
+    facts::{Input, Parsed},
+    field::FieldError,
+    kinds::{SLICE_VERSIONS, discovery_row},
+    wire,
+};
+
+const VERSIONS: &[&str] = &["multicluster.x-k8s.io/v1beta1", "multicluster.x-k8s.io/v1alpha1"];
+
+pub(super) static ROWS: &[ResourceType] = &[
+    discovery_row(ExtensionKind::ServiceExport, "serviceexports", VERSIONS, export, exports),
+    discovery_row(ExtensionKind::ServiceImport, "serviceimports", VERSIONS, import, imports),
+    discovery_row(ExtensionKind::ImportedSlice, "endpointslices", SLICE_VERSIONS, slice, slices),
+];
+
+#[derive(Deserialize)]
+struct Port {
+    name: Option<String>,
+    protocol: Option<String>,
+    #[serde(rename = "port")]
+    number: Option<u16>,
+}
+
+fn exports(options: &DiscoveryOptions) -> Option<LabelSelector> {
+    options.has(SourceKind::ServiceExports).then(LabelSelector::default)
+}
+
+fn imports(options: &DiscoveryOptions) -> Option<LabelSelector> {
+    options.has(SourceKind::ClusterSet).then(LabelSelector::default)
+}
+
+fn slices(options: &DiscoveryOptions) -> Option<LabelSelector> {
+    let imported = LabelRequirement { key: IMPORT_LABEL.to_owned(), operator: LabelOperator::Exists, values: vec![] };
+    options.has(SourceKind::ClusterSet).then(|| LabelSelector { requirements: vec![imported] })
+}
+
+fn export(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    struct Export<'a> {
+        #[serde(borrow)]
+        status: Option<Status<'a>>,
+    }
+    #[derive(Deserialize)]
+    struct Status<'a> {
+        #[serde(borrow)]
+        conditions: Option<Vec<wire::Condition<'a>>>,
+    }
+    let conditions = input.body.read::<Export<'_>>("")?.status.and_then(|status| status.conditions).unwrap_or_default();
+    let refusal = conditions
+        .iter()
+        .find(|one| one.kind.as_str() == "Valid" && one.status.as_ref().map(wire::Text::as_str) == Some("False"));
+    let invalid = refusal.map(|one| one.reason.as_ref().map_or("no reason", wire::Text::as_str).to_owned());
+    Ok(Some(fact(McsFact::Export { invalid })))
+}
+
+fn import(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    struct Spec {
+        #[serde(rename = "type")]
+        kind: Option<String>,
+        ips: Option<Vec<String>>,
+        ports: Option<Vec<Port>>,
+    }
+    let spec = input.body.read::<wire::WithSpec<Spec>>("")?.spec.ok_or_else(|| FieldError::missing("spec"))?;
+    let error = match spec.kind.as_deref() {
+        Some("Headless") => return Ok(Some(fact(McsFact::Headless))),
+        Some("ClusterSetIP") => {
+            let written = spec.ips.iter().flatten().enumerate();
+            let addresses = written.map(|(index, text)| address(text, || format!("spec.ips[{index}]")));
+            let addresses = addresses.collect::<Result<_, _>>()?;
+            return Ok(Some(fact(McsFact::ClusterSetIp { addresses, ports: ports(spec.ports) })));
+        }
+        Some(other) => FieldError::about("spec.type", format!("`{}` is not a type of import", shorten(other))),
+        None => FieldError::missing("spec.type"),
+    };
+    Err(error.help("write ClusterSetIP or Headless"))
+}
+
+fn slice(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Slice {
+        address_type: Option<String>,
+        endpoints: Option<Vec<Endpoint>>,
+        ports: Option<Vec<Port>>,
+    }
+    #[derive(Deserialize)]
+    struct Endpoint {
+        addresses: Option<Vec<String>>,
+        hostname: Option<String>,
+        conditions: Option<wire::SliceConditions>,
+    }
+    let Some(service) = input.label(IMPORT_LABEL) else { return Ok(None) };
+    let slice: Slice = input.body.read("")?;
+    if slice.address_type.as_deref() == Some("FQDN") {
+        let error = FieldError::about("addressType", "the host names of an imported slice give no records");
+        input.warnings.push(error.help("export a Service whose endpoints have IP addresses"));
+        return Ok(None);
+    }
+    let mut ready = Vec::new();
+    for (index, Endpoint { addresses, hostname, conditions }) in slice.endpoints.into_iter().flatten().enumerate() {
+        if conditions.unwrap_or_default().ready == Some(false) {
+            continue;
+        }
+        for (position, text) in addresses.iter().flatten().enumerate() {
+            match address(text, || format!("endpoints[{index}].addresses[{position}]")) {
+                Ok(address) => ready.push((address, hostname.clone().filter(|hostname| !hostname.is_empty()))),
+                Err(error) => input.warnings.push(error),
+            }
+        }
+    }
+    let cluster = input.label(SOURCE_CLUSTER_LABEL).filter(|cluster| !cluster.is_empty()).map(str::to_owned);
+    Ok(Some(fact(McsFact::Slice(ImportedSlice { service: service.into(), cluster, ready, ports: ports(slice.ports) }))))
+}
+
+fn address(text: &str, field: impl FnOnce() -> String) -> Result<IpAddr, FieldError> {
+    text.parse().map_err(|_| {
+        FieldError::about(field(), format!("`{}` is not an IP address", shorten(text)))
+            .help("write an IPv4 or IPv6 address")
+    })
+}
+
+/// Converts ports. One without a number stands for all ports, which SRV cannot express.
+fn ports(written: Option<Vec<Port>>) -> Vec<ImportedPort> {
+    let convert = |Port { name, protocol, number }| {
+        let protocol = protocol.filter(|protocol| !protocol.is_empty()).unwrap_or_else(|| "TCP".to_owned());
+        Some(ImportedPort { name: name.unwrap_or_default(), protocol, number: number? })
+    };
+    written.into_iter().flatten().filter_map(convert).collect()
+}
+
+fn fact(fact: McsFact) -> Fact {
+    Extension::Mcs(fact.into()).to_fact()
+}

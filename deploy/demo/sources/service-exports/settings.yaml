@@ -1,0 +1,6 @@
+version: 1
+sources:
+  directory: .
+  discovery:
+    domain: galactic
+    from: [serviceExports]

@@ -1,0 +1,53 @@
+//! Answers from zones that have a view for each cluster.
+
+use std::net::IpAddr;
+
+use mcdns_core::{
+    answer::{AuthoritativeZone, ClientView, Requester, Views},
+    dns::RecordType,
+};
+
+use super::chain::{Chain, Step};
+use crate::{rcode::SERVFAIL, request::HEADER};
+
+impl Chain<'_, '_> {
+    /// The source address of the query, whether or not it has a client subnet.
+    pub(super) fn source_address(&self) -> IpAddr {
+        match self.requester {
+            Requester::Source(source) => source.ip(),
+            Requester::Subnet(_) => self.scratch.source,
+        }
+    }
+
+    /// Writes the answer of the client's view. The SOA and the rotation are those of the zone.
+    #[inline(never)]
+    pub(super) fn step_viewed(
+        &mut self,
+        zone: &AuthoritativeZone,
+        apex: usize,
+        place: usize,
+        record_type: RecordType,
+    ) -> Step {
+        let Some(view) = zone.seen_from(self.snapshot.clients(), self.source_address(), self.name, apex) else {
+            if place == HEADER {
+                self.zone = zone.tag();
+            }
+            return Step::Done(SERVFAIL);
+        };
+        self.step_by(&view.lookup(self.name, apex, record_type), zone, apex, place, record_type)
+    }
+
+    /// Writes the answer of the client's own view, if it has one, in a zone whose default view has not been read.
+    pub(super) fn step_own_view(
+        &mut self,
+        views: &Views,
+        apex: usize,
+        place: usize,
+        record_type: RecordType,
+    ) -> Option<Step> {
+        match views.select(self.snapshot.clients(), self.source_address(), self.name, apex) {
+            ClientView::Own(view) => Some(self.step_viewed(view, apex, place, record_type)),
+            ClientView::Default | ClientView::Unread => None,
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! The views of the zone of a cluster set, by the source address of a query.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use mcdns_core::{
+    answer::Snapshot,
+    clients::{ClientNetwork, ClientOptions},
+    discovery::{ClusterSetOptions, DiscoveryOptions, ImportedPort, McsFact, SourceKind, imports_listed},
+    model::{ClusterFact, Extension, ExtensionKind, Fact, Kind, Object, ObjectKey, Observation, Scope},
+    records::{Engine, Options},
+};
+use mcdns_serve::{Client, Policy, Responder, Transport};
+
+use crate::support::{lines, name, query, reply, show, with_edns, zone};
+
+const WEB: &str = "web.shop.svc.clusterset.local";
+/// The cluster with index N has the clients in 10.N.0.0/16, and the address 192.0.2.N.
+const CLUSTERS: [&str; 3] = ["ohio", "paris", "tokyo"];
+/// A client subnet option for 10.1.0.0/24, and the same behind an NSID option, which takes another path.
+const SUBNET: [u8; 11] = [0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0];
+const NSID_AND_SUBNET: [u8; 15] = [0, 3, 0, 0, 0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0];
+
+/// Returns the snapshot in which the imports of these clusters are read. The default is `ohio`.
+fn served(read: &[&str]) -> Snapshot {
+    let cluster_set = Some(ClusterSetOptions { zone: name("clusterset.local"), cluster: "ohio".into() });
+    let options = DiscoveryOptions { sources: [SourceKind::ClusterSet].into(), cluster_set, ..Default::default() };
+    let mut engine = Engine::new(Options::default()).with_discovery(options);
+    let observed = |key, fact| Observation { key, object: Some(Arc::new(Object::new(fact))) };
+    let mut networks = Vec::new();
+    for (index, cluster) in (0..).zip(CLUSTERS) {
+        let key = ObjectKey::host(Kind::Cluster, &engine.options().system_namespace, cluster);
+        engine.observe(&[observed(key, Fact::Cluster(ClusterFact::default()))], None);
+        let ports = vec![ImportedPort { name: "http".into(), protocol: "TCP".into(), number: 80 }];
+        let import = McsFact::ClusterSetIp { addresses: vec![[192, 0, 2, index].into()], ports };
+        let key = ExtensionKind::ServiceImport.key(Scope::Member(cluster.into()), "shop", "web");
+        engine.observe(&[observed(key, Extension::Mcs(import.into()).to_fact())], None);
+        if read.contains(&cluster) {
+            engine.observe(&[imports_listed(&cluster.into())], None);
+        }
+        let cidr = format!("10.{index}.0.0/16").parse().expect("a network");
+        networks.push(ClientNetwork { cidr, cluster: Some(cluster.into()), region: None, availability_zone: None });
+    }
+    let clients = engine.client_map(&ClientOptions { networks, ..ClientOptions::default() }, None);
+    let zones = [zone("example.com", &format!("www CNAME {WEB}."))].into();
+    let patch = mcdns_core::answer::Patch { zones, ..Default::default() };
+    let snapshot = engine.snapshot().apply(&patch).expect("a good patch").with_clients(Arc::new(clients));
+    engine.unread_cluster_set().into_iter().fold(snapshot, |snapshot, unread| snapshot.with_other(unread))
+}
+
+fn from(address: &str) -> Client {
+    Client { address: SocketAddr::new(address.parse().expect("an address"), 5353), transport: Transport::Udp }
+}
+
+fn answer(snapshot: &Snapshot, source: &str, request: &[u8]) -> Vec<u8> {
+    let mut responder = Responder::default();
+    reply(responder.respond(snapshot, &Policy::default(), request, &from(source))).expect("an answer").octets.to_vec()
+}
+
+fn ask(snapshot: &Snapshot, source: &str, asked: &str, record_type: &str) -> String {
+    show(&answer(snapshot, source, &query(asked, record_type)))
+}
+
+fn address(last: u8) -> String {
+    format!("NOERROR aa\nanswer {WEB}. 5 A 192.0.2.{last}")
+}
+
+#[test]
+fn a_client_gets_the_view_of_its_cluster_in_every_section() {
+    let snapshot = served(&["ohio", "paris"]);
+    for (source, last) in [("10.0.0.1", 0), ("203.0.113.1", 0), ("10.1.0.1", 1), ("::ffff:10.1.0.1", 1)] {
+        assert_eq!(ask(&snapshot, source, WEB, "A"), address(last), "{source}");
+        let expected = format!(
+            "NOERROR aa
+            answer {WEB}. 5 SRV 0 100 80 {WEB}.
+            additional {WEB}. 5 A 192.0.2.{last}"
+        );
+        assert_eq!(ask(&snapshot, source, WEB, "SRV"), lines(&expected));
+        assert!(ask(&snapshot, source, "www.example.com", "A").ends_with(&format!("A 192.0.2.{last}")));
+        let denial = "NXDOMAIN aa
+            authority clusterset.local. 5 SOA ns1.clusterset.local. hostmaster.clusterset.local. 1 3600 600 604800 5";
+        assert_eq!(ask(&snapshot, source, "db.shop.svc.clusterset.local", "A"), lines(denial));
+    }
+}
+
+#[test]
+fn a_client_subnet_selects_no_view_and_has_scope_0() {
+    let snapshot = served(&["ohio", "paris"]);
+    for options in [&SUBNET[..], &NSID_AND_SUBNET] {
+        let request = with_edns(query(WEB, "A"), 1232, 0, 0, options);
+        for (source, last) in [("10.0.0.1", 0), ("10.1.7.1", 1)] {
+            let octets = answer(&snapshot, source, &request);
+            assert_eq!(show(&octets), address(last));
+            assert!(octets.ends_with(&SUBNET), "{octets:?}");
+        }
+    }
+}
+
+#[test]
+fn a_view_that_has_not_been_read_fails_and_leaves_the_others() {
+    let snapshot = served(&["ohio", "paris"]);
+    assert_eq!(ask(&snapshot, "10.2.0.1", WEB, "A"), "SERVFAIL");
+    assert!(ask(&snapshot, "10.2.0.1", "dns-version.clusterset.local", "TXT").starts_with("NOERROR"));
+    let snapshot = served(&["paris"]);
+    assert_eq!(ask(&snapshot, "10.1.0.1", WEB, "A"), address(1));
+    for source in ["10.0.0.1", "10.2.0.1", "203.0.113.1"] {
+        assert!(ask(&snapshot, source, WEB, "A").starts_with("SERVFAIL"), "{source}");
+    }
+}
+
+#[test]
+fn an_answer_from_a_view_allocates_nothing() {
+    let (snapshot, mut responder, policy) = (served(&["ohio", "paris"]), Responder::default(), Policy::default());
+    let requests = [query(WEB, "A"), query(WEB, "SRV"), query("db.shop.svc.clusterset.local", "A")];
+    let clients = ["10.0.0.1", "10.1.0.1", "10.2.0.1"].map(from);
+    let counted = allocation_counter::measure(|| {
+        for (request, client) in requests.iter().flat_map(|request| clients.iter().map(move |one| (request, one))) {
+            assert!(reply(responder.respond(&snapshot, &policy, request, client)).is_some());
+        }
+    });
+    assert_eq!(counted.count_total, 0, "{counted:?}");
+}
