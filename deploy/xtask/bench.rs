@@ -53,6 +53,9 @@ pub(crate) enum Benchmark {
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
     Traffic,
+    /// CPU time per `clusterset.local` answer, against CoreDNS.
+    #[value(name = "clusterset")]
+    ClusterSet,
     /// Size of the program, and with `--build` the time that it takes to build.
     Build,
 }
@@ -66,7 +69,7 @@ pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
     if includes(Benchmark::Traffic) {
         tools::debian::provide_steering_servers(top)?;
     }
-    if with_servers {
+    if with_servers || includes(Benchmark::ClusterSet) {
         folders.extend(tools::COREDNS.provide()?.parent().map(Path::to_owned));
     }
     run(&mut cargo(top, &["build", "--release", "--workspace"]))?;

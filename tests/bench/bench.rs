@@ -6,6 +6,7 @@
 //!
 //! It is built and started by `cargo xtask bench`; the programs that it measures lie beside it.
 
+mod cluster_set;
 mod compute;
 mod control;
 mod directory;
@@ -107,6 +108,9 @@ enum Benchmark {
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
     Traffic,
+    /// CPU time per `clusterset.local` answer, against CoreDNS.
+    #[value(name = "clusterset")]
+    ClusterSet,
     /// Size of the program, and the time that it takes to build.
     Build,
 }
@@ -179,6 +183,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 traffic::measure(&setup, &mut report);
                 Ok(())
             }
+            Benchmark::ClusterSet => cluster_set::measure(&setup, &mut report),
             Benchmark::Build => program::measure(&setup, &mut report),
         };
         if let Err(error) = result {

@@ -166,16 +166,27 @@ pub(crate) fn start_with(
     count: usize,
     arguments: impl FnOnce(SocketAddr) -> anyhow::Result<Vec<String>>,
 ) -> anyhow::Result<Server> {
+    start_until(name, program, folder, (KNOWN_NAME, count), arguments)
+}
+
+/// Starts a server and waits until it answers `known` with `count` addresses.
+pub(crate) fn start_until(
+    name: &'static str,
+    program: &Path,
+    folder: &Path,
+    (known, count): (&str, usize),
+    arguments: impl FnOnce(SocketAddr) -> anyhow::Result<Vec<String>>,
+) -> anyhow::Result<Server> {
     let address = free_address();
     let arguments = arguments(address)?;
     let log = folder.join(format!("{name}.log"));
     let mut server = Server::start(program, &arguments, address, Some(CORE_OF_SERVERS), &log)?;
     let mut asker = Asker::new(address, Duration::from_millis(200))?;
     let started = Instant::now();
-    while asker.addresses(KNOWN_NAME)?.is_none_or(|addresses| addresses.len() != count) {
+    while asker.addresses(known)?.is_none_or(|addresses| addresses.len() != count) {
         server.check(&log)?;
         if started.elapsed() > LOADING {
-            bail!("{name} does not know {KNOWN_NAME} after {} s", LOADING.as_secs());
+            bail!("{name} does not know {known} after {} s", LOADING.as_secs());
         }
         thread::sleep(Duration::from_millis(20));
     }
