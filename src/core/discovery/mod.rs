@@ -47,7 +47,7 @@ fn derive(view: &mut view::View<'_>, fact: &Extension) {
         Extension::Ingress(ingress) => workloads::ingress(view, ingress),
         Extension::Gateway(fact) => gateway::derive(view, fact),
         Extension::Mcs(fact) => mcs::derive(view, fact),
-        Extension::Karmada(fact) => karmada::derive(view, fact),
+        Extension::Karmada(fact) if view.options.has(SourceKind::Karmada) => karmada::derive(view, fact),
         Extension::Flomesh(fact) => flomesh::derive(view, fact),
         Extension::Nacos(fact) => nacos::derive(view, fact),
         _ => {}
