@@ -88,9 +88,10 @@ impl Watched {
         self.read || self.missing >= Missing::Credibly || (self.missing == Missing::Said && is_optional)
     }
 
-    /// True if nobody need wait for it: it is settled, or waits for a watch that is asked in its place.
+    /// True if nobody need wait for it: it is settled, or waits for a watch that is asked in its place. After a
+    /// failure in discovery, the desk decides how long to wait.
     fn is_settled(&self) -> bool {
-        self.settled || self.turn.is_some()
+        self.settled || self.turn.is_some() || (self.row.is_discovery() && self.meter.report().error.is_some())
     }
 
     /// True for a kind without which there are no names or no targets. A server that seems to lack it is not ready yet, or
@@ -288,6 +289,8 @@ pub(super) struct Member {
     pub(super) observed: bool,
     /// True if its objects were known before it was started. They may have been given up since.
     pub(super) known_before: bool,
+    /// When its watches were started.
+    pub(super) started: tokio::time::Instant,
     /// The time of the last probe that somebody wrote, and when, by our own clock, that was seen to change.
     pub(super) written: Option<(Timestamp, Instant)>,
     /// Whether the written condition counted at the last check.
@@ -349,6 +352,7 @@ impl Member {
             unreadable: None,
             observed: false,
             known_before,
+            started: tokio::time::Instant::now(),
             written: None,
             written_counts: true,
             probed: None,

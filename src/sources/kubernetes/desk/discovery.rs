@@ -16,7 +16,7 @@ use crate::{
     objects::DiscoveryResource,
 };
 
-/// How long a first list has to begin, once the host is known. A list that has begun is awaited until it ends or fails.
+/// How long a first list has to begin, once its cluster is known. A list that has begun is awaited until it ends or fails.
 const PATIENCE: Duration = Duration::from_secs(15);
 
 /// How far the first lists are.
@@ -31,23 +31,24 @@ impl Desk {
     /// Notes when no first list is awaited any more.
     pub(super) fn review_discovery(&mut self) {
         let Some(since) = self.answerable.filter(|_| self.discovery == Stage::Listing) else { return };
-        let is_late = since.elapsed() >= PATIENCE;
-        let members = self.members.values().filter(|member| !member.known_before && member.unasked().is_none());
-        let mut of_members = members.flat_map(|member| member.cluster.unread_discovery());
         // The host has answered, so an earlier failure to reach it says nothing.
-        let waits = self.host.unread_discovery().any(|watched| is_awaited(watched, is_late, &["Forbidden"]));
+        let for_host = self.host.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
         let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
-        if !waits && !of_members.any(|watched| is_awaited(watched, is_late, &definite)) {
+        let mut members = self.members.values().filter(|member| !member.known_before && member.unasked().is_none());
+        let for_member = members.any(|member| {
+            member.cluster.unread_discovery().any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
+        });
+        if !for_host && !for_member {
             (self.discovery, self.has_progress) = (Stage::Done, true);
         }
     }
 }
 
 /// Whether the first list of a watch is worth waiting for. It is not after a failure with a `definite` reason.
-fn is_awaited(watched: &Watched, is_late: bool, definite: &[&str]) -> bool {
+fn is_awaited(watched: &Watched, waited: Duration, definite: &[&str]) -> bool {
     let report = watched.meter.report();
     let is_listing = report.heard.is_some() && report.errors == 0 && !report.missing;
-    (is_listing || !is_late) && !report.error.is_some_and(|error| definite.contains(&error.reason))
+    (is_listing || waited < PATIENCE) && !report.error.is_some_and(|error| definite.contains(&error.reason))
 }
 
 /// Whether the imports of a member and their slices have been listed.
