@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use clap::Args;
 use tools::{
     COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, KUBECTL,
-    LAST_RELEASE, MOTO, TRAEFIK, Tool,
+    LAST_RELEASE, MOTO, RNACOS, TRAEFIK, Tool,
 };
 
 use crate::{
@@ -33,6 +33,9 @@ pub(crate) struct Options {
     /// Make each outage last a minute.
     #[arg(long)]
     long_outages: bool,
+    /// Also run the tests in `registries::`, which build r-nacos.
+    #[arg(long)]
+    nacos: bool,
     /// List the tests and run none.
     #[arg(long)]
     list: bool,
@@ -41,7 +44,7 @@ pub(crate) struct Options {
 impl Options {
     /// The options of `cargo xtask test --all`.
     pub(crate) fn full() -> anyhow::Result<Self> {
-        Ok(Self { other_version: Some(LAST_RELEASE.provide()?), long_outages: true, ..Self::default() })
+        Ok(Self { other_version: Some(LAST_RELEASE.provide()?), long_outages: true, nacos: true, ..Self::default() })
     }
 
     /// The upgrade tests need a build of the last release, so they run only on request.
@@ -49,10 +52,18 @@ impl Options {
         self.names.is_empty() && self.other_version.is_none()
     }
 
+    /// Building r-nacos takes minutes.
+    fn skips_nacos(&self) -> bool {
+        self.names.is_empty() && !self.nacos
+    }
+
     fn command(&self, top: &Path) -> anyhow::Result<std::process::Command> {
         let mut tests =
             suite::cargo_test(top, &["--test", "e2e"], self.at_once.map_or_else(suite::threads, usize::from));
         tests.arg("--").args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
+        if self.skips_nacos() {
+            tests.args(["--skip", "registries::"]);
+        }
         if self.skips_upgrades() {
             tests.args(["--skip", "versions::"]);
         }
@@ -89,11 +100,14 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
             COLLECTOR,
             TRAEFIK,
         ];
-        all.iter().map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
+        all.iter().chain(options.nacos.then_some(&RNACOS)).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
     let counts = suite::count(&mut tests);
     if options.skips_upgrades() {
         say(format_args!("the upgrade from the last release was not tested; run `cargo xtask e2e versions::`"));
+    }
+    if options.skips_nacos() {
+        say(format_args!("Nacos was not tested; run `cargo xtask e2e registries::`"));
     }
     counts
 }
@@ -114,6 +128,8 @@ mod tests {
         let command = options.command(Path::new("/")).unwrap();
         assert_eq!(command.get_args().last().unwrap(), "outages::");
         assert!(command.get_envs().any(|(name, value)| name == "RUST_TEST_THREADS" && value.unwrap() == "3"));
-        assert_eq!(Options::default().command(Path::new("/")).unwrap().get_args().last().unwrap(), "versions::");
+        let command = Options::default().command(Path::new("/")).unwrap();
+        let arguments: Vec<_> = command.get_args().map(|argument| argument.to_str().unwrap()).collect();
+        assert!(arguments.ends_with(&["--skip", "registries::", "--skip", "versions::"]));
     }
 }

@@ -9,8 +9,8 @@ use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership};
 use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
 use mcdns_sources::inputs::{
-    ClientSource, DirectorySource, HostsSource, RecoveredObjects, ResolverSource, SkyDnsSource, StaticRecords,
-    WebhookSource, WebhookStorage, hosts_file,
+    ClientSource, DirectorySource, HostsSource, NacosSource, RecoveredObjects, ResolverSource, SkyDnsSource,
+    StaticRecords, WebhookSource, WebhookStorage, hosts_file,
 };
 
 use super::{
@@ -88,6 +88,8 @@ async fn add_sources(
     let recovered = recovered.filter(|(key, _)| !(settings.webhook.is_on() && WebhookSource::owns(key)));
     let (addresses, objects): (RecoveredObjects, RecoveredObjects) =
         recovered.partition(|(key, _)| key.kind == Kind::HostAddresses);
+    let (of_nacos, objects): (RecoveredObjects, RecoveredObjects) =
+        objects.into_iter().partition(|(key, _)| NacosSource::owns(key));
     let (of_files, of_host): (RecoveredObjects, RecoveredObjects) =
         objects.into_iter().partition(|(_, object)| directory.is_some() && (!kubernetes || object.origin.is_some()));
 
@@ -108,6 +110,9 @@ async fn add_sources(
     if let Some(keys) = SkyDnsSource::open(&settings.skydns)? {
         builder.admin.releases = Some(keys.0.releases());
         components.add_source(keys);
+    }
+    if let Some(nacos) = NacosSource::open(settings, of_nacos) {
+        components.add_source(nacos);
     }
     let (mut hosts, mut ignored) = (hosts_file(settings, directory), BTreeMap::new());
     if let Some(path) = directory {

@@ -12,6 +12,7 @@ use super::{
     Fixed, Settings,
     field::Field,
     layers::{Layers, Origin, Row, Setting},
+    nacos::{self, NacosSettings},
     schema, selector,
 };
 
@@ -39,19 +40,6 @@ pub struct DiscoverySettings {
 pub struct KarmadaSettings {
     /// `kubeconfig`; `None` if the host is the Karmada API server.
     pub kubeconfig: Option<PathBuf>,
-}
-
-/// An entry of `sources.nacos`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NacosSettings {
-    /// `servers`.
-    pub servers: Vec<String>,
-    /// `namespace`.
-    pub namespace: String,
-    /// `group`.
-    pub group: String,
-    /// `targetNamespace`.
-    pub target_namespace: String,
 }
 
 impl DiscoverySettings {
@@ -104,13 +92,8 @@ pub(super) fn read(layers: &mut Layers<'_>, sources: &schema::Sources) -> Discov
     let kubeconfig = layers.optional(&karmada.kubeconfig, None).value;
     let inventories = read_inventories(layers, sources);
     let karmada = layers.mentions(karmada).then_some(KarmadaSettings { kubeconfig });
-    let nacos = nacos.iter().map(|entry| NacosSettings {
-        servers: layers.parse_list(&entry.servers, crate::parse::not_empty).unwrap_or_default(),
-        namespace: layers.file_value(&entry.namespace).unwrap_or_else(|| "public".to_owned()),
-        group: layers.file_value(&entry.group).unwrap_or_else(|| "DEFAULT_GROUP".to_owned()),
-        target_namespace: layers.file_value(&entry.target_namespace).unwrap_or_else(|| "default".to_owned()),
-    });
-    DiscoverySettings { domain, from, selector, cluster_set, karmada, inventories, nacos: nacos.collect() }
+    let nacos = nacos::read(layers, nacos);
+    DiscoverySettings { domain, from, selector, cluster_set, karmada, inventories, nacos }
 }
 
 fn read_inventories(layers: &mut Layers<'_>, sources: &schema::Sources) -> InventoryOptions {

@@ -99,6 +99,8 @@ sections! {
         namespace: Text, "ID of the namespace in Nacos.";
         group: Text, "The group of the services.";
         target_namespace: Text, "The Kubernetes namespace that the names get.";
+        username: Text, "User for a server that requires a login.";
+        password_file: FilePath, "File with the password.";
     }
     Kubernetes {
         enabled: Switch, "Whether to observe Kubernetes. If unset, this depends on the other sources.";

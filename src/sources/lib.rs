@@ -24,4 +24,5 @@ pub mod resolver;
 pub mod skydns;
 pub mod webhook;
 
+mod nacos;
 mod topology;

@@ -34,7 +34,7 @@ pub struct Mcdns {
 #[derive(Debug, Clone)]
 pub struct Wanted {
     program: Option<PathBuf>,
-    kubeconfig: PathBuf,
+    kubeconfig: Option<PathBuf>,
     folder: PathBuf,
     settings: Value,
     arguments: Vec<String>,
@@ -48,14 +48,16 @@ impl Wanted {
         let token = world.host().token(&world.chart().account(), 3600);
         let settings = json!({"version": 1, "sources": {"kubernetes": {"health":
             {"period": "1s", "timeout": "3s", "failureThreshold": 2, "successThreshold": 1, "grace": "60s"}}}});
-        Self {
-            program: None,
-            kubeconfig: world.kubeconfig("host", &token),
-            folder: world.folder("mcdns"),
-            settings,
-            arguments: Vec::new(),
-            environment: Vec::new(),
-        }
+        Self { settings, ..Self::without_kubernetes(world.folder("mcdns")) }
+            .kubeconfig(&world.kubeconfig("host", &token))
+    }
+
+    /// One replica without a kubeconfig, with its settings, state and log in this folder.
+    #[track_caller]
+    pub fn without_kubernetes(folder: PathBuf) -> Self {
+        fs::create_dir_all(&folder).expect("a folder");
+        let settings = json!({"version": 1});
+        Self { program: None, kubeconfig: None, folder, settings, arguments: Vec::new(), environment: Vec::new() }
     }
 
     /// This program in place of the one beside the tests.
@@ -81,7 +83,7 @@ impl Wanted {
     /// With this kubeconfig in place of the one with the chart's permissions.
     #[must_use]
     pub fn kubeconfig(mut self, file: &Path) -> Self {
-        file.clone_into(&mut self.kubeconfig);
+        self.kubeconfig = Some(file.to_owned());
         self
     }
 
@@ -166,7 +168,9 @@ impl Mcdns {
         command.env_clear().envs(wanted.environment.iter().map(|(name, value)| (name, value)));
         command.args(["run", "--listen", &self.server.to_string(), "--admin", &self.admin.to_string()]);
         command.arg("--settings").arg(&settings);
-        command.arg("--kubeconfig").arg(&wanted.kubeconfig);
+        if let Some(kubeconfig) = &wanted.kubeconfig {
+            command.arg("--kubeconfig").arg(kubeconfig);
+        }
         command.arg("--state-dir").arg(wanted.folder.join("state")).args(&wanted.arguments);
         let log = fs::File::options().create(true).append(true).open(&self.log).expect("a file that can be written");
         let mut process = Kept::start(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log));

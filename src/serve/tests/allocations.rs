@@ -4,7 +4,7 @@ use mcdns_core::traffic::Selection;
 use mcdns_serve::{Answer, CookieSecrets, Counters, Policy, Responder, SnapshotStore, Transport};
 
 use crate::{
-    steering::{NEAREST, STICKY, WEIGHTED, clients, steer},
+    steering::{NEAREST, STICKY, WEIGHTED, clients, steer, steer_by_cluster},
     support::{client, name, query, snapshot, with_edns},
 };
 
@@ -29,6 +29,7 @@ fn a_udp_query_allocates_nothing() {
     for (owner, selection) in [("weighted", WEIGHTED), ("sticky", STICKY), ("*.near", few)] {
         steer(&mut snapshot, owner, selection, &[(40, pools), (60, pools)]);
     }
+    steer_by_cluster(&mut snapshot, "by-cluster", None, "weighted");
     let store = SnapshotStore::new(snapshot);
     let mut responder = Responder::default();
     let cookies = CookieSecrets { current: [7; 16], other: Some([8; 16]) };
@@ -48,6 +49,7 @@ fn a_udp_query_allocates_nothing() {
         ("weighted.example.com", "A"),
         ("weighted.example.com", "AAAA"),
         ("sticky.example.com", "A"),
+        ("by-cluster.example.com", "A"),
         ("x.near.example.com", "A"),
     ];
     // NSID, client subnet, cookie.

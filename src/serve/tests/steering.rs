@@ -83,6 +83,14 @@ pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, 
     snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
 }
 
+/// Adds a name at which the clients in `tokyo-2` get the answers of `own`, or no data, and all others those of `others`.
+pub(crate) fn steer_by_cluster(snapshot: &mut Snapshot, owner: &str, own: Option<&str>, others: &str) {
+    let get = |owner: &str| snapshot.steering().get(&name(&format!("{owner}.example.com"))).cloned().expect("steered");
+    let by_cluster = [("tokyo-2".into(), own.map(get).unwrap_or_default())].into();
+    let steered = SteeredName { by_cluster, ..SteeredName::clone(&get(others)) };
+    snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
+}
+
 fn network(cidr: &str, cluster: Option<&str>, region: &str) -> ClientNetwork {
     let (cidr, cluster) = (cidr.parse().expect("a network"), cluster.map(Into::into));
     ClientNetwork { cidr, cluster, region: Some(region.into()), availability_zone: None }
@@ -357,6 +365,20 @@ fn rate_limiting_counts_all_answers_of_a_name_and_type_as_one_kind() {
         let sources: BTreeSet<usize> = (0..20).map(source).collect();
         assert!(sources.len() == 1 && all.insert(sources) && !all.contains(&BTreeSet::from([0])), "{owner}");
     }
+}
+
+#[test]
+fn the_clients_of_a_cluster_get_their_own_answers_with_its_scope() {
+    let mut server = Server::new().with("all", ALL, "ohio 1 10.0.0.1, tokyo 1 10.0.0.3");
+    server = server.with("own", WEIGHTED, "tokyo 1 10.0.0.3");
+    let (inside, outside) = (subnet("2001:db8:1::", 56), subnet("192.0.2.0", 24));
+    for (own, expected) in [(Some("own"), "10.0.0.3"), (None, "")] {
+        steer_by_cluster(&mut server.snapshot, "app", own, "all");
+        assert_eq!(server.scoped("app", "A", &inside, &[]), (expected.into(), 32));
+        assert_eq!(server.scoped("app", "A", &outside, &[]), ("10.0.0.1 10.0.0.3".into(), 24));
+    }
+    let mail = Message::from_vec(&server.send("mail", "MX", &outside).0).expect("a message");
+    assert!(mail.answers.len() == 1 && mail.additionals.is_empty());
 }
 
 #[test]

@@ -1,5 +1,193 @@
-//! The kinds of ErieCanal and FSM.
+//! The kinds of ErieCanal and FSM, which differ only in their group.
 
-use crate::objects::ResourceType;
+use std::{collections::BTreeMap, sync::Arc};
 
-pub(super) static ROWS: &[ResourceType] = &[];
+use mcdns_core::{
+    check::shorten,
+    discovery::{DiscoveryOptions, FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind},
+    model::{ClusterFact, ClusterName, Condition, ConditionStatus, Extension, ExtensionKind, Fact, LabelSelector},
+};
+use serde::Deserialize;
+
+use crate::objects::{
+    Location, ResourceType,
+    companion::{Companion, ParsedCompanion, Reading},
+    facts::{Input, Parsed, shared, time},
+    field::{FieldError, Node},
+    kinds::discovery_row,
+    kubefed, wire,
+};
+
+const VERSIONS: &[&str] = &["multicluster.flomesh.io/v1alpha1", "flomesh.io/v1alpha1"];
+
+pub(super) static ROWS: &[ResourceType] = &[
+    // The gateway is a fact of its own, because it is needed even if a KubeFedCluster replaces the inventory entry.
+    ResourceType {
+        location: Location::HostClusterScoped,
+        companion: Some(Companion {
+            kind: ExtensionKind::FlomeshGateway,
+            reading: Reading::Everywhere,
+            parser: gateway,
+        }),
+        ..discovery_row(ExtensionKind::FlomeshCluster, "clusters", VERSIONS, cluster, all)
+    },
+    discovery_row(ExtensionKind::FlomeshExport, "serviceexports", VERSIONS, export, all),
+    discovery_row(ExtensionKind::FlomeshImport, "serviceimports", VERSIONS, import, all),
+    discovery_row(ExtensionKind::FlomeshPolicy, "globaltrafficpolicies", VERSIONS, policy, all),
+];
+
+fn all(options: &DiscoveryOptions) -> Option<LabelSelector> {
+    options.has(SourceKind::Flomesh).then(LabelSelector::default)
+}
+
+#[derive(Deserialize)]
+struct Object<'a, Spec> {
+    spec: Option<Spec>,
+    #[serde(borrow)]
+    status: Option<Status<'a>>,
+}
+
+#[derive(Deserialize)]
+struct Status<'a> {
+    #[serde(borrow)]
+    conditions: Option<Vec<wire::Condition<'a>>>,
+}
+
+/// `kubeconfig` is a credential, and is never read.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ClusterSpec {
+    region: Option<Arc<str>>,
+    zone: Option<Arc<str>>,
+    gateway_host: Option<Arc<str>>,
+    is_in_cluster: Option<bool>,
+}
+
+impl<'a, Spec> Object<'a, Spec> {
+    fn condition(&self, kind: &str) -> Option<&wire::Condition<'a>> {
+        self.status.as_ref()?.conditions.iter().flatten().find(|condition| condition.kind.as_str() == kind)
+    }
+
+    fn is(&self, kind: &str) -> bool {
+        self.condition(kind).and_then(|found| found.status.as_ref()).is_some_and(|status| status.as_str() == "True")
+    }
+}
+
+fn cluster(input: &mut Input<'_>) -> Parsed {
+    let object: Object<'_, ClusterSpec> = input.body.read("")?;
+    let ready = object.condition("Managed").map(|managed| Condition {
+        status: if object.is("Managed") { ConditionStatus::True } else { ConditionStatus::False },
+        since: time(managed.last_transition_time.as_ref(), "status.conditions[].lastTransitionTime", input.warnings),
+        reason: managed.reason.as_ref().and_then(shared),
+    });
+    let spec = object.spec.unwrap_or_default();
+    // ErieCanal creates such an entry for the cluster that it runs in, whether or not that has joined.
+    if spec.is_in_cluster == Some(true) {
+        return Ok(None);
+    }
+    let known = |text: Option<Arc<str>>| text.filter(|text| !matches!(&**text, "" | "default"));
+    let (region, availability_zones) = (known(spec.region), known(spec.zone).into_iter().collect());
+    Ok(Some(Fact::Cluster(ClusterFact { ready, region, availability_zones, ..kubefed::cluster_metadata(input) })))
+}
+
+fn gateway(body: Node<'_>) -> ParsedCompanion {
+    let object: Object<'_, ClusterSpec> = body.read("")?;
+    let is_managed = object.is("Managed");
+    let spec = object.spec.filter(|spec| spec.is_in_cluster != Some(true));
+    let fact = spec.map(|spec| FlomeshFact::Gateway { host: not_empty(spec.gateway_host), is_managed });
+    Ok(fact.map(|fact| Extension::Flomesh(fact.into())))
+}
+
+fn export(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    struct Spec {
+        rules: Option<Vec<Rule>>,
+    }
+    #[derive(Deserialize)]
+    struct Rule {
+        path: Option<String>,
+    }
+    let object: Object<'_, Spec> = input.body.read("")?;
+    let reason = |kind: &str, state: &str| {
+        let message = object.condition(kind).and_then(|found| found.message.as_ref().and_then(shared));
+        let message = message.map(|message| format!(" ({})", shorten(&message))).unwrap_or_default();
+        format!("its condition {kind} is {state}{message}")
+    };
+    let conflict = object.is("Conflict").then(|| reason("Conflict", "True"));
+    let rejection = conflict.or_else(|| (!object.is("Valid")).then(|| reason("Valid", "not True")));
+    let rules = object.spec.and_then(|spec| spec.rules).unwrap_or_default();
+    Ok(Some(envelope(FlomeshFact::Export { rejection, path: rules.into_iter().find_map(|rule| subpath(rule.path)) })))
+}
+
+fn import(input: &mut Input<'_>) -> Parsed {
+    #[derive(Deserialize)]
+    struct Spec {
+        ports: Option<Vec<Port>>,
+    }
+    #[derive(Deserialize)]
+    struct Port {
+        endpoints: Option<Vec<Endpoint>>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Endpoint {
+        cluster_key: String,
+        target: Target,
+    }
+    #[derive(Deserialize)]
+    struct Target {
+        host: Option<Arc<str>>,
+        ip: Option<Arc<str>>,
+        path: Option<String>,
+    }
+    let ports = input.body.read::<Object<'_, Spec>>("")?.spec.and_then(|spec| spec.ports).unwrap_or_default();
+    let mut targets: BTreeMap<ClusterName, FlomeshTarget> = BTreeMap::new();
+    for Endpoint { cluster_key, target } in ports.into_iter().flat_map(|port| port.endpoints.unwrap_or_default()) {
+        let known = targets.entry(cluster_name(&cluster_key)).or_default();
+        // `ip` is what `host` resolved to when the import was written.
+        known.host = known.host.take().or(not_empty(target.host)).or(not_empty(target.ip));
+        known.path = known.path.take().or(subpath(target.path));
+    }
+    Ok(Some(envelope(FlomeshFact::Import(targets))))
+}
+
+fn policy(input: &mut Input<'_>) -> Parsed {
+    #[derive(Default, Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        lb_type: Option<FlomeshBalancing>,
+        targets: Option<Vec<Target>>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Target {
+        cluster_key: String,
+        weight: Option<u32>,
+    }
+    let spec = input.body.read::<Object<'_, Spec>>("")?.spec.unwrap_or_default();
+    let targets = spec.targets.into_iter().flatten();
+    let targets: BTreeMap<_, _> =
+        targets.map(|one| (cluster_name(&one.cluster_key), one.weight.unwrap_or(0))).collect();
+    let balancing = spec.lb_type.unwrap_or_default();
+    if balancing == FlomeshBalancing::FailOver && targets.is_empty() {
+        return Err(FieldError::missing("spec.targets").help("list the clusters that FailOver may use"));
+    }
+    Ok(Some(envelope(FlomeshFact::Policy { balancing, targets })))
+}
+
+/// Converts `REGION/ZONE/GROUP/NAME`. The name alone is unique, because Clusters have no namespace.
+fn cluster_name(key: &str) -> ClusterName {
+    key.rsplit_once('/').map_or(key, |(_, name)| name).into()
+}
+
+fn subpath(path: Option<String>) -> Option<String> {
+    path.filter(|path| !matches!(&**path, "" | "/"))
+}
+
+fn not_empty(text: Option<Arc<str>>) -> Option<Arc<str>> {
+    text.filter(|text| !text.is_empty())
+}
+
+fn envelope(fact: FlomeshFact) -> Fact {
+    Extension::Flomesh(fact.into()).to_fact()
+}

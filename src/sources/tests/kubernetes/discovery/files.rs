@@ -1,8 +1,14 @@
 //! A federation directory with an engine and a clock.
 
-use std::fs;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    net::{IpAddr, Ipv4Addr},
+};
 
 use mcdns_core::{
+    answer::{Chooser, Chosen, QueryName, Requester},
+    clients::{ClientMap, ClientNetwork, ClientOptions},
     discovery::{DiscoveryOptions, SourceKind},
     dns::{OwnerName, RecordType},
     model::Timestamp,
@@ -16,7 +22,7 @@ pub(super) struct Files {
     folder: TempDir,
     directory: Directory,
     pub(super) engine: Engine,
-    now: Timestamp,
+    pub(super) now: Timestamp,
 }
 
 impl Files {
@@ -92,4 +98,48 @@ pub(super) fn slice(service: &str, is_ready: bool) -> String {
                       labels: {{kubernetes.io/service-name: {service}, mcdns.io/publish: 'true'}}}},
           endpoints: [{{addresses: [10.0.0.1], conditions: {{ready: {is_ready}}}}}]}}"
     )
+}
+
+/// The networks 10.1.0.0/16, 10.2.0.0/16 and 10.3.0.0/16 are in the clusters `c1`, `c2` and `c3`.
+pub(super) fn clients(files: &Files) -> ClientMap {
+    let network = |number: u8| ClientNetwork {
+        cidr: format!("10.{number}.0.0/16").parse().expect("a network"),
+        cluster: Some(format!("c{number}").into()),
+        region: None,
+        availability_zone: None,
+    };
+    files
+        .engine
+        .client_map(&ClientOptions { networks: (1..=3).map(network).collect(), ..ClientOptions::default() }, None)
+}
+
+/// Returns the last octets of each answer to A queries from 10.`network`.0.1. If there are several answers, each has its
+/// share, rounded to 5 %.
+pub(super) fn answers(files: &Files, name: &str, network: u8) -> String {
+    let snapshot = files.engine.snapshot().clone().with_clients(clients(files).into());
+    let mut query = QueryName::new();
+    query.read(OwnerName::parse(name).expect("a name").as_wire()).expect("a name");
+    let (zone, apex) = snapshot.find_zone(&query, RecordType::A).expect("a zone");
+    let zone = zone.authoritative().expect("a zone with content");
+    let Some(steered) = snapshot.steering().lookup(zone, &query, apex, RecordType::A) else {
+        return files.addresses(name).iter().filter_map(|one| one.rsplit('.').next()).collect::<Vec<_>>().join(" ");
+    };
+    let (client, mut chooser) = (IpAddr::from(Ipv4Addr::new(10, network, 0, 1)), Chooser::default());
+    let mut counts: BTreeMap<String, u32> = BTreeMap::new();
+    for _ in 0..4000 {
+        let answer = match chooser.choose(&snapshot, steered, RecordType::A, Requester::Subnet(&client), |_| ()) {
+            Chosen::Addresses(window) => {
+                let octets: BTreeSet<u8> = window.parts.concat().chunks(16).map(|record| record[15]).collect();
+                octets.iter().map(u8::to_string).collect::<Vec<_>>().join(" ")
+            }
+            Chosen::Alias(_) => "alias".to_owned(),
+            Chosen::NoData => "no data".to_owned(),
+        };
+        *counts.entry(answer).or_default() += 1;
+    }
+    let show = |(answer, count): (&String, &u32)| match (count + 100) / 200 * 5 {
+        100 => answer.clone(),
+        percent => format!("{answer}: {percent}%"),
+    };
+    counts.iter().map(show).collect::<Vec<_>>().join(", ")
 }

@@ -1,1 +1,203 @@
 //! The source `flomesh`.
+
+use mcdns_core::{discovery::SourceKind, dns::OwnerName};
+use rstest::rstest;
+
+use super::files::{Files, answers, clients, slice};
+
+const GLOBAL: &str = "web.shop.galactic.svc.example.com";
+const ERIECANAL: &str = "flomesh.io";
+const FSM: &str = "multicluster.flomesh.io";
+const VALID: &str = "{type: Valid, status: 'True'}";
+
+fn cluster(group: &str, name: &str, spec: &str, managed: &str) -> String {
+    format!(
+        "{{apiVersion: {group}/v1alpha1, kind: Cluster, metadata: {{name: {name}}},
+          spec: {{{spec}, kubeconfig: 'token: top-secret'}},
+          status: {{conditions: [{{type: Managed, status: '{managed}'}}]}}}}"
+    )
+}
+
+fn object(group: &str, kind: &str, rest: &str) -> String {
+    format!("{{apiVersion: {group}/v1alpha1, kind: {kind}, metadata: {{name: web, namespace: shop}}, {rest}}}")
+}
+
+fn export(group: &str, path: &str, conditions: &str) -> String {
+    let rules = format!("[{{portNumber: 8080, path: '{path}', pathType: Prefix}}]");
+    object(group, "ServiceExport", &format!("spec: {{rules: {rules}}}, status: {{conditions: [{conditions}]}}"))
+}
+
+fn import(group: &str, targets: &[(&str, &str)]) -> String {
+    let endpoint = |(cluster, host): &(&str, &str)| {
+        format!(
+            "{{clusterKey: us/us1/default/{cluster}, target: {{host: '{host}', ip: 192.0.2.99, port: 80, path: /}}}}"
+        )
+    };
+    let endpoints = targets.iter().map(endpoint).collect::<Vec<_>>().join(", ");
+    object(
+        group,
+        "ServiceImport",
+        &format!("spec: {{type: ClusterSetIP, ports: [{{port: 8080, endpoints: [{endpoints}]}}]}}"),
+    )
+}
+
+fn put_policy(files: &mut Files, member: &str, balancing: &str, targets: &str) {
+    let targets = targets.replace("key: ", "clusterKey: us/us1/default/");
+    let spec = format!("spec: {{lbType: {balancing}, targets: [{targets}]}}");
+    files.put(&format!("members/{member}/policy.yaml"), &object(FSM, "GlobalTrafficPolicy", &spec));
+}
+
+/// The clusters `c1` to `c3` with the gateways 192.0.2.1 to 192.0.2.3. The service runs in `c1` and `c3`.
+fn three_clusters() -> Files {
+    let mut files = Files::new(&[SourceKind::Flomesh]);
+    for number in 1..=3 {
+        let spec = format!("region: us, zone: us{number}, gatewayHost: 192.0.2.{number}");
+        files.put(&format!("host/c{number}.yaml"), &cluster(FSM, &format!("c{number}"), &spec, "True"));
+    }
+    for member in ["c1", "c3"] {
+        files.put(&format!("members/{member}/export.yaml"), &export(FSM, "/", VALID));
+        files.put(&format!("members/{member}/slice.yaml"), &slice("web", true));
+    }
+    files
+}
+
+#[track_caller]
+fn assert_finding(files: &Files, text: &str) {
+    assert!(files.findings().contains(text), "{}", files.findings());
+}
+
+#[rstest]
+fn an_export_needs_a_managed_cluster_a_valid_condition_and_a_ready_endpoint(#[values(ERIECANAL, FSM)] group: &str) {
+    let mut files = Files::new(&[SourceKind::Flomesh]);
+    files.put("members/ohio/export.yaml", &export(group, "/", VALID));
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    assert_finding(&files, "the Cluster ohio does not exist in the host");
+    let gateway = "region: asia, gatewayHost: 192.0.2.1";
+    files.put("host/gateway.yaml", &cluster(group, "ohio", gateway, "False"));
+    assert_finding(&files, "the Cluster ohio is not managed");
+    assert!(files.addresses(GLOBAL).is_empty());
+
+    files.put("host/gateway.yaml", &cluster(group, "ohio", gateway, "True"));
+    assert_eq!(files.findings(), "");
+    assert_eq!(files.addresses("web.shop.galactic.svc.us1.us.example.com"), ["192.0.2.1"], "the KubeFedCluster wins");
+    files.put("members/ohio/export.yaml", &export(group, "/web", VALID));
+    assert_finding(&files, "at the path /web, which DNS cannot convey");
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
+    files.put("members/ohio/slice.yaml", &slice("web", false));
+    assert!(files.addresses(GLOBAL).is_empty());
+
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    for (conditions, finding) in [
+        ("", "Valid is not True"),
+        ("{type: Valid, status: 'False', message: no Service}", "Valid is not True (no Service)"),
+        (&format!("{VALID}, {{type: Conflict, status: 'True'}}"), "Conflict is True"),
+    ] {
+        files.put("members/ohio/export.yaml", &export(group, "/", conditions));
+        assert!(files.addresses(GLOBAL).is_empty(), "{conditions}");
+        assert_finding(&files, finding);
+    }
+}
+
+#[rstest]
+fn an_import_stands_in_for_exports_that_are_not_read(#[values(ERIECANAL, FSM)] group: &str) {
+    let mut files = Files::new(&[SourceKind::Flomesh]);
+    files.put("host/c1.yaml", &cluster(group, "c1", "region: asia, zone: asia1, gatewayHost: 192.0.2.1", "True"));
+    files.put("host/c2.yaml", &cluster(group, "c2", "region: default, zone: default, gatewayHost: 192.0.2.2", "True"));
+    files.put("host/local.yaml", &cluster(group, "local", "isInCluster: true", "True"));
+    files.put("members/ohio/import.yaml", &import(group, &[("c1", "192.0.2.1"), ("c2", ""), ("c9", "192.0.2.9")]));
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1", "192.0.2.99"]);
+    assert_eq!(files.addresses("web.shop.galactic.svc.asia1.asia.example.com"), ["192.0.2.1"]);
+    assert!(files.addresses("web.shop.galactic.svc.default.example.com").is_empty());
+    assert_finding(&files, "the Cluster c9 does not exist");
+    assert_eq!(files.engine.clusters().map(|(name, _)| &**name).collect::<Vec<_>>(), ["c1", "c2", "ohio", "paris"]);
+
+    files.put("members/c1/export.yaml", &export(group, "/", VALID));
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.99"], "c1 has no ready endpoint");
+}
+
+#[test]
+fn the_kubeconfig_of_a_cluster_is_not_kept_or_shown() {
+    let mut files = three_clusters();
+    files.put("host/c2.yaml", &cluster(FSM, "c2", "gatewayHost: [192.0.2.2]", "True"));
+    assert_finding(&files, "spec.gatewayHost");
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1", "192.0.2.3"]);
+    assert!(!format!("{} {:?}", files.findings(), files.engine).contains("top-secret"));
+}
+
+#[rstest]
+#[case("c2", "Locality", "{key: c1}", "no data", "no data")]
+#[case("c1", "Locality", "", "1", "no data")]
+#[case("c2", "ActiveActive", "", "1: 50%, 3: 50%", "3")]
+#[case("c2", "ActiveActive", "{key: c1, weight: 0}, {key: c3, weight: 300}", "1: 25%, 3: 75%", "3")]
+#[case("c2", "ActiveActive", "{key: c1}", "1", "no data")]
+#[case("c1", "ActiveActive", "{key: c3, weight: 25}", "1: 80%, 3: 20%", "3")]
+#[case("c1", "FailOver", "{key: c3}", "1", "3")]
+#[case("c1", "FailOver", "{key: c2}", "1", "no data")]
+#[case("c2", "FailOver", "{key: c3, weight: 1}, {key: c1, weight: 9}", "1 3", "3")]
+fn a_policy_routes_the_clients_of_its_cluster_only(
+    #[case] member: &str,
+    #[case] balancing: &str,
+    #[case] targets: &str,
+    #[case] expected: &str,
+    #[case] without_c1: &str,
+) {
+    let (mut files, network) = (three_clusters(), member[1..].parse().expect("a number"));
+    put_policy(&mut files, member, balancing, targets);
+    assert_eq!(answers(&files, GLOBAL, network), expected);
+    assert_eq!([3, 9].map(|other| answers(&files, GLOBAL, other)), ["1 3", "1 3"]);
+    assert_eq!(answers(&files, "web.shop.galactic.svc.us.example.com", network), "1 3");
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1", "192.0.2.3"]);
+    assert_eq!(files.findings(), "");
+
+    files.put("members/c1/slice.yaml", &slice("web", false));
+    assert_eq!(answers(&files, GLOBAL, network), without_c1);
+    files.remove(&format!("members/{member}/policy.yaml"));
+    assert_eq!(answers(&files, GLOBAL, network), "3");
+    assert!(files.engine.snapshot().steering().is_empty());
+}
+
+#[test]
+fn drains_and_traffic_policies_take_precedence_and_explain_says_what_applies() {
+    let mut files = three_clusters();
+    put_policy(&mut files, "c2", "FailOver", "{key: c1}, {key: c8}");
+    assert_finding(&files, "there is no cluster c8");
+    let explain = |files: &Files, client: &str| {
+        let name = OwnerName::parse(GLOBAL).expect("a name");
+        files.engine.explain_traffic(&name, &clients(files), client.parse().ok()).expect("traffic").steps
+    };
+    let (source, steps) = ("GlobalTrafficPolicy shop/web in c2 (FailOver)", explain(&files, "10.2.0.1"));
+    assert_eq!(steps[0].summary, format!("{source} applies to this client"));
+    assert_eq!(steps[1].removed["c3"], "the policy of the client's cluster does not list it");
+    assert_eq!(explain(&files, "10.3.0.1")[0].summary, format!("only clients in its cluster follow {source}"));
+
+    files.put(
+        "host/drain.yaml",
+        "{apiVersion: mcdns.io/v1alpha1, kind: Drain, metadata: {name: c1, namespace: kube-federation-system},
+          spec: {cluster: c1}}",
+    );
+    assert_eq!(answers(&files, GLOBAL, 2), "1");
+    (0..4).for_each(|_| files.wait(600));
+    assert_eq!(answers(&files, GLOBAL, 2), "3");
+    files.remove("host/drain.yaml");
+    assert_eq!(answers(&files, GLOBAL, 2), "1");
+
+    files.put(
+        "host/policy.yaml",
+        "{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
+          spec: {targetRefs: [{kind: Service, name: web}], failover: {tiers: [{clusters: [c3]}]}}}",
+    );
+    assert_eq!(answers(&files, GLOBAL, 2), "3");
+    assert_eq!(explain(&files, "10.2.0.1")[0].summary, format!("the TrafficPolicy takes precedence over {source}"));
+}
+
+#[rstest]
+#[case("Failover", "{key: c3}", "spec.lbType")]
+#[case("FailOver", "", "spec.targets")]
+#[case("ActiveActive", "{key: c3, weight: -1}", "spec.targets[0].weight")]
+fn an_invalid_policy_leaves_the_previous_one(#[case] balancing: &str, #[case] targets: &str, #[case] field: &str) {
+    let mut files = three_clusters();
+    put_policy(&mut files, "c2", "FailOver", "{key: c1}");
+    put_policy(&mut files, "c2", balancing, targets);
+    assert_finding(&files, field);
+    assert_eq!(answers(&files, GLOBAL, 2), "1");
+}

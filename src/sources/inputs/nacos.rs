@@ -1,0 +1,96 @@
+//! Services in Nacos.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::{
+    check::Diagnostic,
+    model::{ExtensionKind, ObjectKey, Observation},
+};
+use mcdns_runtime::{Change, InitialSync, Source, SourceEvent, SourceId, SourceStatus, receive};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinSet,
+};
+
+use super::{QUEUE, RecoveredObjects};
+use crate::nacos::{Follower, Report};
+
+/// Follows each entry of `sources.nacos`.
+pub struct NacosSource {
+    entries: Vec<Entry>,
+    reports: mpsc::Receiver<Report>,
+    grace: watch::Sender<Duration>,
+    _followers: JoinSet<()>,
+}
+
+#[derive(Default)]
+struct Entry {
+    name: String,
+    /// `None` until the first attempt to read it has ended.
+    is_current: Option<bool>,
+    /// Whether its services were read or recovered.
+    is_known: bool,
+    findings: Vec<Diagnostic>,
+}
+
+impl NacosSource {
+    /// Whether an object belongs to this source.
+    pub fn owns(key: &ObjectKey) -> bool {
+        key.extension_kind() == Some(ExtensionKind::NacosService)
+    }
+
+    /// Starts to read. The first event deletes the recovered services that no entry covers any more. Returns `None` if
+    /// there is nothing to read or to delete.
+    pub fn open(settings: &Settings, mut recovered: RecoveredObjects) -> Option<(Self, SourceEvent)> {
+        let (sender, reports) = mpsc::channel(QUEUE);
+        let (grace, mut followers, mut entries) =
+            (watch::Sender::new(settings.grace.value), JoinSet::new(), Vec::new());
+        for (index, entry) in settings.discovery.nacos.iter().enumerate() {
+            let (mut follower, before) =
+                (Follower::new(entry.clone(), index, grace.subscribe(), sender.clone()), recovered.len());
+            recovered.retain(|(key, object)| !follower.recover(key, object));
+            entries.push(Entry { name: entry.to_string(), is_known: recovered.len() < before, ..Entry::default() });
+            followers.spawn(follower.run());
+        }
+        if entries.is_empty() && recovered.is_empty() {
+            return None;
+        }
+        let source = Self { entries, reports, grace, _followers: followers };
+        let first = source.event(recovered.into_iter().map(|(key, _)| Observation { key, object: None }).collect());
+        Some((source, first))
+    }
+
+    /// An entry that has failed counts as synced, so that Nacos cannot keep other names from being served.
+    fn event(&self, observations: Vec<Observation>) -> SourceEvent {
+        let entries = || self.entries.iter();
+        let names = entries().all(|entry| entry.is_known || entry.is_current.is_some());
+        let failing = entries().filter(|entry| entry.is_current == Some(false));
+        let status = SourceStatus {
+            sync: (!self.entries.is_empty()).then_some(InitialSync { zones: true, names }),
+            stale: failing.map(|entry| format!("{} cannot be read", entry.name)).collect(),
+            unread: entries().filter(|entry| !entry.is_known).map(|entry| entry.name.clone()).collect(),
+            ..SourceStatus::with_findings(entries().flat_map(|entry| entry.findings.iter().cloned()))
+        };
+        let changes = (!observations.is_empty()).then_some(Change::Objects(observations, None));
+        SourceEvent::new(SourceId("nacos"), changes.into_iter().collect(), Some(status))
+    }
+}
+
+impl Source for NacosSource {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        Box::pin(async {
+            let Report { entry, observations, findings, is_current } = receive(&mut self.reports).await;
+            let entry = &mut self.entries[entry];
+            (entry.is_current, entry.findings) = (Some(is_current), findings);
+            entry.is_known |= is_current;
+            self.event(observations)
+        })
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
+        self.grace.send_replace(settings.grace.value);
+        None
+    }
+}

@@ -1,0 +1,278 @@
+//! Polls the list of services, subscribes to each, and queries those that change.
+//!
+//! A push only says which service to query, so that no response can overtake a newer one.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use mcdns_backoff::Backoff;
+use mcdns_config::{NacosServer, NacosSettings};
+use mcdns_core::{
+    check::{Diagnostic, Finding, FindingCode},
+    discovery::{NacosFact, NacosInstance},
+    model::{Extension, ExtensionKind, Object, ObjectKey, Observation},
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::{
+    sync::{mpsc, watch},
+    time::{Instant, MissedTickBehavior, interval, sleep},
+};
+
+use super::{Error, client::Client, login::login, service::ServiceInfo};
+
+/// How often the services are listed. Nacos does not push that list.
+const POLL: Duration = Duration::from_secs(2);
+/// How often a service is queried without a push, in case one was lost.
+const REFRESH: Duration = Duration::from_mins(1);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(10) };
+const PAGE_SIZE: usize = 500;
+/// A longer list is not read.
+const MAX_PAGES: usize = 200;
+const CONCURRENT_QUERIES: usize = 16;
+
+/// The changes and the state of one entry of `sources.nacos`.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    /// The index of the entry.
+    pub(crate) entry: usize,
+    pub(crate) observations: Vec<Observation>,
+    pub(crate) findings: Vec<Diagnostic>,
+    /// Whether the last attempt to read has succeeded.
+    pub(crate) is_current: bool,
+}
+
+/// Follows one entry of `sources.nacos`.
+pub(crate) struct Follower {
+    settings: NacosSettings,
+    entry: usize,
+    grace: watch::Receiver<Duration>,
+    reports: mpsc::Sender<Report>,
+    /// By name in Nacos.
+    services: BTreeMap<String, Service>,
+    /// The findings of the last report; `None` unless that was a success on this connection.
+    reported: Option<Vec<Diagnostic>>,
+}
+
+#[derive(Default)]
+struct Service {
+    /// As last reported.
+    fact: Option<Arc<NacosFact>>,
+    findings: Vec<Finding>,
+    /// When it was last queried on this connection while listed; `None` if it needs a subscription.
+    queried: Option<Instant>,
+    /// Since when it is empty and not listed.
+    missing_since: Option<Instant>,
+}
+
+impl Follower {
+    pub(crate) fn new(
+        settings: NacosSettings,
+        entry: usize,
+        grace: watch::Receiver<Duration>,
+        reports: mpsc::Sender<Report>,
+    ) -> Self {
+        Self { settings, entry, grace, reports, services: BTreeMap::new(), reported: None }
+    }
+
+    /// Takes over an object from the state directory; false if it belongs to another entry.
+    pub(crate) fn recover(&mut self, key: &ObjectKey, object: &Object) -> bool {
+        let Some(Extension::Nacos(fact)) = Extension::from_fact(&object.fact) else { return false };
+        let is_own = self.key(&fact.name) == *key;
+        if is_own {
+            self.services.insert(fact.name.to_string(), Service { fact: Some(fact), ..Service::default() });
+        }
+        is_own
+    }
+
+    /// Uses the servers in turn, and reports a failure whenever all of them have failed.
+    pub(crate) async fn run(mut self) {
+        let (servers, mut failures) = (self.settings.servers.clone(), 0);
+        for server in servers.iter().cycle() {
+            let Err(error) = self.follow(server).await;
+            failures = if self.reported.take().is_some() { 0 } else { failures + 1 };
+            if failures > 0 && failures % servers.len() == 0 {
+                let message = format!("{server} cannot be read, so the last known instances stay in use: {error}");
+                let finding = Finding::new(FindingCode::Unreadable, message).about(&self.settings).help(error.help());
+                let findings = self.findings().chain([finding.into()]).collect();
+                _ = self.reports.send(Report { entry: self.entry, findings, ..Report::default() }).await;
+            }
+            sleep(RETRY.delay(u32::try_from(failures / servers.len()).unwrap_or(u32::MAX))).await;
+        }
+    }
+
+    async fn follow(&mut self, server: &NacosServer) -> Result<Infallible, Error> {
+        let pushed = watch::Sender::new(BTreeSet::new());
+        let on_push = |name| pushed.send_modify(|names| _ = names.insert(name));
+        let (client, ended) = Client::connect(server, &self.settings.namespace, on_push).await?;
+        self.services.values_mut().for_each(|service| service.queried = None);
+        tokio::select! {
+            error = ended => Err(error),
+            result = self.read(server, client, &pushed) => result,
+        }
+    }
+
+    async fn read(
+        &mut self,
+        server: &NacosServer,
+        mut client: Client,
+        pushed: &watch::Sender<BTreeSet<String>>,
+    ) -> Result<Infallible, Error> {
+        client.until_registered().await?;
+        let mut pushes = pushed.subscribe();
+        let (mut polls, mut renewal, mut listed) = (interval(POLL), Instant::now(), BTreeSet::new());
+        polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let is_poll = tokio::select! {
+                biased;
+                _ = polls.tick() => true,
+                _ = pushes.changed() => false,
+            };
+            if let Some((user, password_file)) = self.settings.user.as_ref().filter(|_| renewal <= Instant::now()) {
+                let (token, until) = login(server, user, password_file).await?;
+                (client.token, renewal) = (Some(token), until);
+            }
+            let mut due = BTreeSet::new();
+            pushed.send_if_modified(|names| {
+                due = std::mem::take(names);
+                false
+            });
+            due.retain(|name| self.services.contains_key(name));
+            if is_poll {
+                listed = self.list(&client).await?;
+                let is_fresh = |name: &&String| {
+                    let queried = self.services.get(*name).and_then(|service| service.queried);
+                    listed.contains(*name) && queried.is_some_and(|at| at.elapsed() < REFRESH)
+                };
+                // Paging can skip a service, so only a query shows that one is gone.
+                due.extend(listed.iter().chain(self.services.keys()).filter(|name| !is_fresh(name)).cloned());
+            }
+            let this = &*self;
+            let results = stream::iter(due).map(|name| this.query(&client, name)).buffer_unordered(CONCURRENT_QUERIES);
+            let results: Vec<_> = results.try_collect().await?;
+            let removed = self.apply(results, &listed).await;
+            for name in removed {
+                // If that fails, pushes for the name are ignored.
+                _ = self.subscribe(&client, &name, false).await;
+            }
+        }
+    }
+
+    async fn list(&self, client: &Client) -> Result<BTreeSet<String>, Error> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Page {
+            service_names: Vec<String>,
+        }
+        let mut names = BTreeSet::new();
+        for number in 1..=MAX_PAGES {
+            let request = self.request("", &[("pageNo", json!(number)), ("pageSize", json!(PAGE_SIZE))]);
+            let page = client.call::<Page>("ServiceListRequest", &request).await?.service_names;
+            let is_last = page.len() < PAGE_SIZE;
+            names.extend(page);
+            if is_last {
+                return Ok(names);
+            }
+        }
+        Err(Error::Invalid)
+    }
+
+    /// Reads a service, after subscribing to it if needed. The inner error concerns only this service.
+    async fn query(&self, client: &Client, name: String) -> Result<(String, Result<ServiceInfo, Error>), Error> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Response {
+            service_info: ServiceInfo,
+        }
+        let query = async {
+            if self.services.get(&name).is_none_or(|service| service.queried.is_none()) {
+                self.subscribe(client, &name, true).await?;
+            }
+            let request = self.request(&name, &[("cluster", json!("")), ("healthyOnly", json!(false))]);
+            Ok(client.call::<Response>("ServiceQueryRequest", &request).await?.service_info)
+        };
+        match query.await {
+            result @ (Ok(_) | Err(Error::Refused { .. } | Error::Invalid)) => Ok((name, result)),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn subscribe(&self, client: &Client, name: &str, is_wanted: bool) -> Result<Value, Error> {
+        let request = self.request(name, &[("clusters", json!("")), ("subscribe", json!(is_wanted))]);
+        client.call("SubscribeServiceRequest", &request).await
+    }
+
+    fn request(&self, service: &str, fields: &[(&str, Value)]) -> Value {
+        let NacosSettings { namespace, group, .. } = &self.settings;
+        let mut request =
+            json!({"module": "naming", "namespace": namespace, "groupName": group, "serviceName": service});
+        for (key, value) in fields {
+            request[key] = value.clone();
+        }
+        request
+    }
+
+    /// Reports what has changed, and returns the services that are forgotten. A service that is gone stays as an empty
+    /// one for the grace period, during which the engine uses its last instances.
+    async fn apply(
+        &mut self,
+        results: Vec<(String, Result<ServiceInfo, Error>)>,
+        listed: &BTreeSet<String>,
+    ) -> Vec<String> {
+        // The connection may end at any await, and no change may be noted here without being sent.
+        let reports = self.reports.clone();
+        let Ok(permit) = reports.reserve().await else { return Vec::new() };
+        let (mut observations, mut removed, now) = (Vec::new(), Vec::new(), Instant::now());
+        for (name, result) in results {
+            let (key, mut service) = (self.key(&name), self.services.remove(&name).unwrap_or_default());
+            service.queried = (result.is_ok() && listed.contains(&name)).then_some(now);
+            let is_empty = match result {
+                Ok(info) => {
+                    let (instances, findings) = info.instances();
+                    let fact = Arc::new(self.fact(&name, instances));
+                    service.findings = findings;
+                    if service.fact.replace(fact.clone()).as_ref() != Some(&fact) {
+                        let object = Object::new(Extension::Nacos(fact.clone()).to_fact());
+                        observations.push(Observation { key: key.clone(), object: Some(object.into()) });
+                    }
+                    fact.instances.is_empty()
+                }
+                Err(error) => {
+                    let message = format!("it cannot be read, so its last known instances stay in use: {error}");
+                    service.findings = vec![Finding::new(FindingCode::Unreadable, message).help(error.help())];
+                    service.fact.as_ref().is_none_or(|fact| fact.instances.is_empty())
+                }
+            };
+            service.missing_since = (is_empty && !listed.contains(&name)).then(|| service.missing_since.unwrap_or(now));
+            if service.missing_since.is_some_and(|since| now - since > *self.grace.borrow()) {
+                observations.push(Observation { key, object: None });
+                removed.push(name);
+            } else {
+                self.services.insert(name, service);
+            }
+        }
+        let findings: Vec<Diagnostic> = self.findings().collect();
+        if self.reported.replace(findings.clone()).as_ref() != Some(&findings) || !observations.is_empty() {
+            permit.send(Report { entry: self.entry, observations, findings, is_current: true });
+        }
+        removed
+    }
+
+    fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+        let services = self.services.iter();
+        services.flat_map(|(name, service)| service.findings.iter().map(|one| one.clone().with_subject(self.key(name))))
+    }
+
+    fn fact(&self, name: &str, instances: Vec<NacosInstance>) -> NacosFact {
+        NacosFact::new(&self.settings.namespace, &self.settings.group, name, instances)
+    }
+
+    fn key(&self, name: &str) -> ObjectKey {
+        ExtensionKind::NacosService.host_key(&self.settings.target_namespace, &self.fact(name, Vec::new()).id)
+    }
+}

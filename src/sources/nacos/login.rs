@@ -1,0 +1,79 @@
+//! Exchanges a user name and a password for an access token.
+
+use std::{fs::File, path::Path, time::Duration};
+
+use http::{Request, StatusCode, header};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Bytes;
+use hyper_util::rt::TokioIo;
+use mcdns_config::NacosServer;
+use mcdns_core::bounded;
+use serde::Deserialize;
+use tokio::{
+    net::TcpStream,
+    time::{Instant, timeout},
+};
+
+use super::{Error, TIMEOUT};
+
+/// Nacos 2 has only the second path, and Nacos 3.2 only the first.
+const PATHS: [&str; 2] = ["/nacos/v3/auth/user/login", "/nacos/v1/auth/login"];
+/// The size limit of a response in bytes.
+const MAX_RESPONSE: usize = 64 << 10;
+/// Tokens are renewed at half of their lifetime, but at least this often.
+const RENEWAL: Duration = Duration::from_hours(1);
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Grant {
+    access_token: String,
+    token_ttl: u64,
+}
+
+/// Returns a token and when to renew it. The file is read each time, so that the password can be rotated.
+pub(super) async fn login(server: &NacosServer, user: &str, password_file: &Path) -> Result<(String, Instant), Error> {
+    let password = File::open(password_file)
+        .and_then(|file| bounded::text(file, bounded::SECRET_LIMIT))
+        .map_err(|error| Error::Login(format!("cannot read {}: {error}", password_file.display())))?;
+    let form = format!("username={}&password={}", escape(user), escape(password.trim_end_matches(['\r', '\n'])));
+    let mut last = StatusCode::NOT_FOUND;
+    for path in PATHS {
+        let response = timeout(TIMEOUT, post(server, path, form.clone())).await?;
+        let (status, body) = response.map_err(|error| Error::Login(error.to_string()))?;
+        if let Ok(Grant { access_token, token_ttl }) = serde_json::from_slice(&body) {
+            return Ok((access_token, Instant::now() + Duration::from_secs(token_ttl / 2).min(RENEWAL)));
+        }
+        last = status;
+        if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+            break;
+        }
+    }
+    Err(Error::Login(format!("the server answered {last} without a token")))
+}
+
+async fn post(
+    server: &NacosServer,
+    path: &str,
+    form: String,
+) -> Result<(StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
+    let authority = server.to_string();
+    let stream = TokioIo::new(TcpStream::connect(&authority).await?);
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
+    let request = Request::post(path).header(header::HOST, authority);
+    let request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(form)?;
+    let exchange = async {
+        let (head, body) = sender.send_request(request).await?.into_parts();
+        Ok((head.status, Limited::new(body, MAX_RESPONSE).collect().await?.to_bytes()))
+    };
+    tokio::select! {
+        result = exchange => result,
+        Err(error) = connection => Err(error.into()),
+    }
+}
+
+/// Percent-encodes a value of a form.
+fn escape(text: &str) -> String {
+    let octet =
+        |octet: u8| if octet.is_ascii_alphanumeric() { char::from(octet).into() } else { format!("%{octet:02X}") };
+    text.bytes().map(octet).collect()
+}
