@@ -1,1 +1,328 @@
-//! The faults that every source must survive.
+//! The cases that every source must pass, on API servers in this process. Time jumps to the next timer.
+//!
+//! Each case runs once for each [`Fixture`]. A record of KubeFed in both members stands for the other answers, which no
+//! fault may remove.
+
+mod fixtures;
+
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use mcdns_core::{
+    discovery::{ClusterSetOptions, DiscoveryOptions, KarmadaMembers},
+    dns::OwnerName,
+    model::{Object, ObjectKey},
+};
+use rstest::rstest;
+use serde_json::json;
+use support::api_server::{ApiServer, Fault};
+
+use self::fixtures::{ANNOTATIONS, CLUSTER_SET, FLOMESH, Fixture, GATEWAY_ROUTES, KARMADA, LABELS, SERVICE_EXPORTS};
+use crate::world::{SYSTEM, View, World, service};
+
+const FIRST: &str = "192.0.2.1";
+const SECOND: &str = "192.0.2.2";
+
+/// Declares a module with a test for each case and fixture.
+macro_rules! run {
+    ($module:ident: $($case:ident),+ => $fixtures:tt) => {
+        mod $module {
+            use super::*;
+            $(
+                #[rstest]
+                #[tokio::test(start_paused = true)]
+                async fn $case(#[values $fixtures] fixture: Fixture) {
+                    Box::pin(super::$case(Clusters::new(fixture))).await;
+                }
+            )+
+        }
+    };
+}
+
+run!(every_source: add_change_delete, outage, comes_back_empty, malformed_object, missing_permission, disabled
+    => (LABELS, ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA));
+// Every cluster serves Services, the kind of `LABELS`.
+run!(optional_kinds: crd_installed_late, crd_removed
+    => (ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA));
+
+async fn add_change_delete(clusters: Clusters) {
+    let mut view = clusters.start().await;
+    assert!(view.progress.names && view.progress.whole && view.progress.unread.is_empty(), "{:?}", view.progress);
+    for address in [FIRST, SECOND] {
+        clusters.put("web", address);
+        clusters.until_answer(&mut view, "web", &[address]).await;
+    }
+    clusters.assert_nothing_lost(&view);
+    clusters.delete("web");
+    clusters.until_answer(&mut view, "web", &[]).await;
+}
+
+async fn outage(clusters: Clusters) {
+    let mut view = clusters.start_with_name().await;
+    clusters.go_down(&mut view).await;
+    clusters.assert_stays(&view, "web");
+    clusters.put("web", SECOND);
+    clusters.server().mend();
+    clusters.until_answer(&mut view, "web", &[SECOND]).await;
+}
+
+async fn comes_back_empty(clusters: Clusters) {
+    let names = clusters.put_many();
+    let mut view = clusters.start().await;
+    clusters.go_down(&mut view).await;
+    for name in &names {
+        clusters.delete(name);
+    }
+    clusters.server().compact();
+    clusters.server().mend();
+    until_problem(&mut view, "error[held]").await;
+    for name in &names {
+        clusters.assert_stays(&view, name);
+    }
+}
+
+async fn malformed_object(clusters: Clusters) {
+    let mut view = clusters.start_with_name().await;
+    let mut object = clusters.server().object(clusters.fixture.resource.plural, "shop", "web").expect("an object");
+    object[clusters.fixture.parsed_field] = json!(7);
+    clusters.server().put(object);
+    until_problem(&mut view, "the last valid version stays in force").await;
+    clusters.put("next", FIRST);
+    clusters.until_answer(&mut view, "next", &[FIRST]).await;
+    clusters.assert_stays(&view, "web");
+}
+
+async fn missing_permission(clusters: Clusters) {
+    const FINDING: &str = "cannot be read for discovery: not allowed";
+    let mut view = clusters.start_with_name().await;
+    let resource = &clusters.fixture.resource;
+    clusters.fail(&format!("{}/{}?", resource.api_version, resource.plural), Fault::Status(403));
+    until_problem(&mut view, FINDING).await;
+    clusters.assert_stays(&view, "web");
+
+    // A replica that starts now answers, but does not claim to know all names.
+    let mut new = clusters.start().await;
+    let is_complete = |view: &View| view.progress.whole && view.progress.unread.is_empty();
+    assert!(new.progress.names && !is_complete(&new), "{:?}", new.progress);
+    until_problem(&mut new, FINDING).await;
+    clusters.server().mend();
+    new.until("everything is read", is_complete).await;
+    clusters.until_answer(&mut new, "web", &[FIRST]).await;
+}
+
+async fn disabled(mut clusters: Clusters) {
+    clusters.put_many();
+    let known = known(&clusters.start_with_name().await);
+    clusters.world.discovery = DiscoveryOptions::default();
+    let mut view = clusters.world.observe_after(known);
+    view.next().await;
+    let mut kinds = view.objects.keys().filter_map(ObjectKey::extension_kind);
+    assert!(!kinds.any(mcdns_core::model::ExtensionKind::is_discovered), "{:?}", view.objects.keys());
+    assert!(view.addresses(&clusters.name("web")).is_empty());
+    let report = view.report("members are watched", |report| report.members.len() == 2).await;
+    let watches = report.members.values().chain([&report.host]).flat_map(|cluster| &cluster.kinds);
+    assert_eq!(watches.filter(|kind| kind.name.starts_with("discovery/")).count(), 0);
+}
+
+async fn crd_installed_late(clusters: Clusters) {
+    let resource = &clusters.fixture.resource;
+    clusters.server().remove_resource(resource);
+    let mut view = clusters.start().await;
+    assert!(view.progress.names && view.progress.whole && view.progress.unread.is_empty(), "{:?}", view.progress);
+    let problems = until_problem(&mut view, &format!("{}.", resource.plural)).await;
+    assert!(problems.contains("info[unreadable]") && !problems.contains("error[unreadable]"), "{problems}");
+    clusters.server().add_resource(resource.clone());
+    clusters.put("web", FIRST);
+    clusters.until_answer(&mut view, "web", &[FIRST]).await;
+    clusters.assert_nothing_lost(&view);
+}
+
+async fn crd_removed(clusters: Clusters) {
+    let (mut view, resource) = (clusters.start_with_name().await, &clusters.fixture.resource);
+    let finding = format!("no longer serves {}.", resource.plural);
+    clusters.server().remove_resource(resource);
+    until_problem(&mut view, &finding).await;
+    clusters.assert_stays(&view, "web");
+
+    let mut restarted = clusters.world.observe_after(known(&view));
+    restarted.clock = view.clock;
+    until_problem(&mut restarted, &finding).await;
+    clusters.assert_stays(&restarted, "web");
+    clusters.server().add_resource(resource.clone());
+    clusters.until_answer(&mut restarted, "web", &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_waits_for_a_silent_member_but_not_for_ever() {
+    let clusters = Clusters::new(GATEWAY_ROUTES);
+    clusters.put("web", FIRST);
+    clusters.server().fail("/httproutes", Fault::Hang);
+    let began = tokio::time::Instant::now();
+    let mut view = clusters.start().await;
+    assert!(began.elapsed() >= Duration::from_secs(15), "{:?}", began.elapsed());
+    assert!(view.progress.names);
+    assert_eq!(view.progress.unread, ["ohio".into()].into());
+    clusters.server().mend();
+    clusters.until_answer(&mut view, "web", &[FIRST]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_watch_has_a_name_of_its_own_and_a_disabled_source_makes_no_request() {
+    let mut clusters = Clusters::new(LABELS);
+    let view = clusters.start().await;
+    let ohio = clusters.server();
+    assert_eq!(ohio.requests("mcdns.io/publish=true"), 3, "Services, EndpointSlices and Ingresses");
+    assert_eq!(ohio.requests("k8s.io/v1alpha") + ohio.requests("gateway.") + ohio.requests("multicluster."), 0);
+    drop(view);
+    let all = [ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA];
+    clusters.world.discovery.sources.extend(all.map(|fixture| fixture.source));
+    let report = clusters.start().await.report("members are watched", |report| report.members.len() == 2).await;
+    for cluster in report.members.values().chain([&report.host]) {
+        let names: BTreeSet<&String> = cluster.kinds.iter().map(|kind| &kind.name).collect();
+        assert_eq!(names.len(), cluster.kinds.len(), "{:?}", cluster.kinds);
+    }
+}
+
+/// A host with the members `ohio` and `paris`, and one enabled source.
+struct Clusters {
+    world: World,
+    fixture: Fixture,
+}
+
+impl Clusters {
+    fn new(fixture: Fixture) -> Self {
+        let mut world = World::new(&["ohio", "paris"]);
+        world.options.health.period = Duration::from_secs(1);
+        let zone = OwnerName::parse("clusterset.local").expect("a name");
+        let cluster_set = ClusterSetOptions { zone, cluster: "ohio".into() };
+        world.discovery = DiscoveryOptions {
+            sources: [fixture.source].into(),
+            domain: "galactic".into(),
+            cluster_set: (fixture.source == CLUSTER_SET.source).then_some(cluster_set),
+            ..DiscoveryOptions::default()
+        };
+        world.discovery.inventories.karmada_members = KarmadaMembers::None;
+        let api_version = "multiclusterdns.kubefed.io/v1alpha1";
+        world.host.put(json!({"apiVersion": api_version, "kind": "Domain", "domain": "example.com",
+            "nameServer": "192.0.2.53", "metadata": {"name": "galactic", "namespace": SYSTEM}}));
+        world.host.put(json!({"apiVersion": api_version, "kind": "ServiceDNSRecord",
+            "metadata": {"name": "other", "namespace": "shop"},
+            "spec": {"domainRef": "galactic", "allowServiceWithoutEndpoints": true}}));
+        for (member, address) in [("ohio", "198.51.100.1"), ("paris", "198.51.100.2")] {
+            world.member(member).put(service("other", address));
+        }
+        for server in [world.host.clone(), world.member("ohio"), world.member("paris")] {
+            for resource in fixture.other_resources.iter().chain([&fixture.resource]) {
+                server.add_resource(resource.clone());
+            }
+        }
+        Self { world, fixture }
+    }
+
+    /// The API server that has the fixture's main objects.
+    fn server(&self) -> ApiServer {
+        if self.fixture.is_in_host { self.world.host.clone() } else { self.world.member("ohio") }
+    }
+
+    /// Starts a replica without state, and takes its first batch.
+    async fn start(&self) -> View {
+        let mut view = self.world.observe();
+        view.clock = Some(SystemTime::now().into());
+        view.next().await;
+        view
+    }
+
+    /// Like [`Self::start`], with the name `web`, which the first batch must bring.
+    async fn start_with_name(&self) -> View {
+        self.put("web", FIRST);
+        let view = self.start().await;
+        self.assert_stays(&view, "web");
+        view
+    }
+
+    /// Writes the objects that give a name this address.
+    fn put(&self, name: &str, address: &str) {
+        let (host, member) = (self.world.host.clone(), self.world.member("ohio"));
+        for (server, templates) in [(host, self.fixture.in_host), (member, self.fixture.in_member)] {
+            for template in templates {
+                server.put_yaml(&template.replace("NAME", name).replace("ADDRESS", address));
+            }
+        }
+    }
+
+    /// Adds so many names that the deletion guard would hold their loss.
+    fn put_many(&self) -> Vec<String> {
+        (0..12).map(|number| format!("web-{number}")).inspect(|name| self.put(name, FIRST)).collect()
+    }
+
+    /// Deletes the main object of a name.
+    fn delete(&self, name: &str) {
+        assert!(self.server().delete(self.fixture.resource.plural, "shop", name));
+    }
+
+    /// Makes the requests that contain `part` fail, including running watches.
+    fn fail(&self, part: &str, fault: Fault) {
+        self.server().fail(part, fault);
+        self.server().cut_watches();
+    }
+
+    /// Makes the server fail, and waits until that is reported.
+    async fn go_down(&self, view: &mut View) {
+        self.fail("", Fault::Status(503));
+        until_problem(view, if self.fixture.is_in_host { "answers 503" } else { "[cluster-unready]" }).await;
+    }
+
+    fn name(&self, name: &str) -> String {
+        format!("{name}.{}", self.fixture.suffix)
+    }
+
+    async fn until_answer(&self, view: &mut View, name: &str, addresses: &[&str]) {
+        let name = self.name(name);
+        let holds = until(view, |view| view.addresses(&name) == addresses).await;
+        assert!(holds, "{name} has {:?}, not {addresses:?}\n{}", view.addresses(&name), problems(view));
+    }
+
+    #[track_caller]
+    fn assert_stays(&self, view: &View, name: &str) {
+        assert_eq!(view.addresses(&self.name(name)), [FIRST], "{}", problems(view));
+        self.assert_nothing_lost(view);
+    }
+
+    #[track_caller]
+    fn assert_nothing_lost(&self, view: &View) {
+        let other = view.addresses("other.shop.galactic.svc.example.com");
+        assert_eq!(other, ["198.51.100.1", "198.51.100.2"], "{:?}: {}", self.fixture.source, problems(view));
+        assert_eq!(view.gone, []);
+    }
+}
+
+/// What a state directory would have.
+fn known(view: &View) -> Vec<(ObjectKey, Arc<Object>)> {
+    view.objects.clone().into_iter().collect()
+}
+
+/// All findings, and what readiness says about the host.
+fn problems(view: &View) -> String {
+    let findings = view.handle.diagnostics().into_iter().chain(view.engine.diagnostics());
+    let host = view.handle.reports().borrow().host.trouble();
+    findings.map(|one| one.finding.to_string()).chain(host).collect::<Vec<_>>().join("\n")
+}
+
+/// Waits until the problems contain these words, and returns them.
+async fn until_problem(view: &mut View, words: &str) -> String {
+    let holds = until(view, |view| problems(view).contains(words)).await;
+    assert!(holds, "`{words}` is not in:\n{}", problems(view));
+    problems(view)
+}
+
+/// Takes batches until something holds; false if it does not within two minutes. Findings change without a batch.
+async fn until(view: &mut View, holds: impl Fn(&View) -> bool) -> bool {
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(2);
+    while !holds(view) && tokio::time::Instant::now() < deadline {
+        drop(tokio::time::timeout(Duration::from_millis(500), view.next()).await);
+    }
+    holds(view)
+}
