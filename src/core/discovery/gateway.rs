@@ -88,12 +88,38 @@ fn route(view: &mut View<'_>, route: &Route) {
         let finding = Finding::new(FindingCode::NoTargets, "neither the route nor its listeners have a host name");
         report(view, Severity::Info, finding.field("spec.hostnames").help("list the hosts that the route serves"));
     }
+    if route.rules.backends.is_none() {
+        yield_hosts(view, &mut hosts);
+    }
     let (workload, ttl) = (view.workload(kind), annotations.ttl(view));
     for (host, Served { addresses, backends }) in hosts {
         let endpoints = backends.and_then(|backends| count_backends(view, backends));
         let export = Export::new(SourceKind::GatewayRoutes, cluster.clone(), addresses.into_iter().collect());
         view.export_host(&workload, &host, Export { endpoints, ttl, field: "spec.hostnames", ..export });
     }
+}
+
+/// Removes the hosts that another route of the namespace forwards to Services. A route that only redirects them has no
+/// readiness, and would keep a cluster without backends in the answers.
+fn yield_hosts(view: &mut View<'_>, hosts: &mut BTreeMap<String, Served<'_>>) {
+    let parents: Vec<_> = hosts.keys().map(|host| NamespacedName::new(&view.key.namespace, host)).collect();
+    for parent in &parents {
+        for kind in [ExtensionKind::HttpRoute, ExtensionKind::GrpcRoute, ExtensionKind::TlsRoute] {
+            for other in view.children(kind, &view.key.scope, parent) {
+                if let Extension::Gateway(fact) = other
+                    && let GatewayFact::Route(other) = &**fact
+                {
+                    hosts.retain(|host, _| !other.attachments().any(|(_, rules, _)| rules.hostnames.contains(host)));
+                }
+            }
+        }
+    }
+}
+
+/// Returns the first host of a route with Service backends, by which [`yield_hosts`] finds it.
+pub(super) fn forwarded_host(fact: &GatewayFact) -> Option<&str> {
+    let GatewayFact::Route(Route { rules, .. }) = fact else { return None };
+    rules.backends.as_ref().and(rules.hostnames.first()).map(String::as_str)
 }
 
 /// Returns the Gateway of a parent and the listeners that admit the route; `None` after a finding.

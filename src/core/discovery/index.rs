@@ -68,7 +68,7 @@ impl Discovery {
 
     /// Returns the parent of a fact in the model, for [`Discovery::note_changed`].
     pub(crate) fn parent_of(key: &ObjectKey, model: &Model) -> Option<Arc<str>> {
-        parent(model.extension_at(key)?.1).cloned()
+        parent(model.extension_at(key)?.1)
     }
 
     /// Notes an extension that has changed in the model.

@@ -74,12 +74,13 @@ fn carry_over(new: &Extension, previous: &Extension, now: Option<Timestamp>) -> 
 }
 
 /// Returns the name under which [`View::children`](view::View::children) finds a fact, in its own namespace.
-fn parent(fact: &Extension) -> Option<&std::sync::Arc<str>> {
+fn parent(fact: &Extension) -> Option<std::sync::Arc<str>> {
     match fact {
-        Extension::Karmada(fact) => fact.parent(),
-        Extension::Slice(slice) => Some(&slice.service),
-        Extension::Mcs(fact) if let McsFact::Slice(slice) = &**fact => Some(&slice.service),
-        Extension::Nacos(service) => service.label.as_ref(),
+        Extension::Gateway(fact) => gateway::forwarded_host(fact).map(Into::into),
+        Extension::Karmada(fact) => fact.parent().cloned(),
+        Extension::Slice(slice) => Some(slice.service.clone()),
+        Extension::Mcs(fact) if let McsFact::Slice(slice) = &**fact => Some(slice.service.clone()),
+        Extension::Nacos(service) => service.label.clone(),
         _ => None,
     }
 }

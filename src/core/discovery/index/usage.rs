@@ -56,7 +56,7 @@ impl Discovery {
 
     /// The parent of an object that is not in the model yet.
     pub(crate) fn parent_of_new(object: &Object) -> Option<Arc<str>> {
-        parent(&Extension::from_fact(&object.fact)?).cloned()
+        parent(&Extension::from_fact(&object.fact)?)
     }
 
     /// The objects that the adapter of `key` has read.
