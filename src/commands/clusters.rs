@@ -115,6 +115,11 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
     if let Some((condition, why)) = fact.unreadable_conditions().next().filter(|_| state.health == Health::Ready) {
         (reason, message) = (Some(condition), Some(why.message.to_string()));
     }
+    // Argo CD keeps no health, and the results of probes are not written anywhere.
+    let is_probed = fact.inventory() == Some(Inventory::ArgoCd) && state.object.origin.is_none();
+    if is_probed {
+        (reason, message) = (Some("ProbedByReplicas"), Some("see /findings on the admin port of a replica".to_owned()));
+    }
     if fact.is_under_traffic_control() {
         (reason, message) = (Some("TrafficControl"), None);
     }
@@ -123,9 +128,9 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         name: name.to_owned(),
         inventory: fact.inventory().map(Inventory::as_str),
         health: match state.health {
-            Health::Ready => "Ready",
+            Health::Ready if !is_probed => "Ready",
             Health::NotReady => "NotReady",
-            Health::Unknown => "Unknown",
+            Health::Ready | Health::Unknown => "Unknown",
         },
         reason: reason.map(str::to_owned),
         message,

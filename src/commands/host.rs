@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use futures::future::BoxFuture;
 use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer};
 use mcdns_control::{
@@ -18,7 +18,7 @@ use mcdns_sources::{
 };
 use tokio::sync::mpsc;
 
-use super::daemon::Builder;
+use super::{daemon::Builder, kube_clients};
 use crate::settings::Settings;
 
 /// Adds the source and the controller. Returns the leadership for publishers, and the storage for the webhook.
@@ -29,10 +29,7 @@ pub(super) async fn add(
 ) -> Result<(Arc<dyn Leadership>, WebhookStorage)> {
     let kubernetes = &settings.kubernetes;
     let client = host_client(kubernetes.kubeconfig.value.as_deref(), kubernetes.context.value.as_deref()).await?;
-    let karmada = match settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref()) {
-        Some(file) => Some(host_client(Some(file), None).await.context("sources.karmada.kubeconfig cannot be used")?),
-        None => None,
-    };
+    let karmada = kube_clients::karmada(settings).await?;
     let (sender, events) = mpsc::unbounded_channel();
     let (source, first) = KubernetesSource::open(client.clone(), karmada, settings, recovered, move |batch, report| {
         drop(sender.send(host_event(batch, report)));

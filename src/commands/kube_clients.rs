@@ -8,7 +8,7 @@ use std::{env, path::Path, time::Duration};
 use anyhow::{Context, Result, bail};
 use kube::{Client, Config, config::Kubeconfig};
 use mcdns_sources::kubernetes::{
-    client_of,
+    client_of, host_client,
     kubeconfig::{config, read},
 };
 
@@ -71,6 +71,13 @@ pub(super) async fn host(host: &Host, instead: &str) -> Result<Client> {
             client_of(config).context("cannot create a client for the cluster of this Pod")
         }
     }
+}
+
+/// The client of the Karmada API server, if the settings name one apart from the host.
+pub(super) async fn karmada(settings: &Settings) -> Result<Option<Client>> {
+    let file = settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref());
+    let Some(file) = file else { return Ok(None) };
+    host_client(Some(file), None).await.map(Some).context("sources.karmada.kubeconfig cannot be used")
 }
 
 /// The namespace of the federation's own objects.

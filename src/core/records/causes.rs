@@ -15,7 +15,10 @@ use super::{engine::Engine, record_state::RecordState, update::NameChange};
 use crate::{
     discovery::Discovery,
     dns::OwnerName,
-    model::{ClusterName, ExtensionKind, Kind, NamespacedName, ObjectKey, Observation, RecordKey, Scope, Touched},
+    model::{
+        ClusterName, ExtensionKind, Fact, Kind, NamespacedName, Object, ObjectKey, Observation, RecordKey, Scope,
+        Touched,
+    },
 };
 
 /// Causes of the changes of an update.
@@ -40,6 +43,8 @@ pub(super) struct Events {
 #[derive(Debug)]
 pub(super) struct Event {
     key: ObjectKey,
+    /// The object that lists the cluster, if `key` is of one without a KubeFedCluster.
+    entry: Option<ObjectKey>,
     is_gone: bool,
     cause: Arc<str>,
 }
@@ -81,13 +86,14 @@ impl Causes {
 impl Event {
     pub(super) fn of(observation: &Observation) -> Self {
         let key = observation.key.clone();
-        Self { is_gone: observation.object.is_none(), cause: cause(&key), key }
+        let entry = entry(&key, observation.object.as_deref());
+        Self { is_gone: observation.object.is_none(), cause: cause(&key), key, entry }
     }
 }
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.key, if self.is_gone { "is gone" } else { "changed" })
+        write!(f, "{} {}", self.entry.as_ref().unwrap_or(&self.key), if self.is_gone { "is gone" } else { "changed" })
     }
 }
 
@@ -132,7 +138,9 @@ impl Engine {
         }
         for (record, key) in self.discovery.refresh(&mut self.model, &self.options, self.now) {
             if !is_start {
-                let event = Arc::new(Event { is_gone: !self.model.contains(&key), cause: cause(&key), key });
+                let cluster = self.clusters.states.get(&key.name).filter(|_| key.kind == Kind::Cluster);
+                let entry = entry(&key, cluster.map(|cluster| &*cluster.object));
+                let event = Arc::new(Event { is_gone: !self.model.contains(&key), cause: cause(&key), key, entry });
                 let names = self.records.get(&record).into_iter().flat_map(RecordState::names);
                 events.before.extend(names.map(|name| (name.clone(), event.clone())));
                 events.records.insert(record.clone(), event);
@@ -172,6 +180,10 @@ impl Engine {
         }
         causes
     }
+}
+
+fn entry(key: &ObjectKey, object: Option<&Object>) -> Option<ObjectKey> {
+    if let Fact::Cluster(fact) = &object?.fact { fact.entry_key(&key.name) } else { None }
 }
 
 fn cause(key: &ObjectKey) -> Arc<str> {

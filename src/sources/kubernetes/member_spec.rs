@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use mcdns_core::{
     discovery::{Inventory, KarmadaMembers},
-    model::{Kind, ObjectKey, Timestamp},
+    model::{ExtensionKind, Kind, ObjectKey, Timestamp},
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -114,6 +114,7 @@ impl Reach {
     /// Whether an object of the member is within what may be read.
     pub(super) fn covers(&self, key: &ObjectKey) -> bool {
         let is_allowed = match &*key.namespace {
+            "" if key.extension_kind() == Some(ExtensionKind::ImportsListed) => true,
             "" => key.kind == Kind::Member || !self.lacks_cluster_scope,
             namespace => self.namespaces.is_empty() || self.namespaces.contains(namespace),
         };

@@ -28,6 +28,7 @@ mod host_status;
 mod keeper;
 mod known;
 pub mod kubeconfig;
+mod listing;
 mod member;
 mod member_client;
 mod member_spec;
@@ -62,6 +63,7 @@ use tokio::{
 
 pub use client::{ClientError, client_of, host_client};
 pub use host_status::member_objects;
+pub use listing::add_inventories;
 pub use report::{ClusterReport, HealthReport, KindReport, Report, WatchError};
 
 /// Which clusters and objects are observed, and how.

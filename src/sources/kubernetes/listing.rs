@@ -1,0 +1,83 @@
+//! The clusters of other inventories, listed once for commands.
+
+use std::{sync::Arc, time::Duration};
+
+use kube::Client;
+use mcdns_core::{
+    check::{Diagnostic, Finding, FindingCode},
+    discovery::{DiscoveryOptions, Inventories, Inventory},
+    model::{Fact, Kind, Object, ObjectKey, ObjectRef, Observation},
+};
+
+use super::{
+    ask::{self, Form},
+    fault::Fault,
+    resource::{self, Subscription, escape},
+    wire,
+};
+use crate::objects::{ResourceType, discovery_resources, read_listed};
+
+/// Time limit for a list.
+const LIST_TIME: Duration = Duration::from_secs(10);
+/// Largest list, in octets.
+const MAX_LIST: u64 = 128 << 20;
+
+/// Adds the clusters of the enabled inventories to the observations of a host, as members that have been read. An
+/// inventory that cannot be listed gives a finding.
+pub async fn add_inventories(
+    host: &Client,
+    karmada: &Client,
+    options: &DiscoveryOptions,
+    observations: &mut Vec<Observation>,
+) -> Vec<Diagnostic> {
+    let namespace = &options.inventories.system_namespace;
+    let is_inventory = |row: &ResourceType| row.extension.and_then(Inventory::of_kind).is_some();
+    let mut resources = resource::of_discovery(&discovery_resources(options), namespace, is_inventory);
+    if resources.is_empty() {
+        return Vec::new();
+    }
+    resource::limit_argocd(&mut resources, options.inventories.argocd_namespace.as_deref());
+    let mut findings = Vec::new();
+    for subscription in &resources {
+        let row = subscription.0;
+        if let Err(fault) =
+            list(if row.is_in_karmada() { karmada } else { host }, subscription, observations, &mut findings).await
+        {
+            let finding =
+                Finding::new(FindingCode::Unreadable, format!("{}; its clusters are left out", fault.message()));
+            findings.push(finding.with_subject(ObjectRef::HostResource(row.resource_name().into())));
+        }
+    }
+    let mut inventories = Inventories::new(namespace);
+    observations.sort_by(|one, other| one.key.cmp(&other.key));
+    *observations = inventories.merge(std::mem::take(observations));
+    let clusters = observations.iter().filter(|one| one.key.kind == Kind::Cluster);
+    let members: Vec<_> = clusters.map(|one| ObjectKey::observed_member(&one.key.name)).collect();
+    let observed = Some(Arc::new(Object::new(Fact::Member)));
+    observations.extend(members.into_iter().map(|key| Observation { key, object: observed.clone() }));
+    findings.extend_from_slice(inventories.findings());
+    findings
+}
+
+/// Lists a resource in the first version that the server has.
+async fn list(
+    client: &Client,
+    (row, resource): &Subscription,
+    observations: &mut Vec<Observation>,
+    findings: &mut Vec<Diagnostic>,
+) -> Result<(), Fault> {
+    for path in &resource.choices {
+        let path = format!("{path}?labelSelector={}", escape(&resource.labels));
+        let text = match ask::whole(client, &path, Form::Objects, LIST_TIME, MAX_LIST).await {
+            Err(Fault::NotFound) => continue,
+            text => text?,
+        };
+        for item in wire::page(&text)?.items {
+            let (objects, problems) = read_listed(item, row).map_err(Fault::Garbage)?;
+            observations.extend(objects);
+            findings.extend(problems);
+        }
+        return Ok(());
+    }
+    Err(Fault::NotFound)
+}
