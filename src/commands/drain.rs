@@ -50,7 +50,10 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
         }
         Store::Server(admin) => ask(*admin, "POST", &path(target, &request))?,
         Store::Host { runtime, client, namespace } => {
-            let engine = live::load(&target.host, settings, output)?.engine;
+            let mut engine = live::load(&target.host, settings, output)?.engine;
+            for cluster in arguments.to.iter().chain([&target.cluster]) {
+                live::assume_cluster(&mut engine, cluster, settings, output);
+            }
             let plan = request.plan(&target.cluster, &engine, &DrainSource::Host).map_err(anyhow::Error::msg)?;
             if request.dry_run {
                 return preview(&engine.simulator().drain(&plan.name, &plan.spec), target, output);

@@ -17,15 +17,16 @@ use kube::Client;
 use mcdns_api::KubeFedCluster;
 use mcdns_control::{holds, join::Failure};
 use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
+    check::{Diagnostic, Finding, FindingCode, OneLine, Severity},
     dns::OwnerName,
     health::Health,
     model::{
-        ClusterName, Endpoint, EndpointsFact, Fact, HostAddressesFact, Kind, LoadBalancerItem, NamespacedName, Object,
-        ObjectKey, Observation, RecordKey, RecordKind, Scope,
+        ClusterFact, ClusterName, Endpoint, EndpointsFact, Fact, HostAddressesFact, Kind, LoadBalancerItem,
+        NamespacedName, Object, ObjectKey, Observation, RecordKey, RecordKind, Scope,
     },
     records::{Engine, Explanation, Options, SharedHolds},
     steering::Choice,
+    traffic::Drain,
 };
 use mcdns_runtime::now;
 use mcdns_sources::{
@@ -109,6 +110,20 @@ pub(super) fn explain(
 /// Whether names may be discovered in members.
 fn discovers(engine: &Engine, settings: &Settings) -> bool {
     engine.unread_workloads().next().is_some() || !settings.discovery_options().sources.is_empty()
+}
+
+/// Adds a cluster that may be in an inventory which this command does not read. The leader checks the name instead.
+pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Settings, output: Output) {
+    let has_inventories =
+        discovers(engine, settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
+    if has_inventories && !engine.drain_problems(&Drain::new(name.into())).is_empty() {
+        output.say(&format!(
+            "warning: there is no KubeFedCluster {}; the drain starts only if Karmada, Argo CD or another source has it",
+            OneLine(name)
+        ));
+        let key = ObjectKey::host(Kind::Cluster, &engine.options().system_namespace, name);
+        engine.observe(&[observed(key, Fact::Cluster(ClusterFact::default()))], Some(now()));
+    }
 }
 
 /// Reads a host and computes what follows.

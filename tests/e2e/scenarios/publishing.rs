@@ -108,11 +108,13 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
         ("records", true, &["www.example.com. 180 IN A 192.0.2.1", "does not read members"]),
         ("simulate --fail-cluster c1", false, &["leaves out 1 discovered workload"]),
         ("drain c1 --record HTTPRoute/test/web", false, &["matches no record"]),
+        ("drain elsewhere", true, &["no KubeFedCluster elsewhere", "created drain"]),
         ("drain c1 --record Ingress/test/web --over 0s --ttl 180s", true, &["created drain"]),
     ] {
         let (succeeded, output) = live(line);
         assert!(succeeded == succeeds && parts.iter().all(|part| output.contains(part)), "{line}\n{output}");
     }
+    world.until_condition(kinds::DRAIN, &format!("{SYSTEM}/elsewhere"), "Accepted", "False", "UnknownCluster");
     mcdns.until_data(HOST, &[TWO]);
     world.until_endpoints(&web, &[&format!("{HOST} 180 A {TWO}")]);
     assert!(!mcdns.log().contains("not written"), "{}", mcdns.log());
