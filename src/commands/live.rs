@@ -30,7 +30,7 @@ use mcdns_core::{
 };
 use mcdns_runtime::now;
 use mcdns_sources::{
-    kubernetes::member_objects,
+    kubernetes::{add_inventories, member_objects},
     objects::{self, ResourceType},
 };
 use serde_json::Value;
@@ -248,6 +248,10 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<Kind>) -> Resu
     let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
     let mut read = list_resources(&client, &namespace, only).await?;
     if only.is_none() {
+        let mut options = settings.discovery_options();
+        options.inventories.system_namespace = namespace.as_str().into();
+        let karmada = kube_clients::karmada(settings).await?.unwrap_or_else(|| client.clone());
+        read.diagnostics.extend(add_inventories(&client, &karmada, &options, &mut read.observations).await);
         match holds::read(client, &namespace, settings).await {
             Ok(holds) => read.holds = holds,
             Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),

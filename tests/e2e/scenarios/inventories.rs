@@ -5,6 +5,7 @@
 
 use std::{
     io,
+    process::Command,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -18,6 +19,7 @@ use e2e::{
     manifests,
     mcdns::Wanted,
     objects::{SYSTEM, domain, load_balancer, service_record},
+    programs,
     server::{ADMINISTRATOR, ApiServer},
 };
 use ring::{digest, hmac};
@@ -76,6 +78,12 @@ fn karmada_members_are_read_directly_and_through_the_cluster_proxy() {
     karmada.patch(CLUSTER, "push", "", &json!({"status": {"remedyActions": ["TrafficControl"]}}));
     mcdns.until_data(GLOBAL, &[TWO]);
 
+    let mut command = Command::new(programs::mcdns());
+    command.env_clear().args(["clusters", "-o", "json", "--settings"]).arg(mcdns.folder().join("settings.yaml"));
+    let listed = programs::output(command.arg("--kubeconfig").arg(world.kubeconfig("host", ADMINISTRATOR)));
+    let rows: Vec<Value> = serde_json::from_str(&listed).expect("JSON");
+    let rows: Vec<Value> = rows.iter().map(|row| json!([row["name"], row["inventory"], row["reason"]])).collect();
+    assert_eq!(rows, [json!(["pull", "karmada", null]), json!(["push", "karmada", "TrafficControl"])]);
     assert_eq!(world.host().list(kinds::CLUSTER), Ok(Vec::new()));
     let events = world.host().list(kinds::EVENT).expect("Events");
     assert!(events.iter().all(|event| event["involvedObject"]["kind"] != "KubeFedCluster"), "{events:?}");
@@ -199,7 +207,7 @@ fn cluster_proxy(world: &World, is_broken: &Arc<AtomicBool>) -> String {
         async move {
             let is_proxied = head.contains(PREFIX);
             if is_proxied && is_broken {
-                return respond(client, "503 Service Unavailable", "{}").await;
+                return respond(client, "503 Service Unavailable", "no route to the member").await;
             }
             let server = TcpStream::connect(("127.0.0.1", if is_proxied { member } else { karmada })).await?;
             let mut server = connector.connect("localhost".try_into().expect("a name"), server).await?;
