@@ -32,6 +32,35 @@ replicas: 2
 # -- Namespace of Domains, KubeFedClusters and member Secrets. Normally also the release namespace.
 systemNamespace: kube-federation-system
 
+# A Domain for the chart to create. It also sets `sources.discovery.domain` and enables the source `labels`, unless
+# `settings` says otherwise. Helm never deletes the Domain. See docs/sources/README.md.
+domain:
+  # -- Name of the Domain, which is a label of every three-level name: web.shop.NAME.svc.ZONE. Empty creates none.
+  name: ""
+  # -- Apex of the zone, such as example.com.
+  zone: ""
+  # -- Host name or address of the zone's name server.
+  nameServer: ""
+  # -- Namespaces that may claim names in the zone. Empty allows all.
+  allowedNamespaces: []
+  # -- Name patterns by namespace, each `{namespace, names}`.
+  namespaceRules: []
+  # -- Reserve the names below NAMESPACE.NAME.svc for their namespace. This also refuses the wildcard *.ZONE.
+  reserveServiceNames: true
+
+hostMember:
+  # -- Make the host a member under this name. The pods read it with their own ServiceAccount; no token is stored.
+  name: ""
+
+karmada:
+  # -- Secret in the release namespace whose `kubeconfig` key points to the Karmada API server. Enables that source.
+  kubeconfigSecret: ""
+
+nacos:
+  # -- Secret in the release namespace whose `password` key is used by each entry of `settings.sources.nacos` that has a
+  # `username` and no `passwordFile`.
+  passwordSecret: ""
+
 hostOnly:
   # -- Answer from the record status that another mcdns installation writes. Writes nothing and reads no Secrets.
   enabled: false
@@ -124,10 +153,13 @@ probes:
     # -- The networks of the peers, if the load balancer supports filtering.
     loadBalancerSourceRanges: []
 
-# -- Additional mcdns settings (see docs/settings.md). They override the settings that the chart generates.
+# -- Additional mcdns settings (see docs/settings.md). They override the settings that the chart generates. The roles
+# follow the sources that are enabled here.
 settings: {}
 # settings:
-#   sources: {kubernetes: {health: {grace: 60s}}}
+#   sources:
+#     discovery: {from: [labels, annotations, gatewayRoutes, serviceExports]}
+#     kubernetes: {health: {grace: 60s}}
 #   serve:
 #     keys: [{name: transfer-key, secretFile: /etc/mcdns/keys/transfer-key}]
 #     transfer: {keys: [transfer-key], notify: [192.0.2.53]}

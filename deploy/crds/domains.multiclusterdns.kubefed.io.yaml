@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "3"
+    mcdns.io/crd-version: "4"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -89,6 +89,37 @@ spec:
             - message: a name server is a host name such as ns1.example.com, or an IP address
               rule: >-
                 self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?|[0-9A-Fa-f:.]*)$') || self.matches('[[:^ascii:]]')
+          namespaceRules:
+            description: >-
+              If present, a namespace may claim only its own service names and the names that
+              a rule gives it.
+            items:
+              description: Names that a namespace may claim.
+              properties:
+                names:
+                  description: >-
+                    Whole names. A leading `*.` matches one or more labels, and `{namespace}`
+                    stands for the claiming namespace.
+                  items:
+                    maxLength: 254
+                    pattern: ^([*][.])?([-\w]|[{]namespace[}])+([.]([-\w]|[{]namespace[}])+)*[.]?$
+                    type: string
+                  type: array
+                namespace:
+                  description: A namespace, or `*` for all.
+                  maxLength: 63
+                  pattern: ^[*]$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                  type: string
+              required:
+              - namespace
+              - names
+              type: object
+            type: array
+          reserveServiceNames:
+            description: >-
+              Lets no namespace claim the service names of another, or a wildcard that covers
+              them.
+            type: boolean
           status:
             description: Observed state.
             properties:

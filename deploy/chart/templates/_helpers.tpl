@@ -142,6 +142,7 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 {{- with $probes }}{{ $_ := set $settings "probes" . }}{{ end }}
 {{- $settings = mergeOverwrite $settings $own }}
+{{- include "mcdns.completeSources" (list . $settings.sources) }}
 {{- with $settings.probes }}
 {{- if and (or .peers .listen) (not (and .vantagePoint .tokenFile)) }}
 {{- fail "peers need a name for this release and a shared token; set probes.vantagePoint and probes.tokenSecret" }}

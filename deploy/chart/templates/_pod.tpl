@@ -1,10 +1,13 @@
 {{- define "mcdns.pod" -}}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
-{{- /* By volume: the Secret for the exchange with peers, and the keys that are mounted. */ -}}
-{{- $peerSecrets := dict }}
-{{- with $traffic.probes.tokenSecret }}{{ $_ := set $peerSecrets "peer-token" (list . "token") }}{{ end }}
-{{- with $traffic.probes.tlsSecret }}{{ $_ := set $peerSecrets "peer-tls" (list . "tls.crt" "tls.key") }}{{ end }}
-{{- with $traffic.probes.caSecret }}{{ $_ := set $peerSecrets "peer-ca" (list . "ca.crt") }}{{ end -}}
+{{- /* By volume: a Secret, and the keys that are mounted. */ -}}
+{{- $secrets := dict }}
+{{- with $traffic.probes.tokenSecret }}{{ $_ := set $secrets "peer-token" (list . "token") }}{{ end }}
+{{- with $traffic.probes.tlsSecret }}{{ $_ := set $secrets "peer-tls" (list . "tls.crt" "tls.key") }}{{ end }}
+{{- with $traffic.probes.caSecret }}{{ $_ := set $secrets "peer-ca" (list . "ca.crt") }}{{ end }}
+{{- $discovery := include "mcdns.discovery" . | fromYaml }}
+{{- with $discovery.karmada.kubeconfigSecret }}{{ $_ := set $secrets "karmada" (list . "kubeconfig") }}{{ end }}
+{{- with $discovery.nacos.passwordSecret }}{{ $_ := set $secrets "nacos" (list . "password") }}{{ end -}}
 metadata:
   annotations:
     checksum/settings: {{ include "mcdns.settings" . | sha256sum }}
@@ -99,7 +102,7 @@ spec:
         {{- if not (include "mcdns.inHost" .) }}
         - {name: host, mountPath: /etc/mcdns/host, readOnly: true}
         {{- end }}
-        {{- range $name, $_ := $peerSecrets }}
+        {{- range $name, $_ := $secrets }}
         - {name: {{ $name }}, mountPath: /etc/mcdns/{{ $name }}, readOnly: true}
         {{- end }}
         {{- if $traffic.clients.geoip.volume }}
@@ -122,7 +125,7 @@ spec:
     - name: host
       secret: {secretName: {{ .Values.hostOnly.kubeconfigSecret }}}
     {{- end }}
-    {{- range $name, $secret := $peerSecrets }}
+    {{- range $name, $secret := $secrets }}
     - name: {{ $name }}
       secret:
         secretName: {{ first $secret | quote }}

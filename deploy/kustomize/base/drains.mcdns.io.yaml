@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "3"
+    mcdns.io/crd-version: "4"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -85,7 +85,9 @@ spec:
                 description: How long the traffic takes to move. The default is `10m`.
                 type: string
               records:
-                description: Limits the drain to these records, each written as `name` or `namespace/name`.
+                description: >-
+                  Limits the drain to these records, each written as `name` or `namespace/name`,
+                  optionally after a kind, as in `HTTPRoute/shop/web`.
                 items:
                   type: string
                 type: array

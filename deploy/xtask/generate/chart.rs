@@ -29,6 +29,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("commonLabels.team=7", "commonLabels"),
     ("probes.peers[0]=http://tokyo.example", "peers"),
     ("clients.networks[0].cluster=ohio", "cidr"),
+    ("domain.name=Not_A_Name,domain.zone=example.com", "domain"),
     ("image=null", "missing property 'image'"),
 ];
 
@@ -38,6 +39,7 @@ const EMPTY: &[&str] = &[
     "serviceAccount.name=null",
     // What `helm upgrade --reuse-values` makes of a release that predates them.
     "clients=null,probes=null,ports.peers=null",
+    "domain=null,hostMember=null,karmada=null,nacos=null",
     "settings=null",
     "settings.sources=null",
     "settings.sources.kubernetes=null",
@@ -50,6 +52,8 @@ const NOT_FOLLOWED: &[&str] = &[
     "hostReader.create=true,serviceAccount.name=mcdns-reader",
     "settings.probes.listen=0.0.0.0:8443",
     "probes.tlsSecret=tls,probes.vantagePoint=ohio",
+    "domain.zone=example.com",
+    "hostOnly.enabled=true,hostMember.name=host",
 ];
 
 /// Values, with what the objects must say then, and how often.
@@ -67,6 +71,13 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (
         &["ports.peers=null,probes.service=null,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c"],
         "8444",
+        2,
+    ),
+    // The settings and the mount.
+    (&["karmada.kubeconfigSecret=a"], "/etc/mcdns/karmada", 2),
+    (
+        &["nacos.passwordSecret=a,settings.sources.nacos[0].username=b,settings.sources.nacos[1].group=c"],
+        "/etc/mcdns/nacos",
         2,
     ),
     // The lowest port that a pod opens, whichever that is.
@@ -119,6 +130,7 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
 fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     const ALL_OBJECTS: &str = "hostReader.create=true,serviceMonitor.enabled=true,prometheusRule.enabled=true,\
         dashboard.enabled=true,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c,\
+        domain.name=a,domain.zone=b,hostMember.name=c,settings.sources.argocd.namespace=d,\
         podLabels.team=pods,serviceMonitor.labels.team=metrics";
     // One value that looks like a number, and three keys that collide with more specific labels.
     const LABELS: [(&str, &str); 4] = [

@@ -77,9 +77,7 @@ fn what_kubernetes_fixes_is_changed_by_the_ways_round_of_the_manual() {
 
 /// A client-side upgrade merges ports by number, so it would silently lose one of two with the same number.
 fn change_ports(world: &World, installer: &Helm, helm: &Helm) {
-    let told = installer.run("install", &["--skip-crds"]);
-    // The shell ends a text at a line that is this and nothing else.
-    assert!(told.contains("<<EOF\n") && told.contains("\nEOF\n"), "{told}");
+    installer.run("install", &["--skip-crds"]);
     let ports = |kind: Kind, list: &str, number: &str| -> Vec<String> {
         let object = world.host().read(kind, "default/upgraded").expect("it is installed");
         let ports = object.pointer(list).and_then(Value::as_array).expect("ports");

@@ -1,5 +1,7 @@
 //! Members that come, go, and are taken out by hand, with the commands for it.
 
+use std::collections::BTreeSet;
+
 use data_encoding::BASE64;
 use e2e::{
     Api, Mcdns, World,
@@ -124,6 +126,37 @@ fn joining_grants_what_is_read_and_nothing_else() {
         let about_oneself = rule["resources"].to_string().contains("selfsubject");
         assert!(about_oneself || verbs.iter().all(|verb| ["get", "list", "watch"].contains(verb)), "{rule}");
     }
+}
+
+#[test]
+fn rejoining_keeps_the_sources_and_the_kind_of_credential() {
+    let world = World::with_members(1);
+    let (host, member, config) = (world.host(), world.api(1), administrators(&world));
+    let join = |more: &[&str]| {
+        run(&[&["join", "c1", "--host-cluster-context", "host", "--kubeconfig", &config], more].concat());
+        let secret = host.read(kinds::SECRET, &format!("{SYSTEM}/c1-mcdns")).expect("a Secret");
+        let role = member.read(kinds::CLUSTER_ROLE, "mcdns:c1-host").expect("a role");
+        let binding = member.read(kinds::CLUSTER_ROLE_BINDING, "mcdns:c1-host").expect("a binding");
+        json!({
+            "keys": secret["data"].as_object().expect("data").keys().collect::<BTreeSet<_>>(),
+            "subject": binding["subjects"][0]["kind"],
+            "account": member.read(kinds::SERVICE_ACCOUNT, &format!("{SYSTEM}/c1-host")).is_ok(),
+            "routes": role["rules"].to_string().contains("httproutes"),
+        })
+    };
+    let token =
+        |routes| json!({"keys": ["ca.crt", "token"], "subject": "ServiceAccount", "account": true, "routes": routes});
+    let iam =
+        json!({"keys": ["ca.crt", "eks-cluster", "eks-region"], "subject": "Group", "account": false, "routes": true});
+    assert_eq!(join(&["--sources", "gatewayRoutes"]), token(true));
+    assert_eq!(join(&["--eks-cluster", "Ohio", "--eks-region", "us-east-2"]), iam);
+    assert_eq!(join(&[]), iam);
+    assert_eq!(join(&["--non-expiring-token=false", "--sources", "none"]), token(false));
+    assert_eq!(join(&[]), token(false));
+
+    join(&["--eks-cluster", "Ohio"]);
+    run(&["unjoin", "c1", "--host-cluster-context", "host", "--kubeconfig", &config]);
+    assert_eq!(member.read(kinds::CLUSTER_ROLE_BINDING, "mcdns:c1-host").expect_err("no binding").code, 404);
 }
 
 #[test]

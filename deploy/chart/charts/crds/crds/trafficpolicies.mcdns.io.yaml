@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "3"
+    mcdns.io/crd-version: "4"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -186,7 +186,7 @@ spec:
                     type: integer
                   host:
                     description: >-
-                      Host header and TLS server name. For an IngressDNSRecord, the default is its
+                      Host header and TLS server name. For a record with hosts, the default is its
                       first host that is no wildcard.
                     type: string
                   insecureSkipVerify:
@@ -249,16 +249,21 @@ spec:
                   The records that the policy applies to, in its own namespace. If several
                   policies name a record, the oldest wins.
                 items:
-                  description: A record in the policy's namespace.
+                  description: A record object or a workload in the policy's namespace.
                   properties:
                     kind:
-                      description: "`ServiceDNSRecord` or `IngressDNSRecord`."
+                      description: "`Service`, `Ingress`, `HTTPRoute`, `GRPCRoute` or `TLSRoute` for all names of the objects with this name in members; `ServiceDNSRecord` or `IngressDNSRecord` for those of a record object."
                       enum:
                       - ServiceDNSRecord
                       - IngressDNSRecord
+                      - Service
+                      - Ingress
+                      - HTTPRoute
+                      - GRPCRoute
+                      - TLSRoute
                       type: string
                     name:
-                      description: Name of the record.
+                      description: Name of the object.
                       type: string
                   required:
                   - kind
@@ -375,11 +380,16 @@ spec:
                         format: int64
                         type: integer
                       type: array
+                    host:
+                      description: >-
+                        The host, for a discovered workload. Absent for three-level names and for
+                        record objects.
+                      type: string
                     kind:
-                      description: "`ServiceDNSRecord` or `IngressDNSRecord`."
+                      description: The kind of the record object or the discovered workload.
                       type: string
                     name:
-                      description: Name of the record.
+                      description: Its name.
                       type: string
                     recoveringTiers:
                       description: Tiers that are healthy again and wait for their `failbackDelay`.

@@ -1,0 +1,36 @@
+{{- $values := include "mcdns.discovery" . | fromYaml }}
+{{- $system := (include "mcdns.settings" . | fromYaml).sources.kubernetes.systemNamespace }}
+{{- if $values.domain.name }}
+---
+apiVersion: multiclusterdns.kubefed.io/v1alpha1
+kind: Domain
+metadata:
+  name: {{ $values.domain.name | quote }}
+  namespace: {{ $system }}
+  labels: {{- include "mcdns.labels" . | nindent 4 }}
+  annotations:
+    # The Domain holds the zone's serial, and records and other releases may depend on it.
+    helm.sh/resource-policy: keep
+domain: {{ $values.domain.zone | quote }}
+{{- range $key, $value := omit $values.domain "name" "zone" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- with $values.hostMember.name }}
+---
+apiVersion: core.kubefed.io/v1beta1
+kind: KubeFedCluster
+metadata:
+  name: {{ . | quote }}
+  namespace: {{ $system }}
+  labels: {{- include "mcdns.labels" $ | nindent 4 }}
+  annotations:
+    # mcdns reads this member with its client of the host.
+    mcdns.io/in-cluster: "true"
+spec:
+  apiEndpoint: https://kubernetes.default.svc
+  # The CRD requires a name. No such Secret exists.
+  secretRef: {name: in-cluster}
+{{- end }}
