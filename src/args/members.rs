@@ -2,8 +2,12 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{ArgAction, Args, ValueEnum, ValueHint};
+use clap::{
+    ArgAction, Args, ValueEnum, ValueHint,
+    builder::{NonEmptyStringValueParser, PossibleValuesParser},
+};
 use mcdns_control::join::object_name;
+use mcdns_sources::objects::source_names;
 
 /// Longest time that a command may be told to wait.
 const LONGEST: Duration = Duration::from_hours(24);
@@ -46,7 +50,8 @@ pub struct TwoClusters {
 
 /// Join a cluster: create a read-only service account there and register it with the host.
 ///
-/// The flags are those of `kubefedctl join`. Running it again completes an interrupted join, or renews the token.
+/// The flags are those of `kubefedctl join`. Running it again completes an interrupted join, renews the token, and
+/// updates the rights to those of the enabled sources.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = JOIN_EXAMPLES)]
 pub struct Join {
@@ -70,6 +75,21 @@ pub struct Join {
     /// Invalidate all earlier tokens of the member by recreating its service account
     #[arg(long)]
     pub revoke_tokens: bool,
+    /// Grant the rights of these sources, separated by commas [default: those that the settings enable, else those of the
+    /// settings installed in the host, else those granted before]
+    #[arg(long, value_name = "SOURCES", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(source_names().chain(["none"])))]
+    pub sources: Option<Vec<String>>,
+    /// Authenticate with the AWS identity of mcdns instead of a stored token; NAME is the cluster's name in EKS
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(conflicts_with_all = ["non_expiring_token", "revoke_tokens"])]
+    pub eks_cluster: Option<String>,
+    /// With --eks-cluster: its region [default: from the name of its API server]
+    #[arg(long, value_name = "REGION", requires = "eks_cluster", value_parser = NonEmptyStringValueParser::new())]
+    pub eks_region: Option<String>,
+    /// With --eks-cluster: an IAM role for mcdns to assume, which sources.eks.roles must allow
+    #[arg(long, value_name = "ARN", requires = "eks_cluster", value_parser = NonEmptyStringValueParser::new())]
+    pub eks_role_arn: Option<String>,
     /// Print what would be created, without contacting any cluster
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     #[arg(default_value_t = false, hide_default_value = true, hide_possible_values = true, action = ArgAction::Set)]
@@ -214,7 +234,9 @@ Examples:
   mcdns join ohio-1 --host-cluster-context host --error-on-existing=false
       Adopt objects created by kubefedctl or another tool
   mcdns join ohio-1 --host-cluster-context host --revoke-tokens
-      Replace a leaked token";
+      Replace a leaked token
+  mcdns join ohio-1 --host-cluster-context host --eks-cluster Ohio-1
+      Use IAM authentication, and store no token";
 
 const UNJOIN_EXAMPLES: &str = "\
 Examples:

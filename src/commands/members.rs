@@ -1,17 +1,18 @@
 //! `mcdns join` and `mcdns unjoin`.
 
-use std::fmt::Write as _;
+use std::{collections::BTreeSet, fmt::Write as _};
 
 use anyhow::Result;
 use indicatif::ProgressBar;
 use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_control::{
     join::{
-        self, Clients, Existing, JoinOptions, JoinRequest, MemberEndpoint, MemberName, Planned, Token, TokenOptions,
-        host_objects, member_objects, token_secret,
+        self, Access, Clients, Credential, Existing, IAM_GROUP, JoinOptions, JoinRequest, MemberEndpoint, MemberName,
+        Planned, Token,
     },
     unjoin::{self, UnjoinRequest},
 };
+use mcdns_sources::objects::{Rights, enabled_sources};
 
 use super::{Outcome, kube_clients, small_runtime};
 use crate::{
@@ -36,8 +37,10 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     for warning in warnings {
         output.say(&format!("warning: {warning}"));
     }
+    let local: Vec<String> = enabled_sources(&settings.discovery_options()).map(str::to_owned).collect();
+    let named = arguments.sources.clone().or((!local.is_empty()).then_some(local));
     if arguments.dry_run {
-        output.print(&planned(&request, arguments)?)?;
+        output.print(&planned(&request, &access(arguments, named.unwrap_or_default()), arguments)?)?;
         return Ok(Outcome::Fine);
     }
     let existing = match arguments.error_on_existing {
@@ -46,19 +49,23 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
         None => Existing::Repeat,
     };
     let options = JoinOptions { existing, timeout: arguments.timeout };
-    let mut tokens = TokenOptions::default();
-    (tokens.non_expiring, tokens.revoke) = (arguments.non_expiring_token, arguments.revoke_tokens);
     let progress = output.progress("contacting both clusters");
     let joined = small_runtime()?.block_on(async {
         let host = kube_clients::client(&kubeconfig, host_context)?;
         let member = kube_clients::client(&kubeconfig, member_context)?;
-        let joined =
-            join::join_with_token(&Clients { host, member }, &request, options, tokens, &mut steps(&progress, output))
-                .await;
-        anyhow::Ok(joined?)
+        let sources = match named {
+            Some(sources) => sources,
+            None => sources_in_host(&host, &request).await?,
+        };
+        let (access, mut say) = (access(arguments, sources), steps(&progress, output));
+        let joined = join::join_with_access(&Clients { host, member }, &request, options, &access, &mut say).await?;
+        anyhow::Ok((joined, access.sources))
     });
     progress.finish_and_clear();
-    let joined = joined?;
+    let ((joined, credential), sources) = joined?;
+    if !sources.is_empty() {
+        output.say(&format!("{} grants the rights of these sources: {}", request.member, sources.join(", ")));
+    }
     if let Some(why) = &joined.unanswered {
         output.say(&format!(
             "{}: {} has joined, but did not answer with its new token within {} s: {why}\n  help: check that {} can be \
@@ -96,13 +103,55 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
             "{member} is cordoned, so it is excluded from DNS answers; to undo that: mcdns uncordon {member}"
         ));
     }
-    let token = match joined.expires.as_str() {
-        NEVER_EXPIRES => "the token does not expire".to_owned(),
-        time => format!("token valid until {time}; mcdns renews it"),
-    };
-    output
-        .say(&format!("{} has joined: API server reachable, required permissions verified ({token})", request.member));
+    output.say(&format!("{} has joined: {}", request.member, summary(&credential, &joined.expires)));
     Ok(Outcome::Fine)
+}
+
+/// Returns the sources that the settings installed in the host enable. Without such settings, a member keeps its rights.
+async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<Vec<String>> {
+    let installed = join::installed_options(host, &request.namespace).await?;
+    if installed.is_empty() {
+        return Ok(join::granted_sources(host, request).await?);
+    }
+    Ok(installed.iter().flat_map(enabled_sources).map(str::to_owned).collect())
+}
+
+/// Returns the rights of the sources, and the credential that the flags ask for.
+fn access(arguments: &Join, sources: Vec<String>) -> Access {
+    let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect();
+    let mut access = Access::default();
+    access.sources = sources.into_iter().collect();
+    let rights = Rights::of(&access.sources);
+    (access.resources, access.identity, access.revoke) = (rights.member, rights.identity, arguments.revoke_tokens);
+    access.credential = match (arguments.eks_cluster.clone(), arguments.non_expiring_token) {
+        (Some(cluster), _) => Some(Credential::Iam {
+            cluster,
+            region: arguments.eks_region.clone(),
+            role: arguments.eks_role_arn.clone(),
+        }),
+        (None, Some(true)) => Some(Credential::NonExpiringToken),
+        (None, Some(false)) => Some(Credential::ExpiringToken),
+        (None, None) => None,
+    };
+    access
+}
+
+/// Says what was verified, or what is left to do.
+fn summary(credential: &Credential, expires: &str) -> String {
+    let token = match credential {
+        Credential::Iam { cluster, role, .. } => {
+            let principal = role.as_deref().unwrap_or("ROLE_OF_MCDNS");
+            let setting = if role.is_some() { ", and list the role in sources.eks.roles" } else { "" };
+            return format!(
+                "IAM authentication, which this command cannot verify; check it with `mcdns clusters`\n  help: map the \
+                 role to the group {IAM_GROUP} once{setting}: aws eks create-access-entry --cluster-name {cluster} \
+                 --principal-arn {principal} --kubernetes-groups {IAM_GROUP}"
+            );
+        }
+        Credential::NonExpiringToken => "the token does not expire".to_owned(),
+        _ => format!("token valid until {expires}; mcdns renews it"),
+    };
+    format!("API server reachable, required permissions verified ({token})")
 }
 
 /// Removes a member, or prints what would be deleted.
@@ -184,15 +233,15 @@ fn steps(progress: &ProgressBar, output: Output) -> impl FnMut(String) + use<> {
 }
 
 /// What would be created: one line per object, or the objects themselves, each under a comment that names its cluster.
-fn planned(request: &JoinRequest, arguments: &Join) -> Result<String> {
+fn planned(request: &JoinRequest, access: &Access, arguments: &Join) -> Result<String> {
     let objects = arguments.output.is_some();
-    let (mut in_member, mut token) = (member_objects(request), Token::placeholder());
-    if arguments.non_expiring_token == Some(true) {
-        let secret = token_secret(request);
+    let (in_member, mut token) = (access.member_objects(request), Token::placeholder());
+    if let Some(secret) = in_member.iter().find(|object| object.kind() == "Secret") {
         token = Token { secret: format!("<token from {secret} in the member>"), expires: NEVER_EXPIRES.to_owned() };
-        in_member.push(secret);
+    } else if access.is_iam() {
+        NEVER_EXPIRES.clone_into(&mut token.expires);
     }
-    let in_host = host_objects(request, &token);
+    let in_host = access.host_objects(request, &token);
     let mut text = String::new();
     if arguments.revoke_tokens {
         let account = format!("ServiceAccount {}/{}", request.namespace, request.service_account());

@@ -6,12 +6,13 @@ use kube::{
     Api, ResourceExt,
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
-use mcdns_api::token::{EXPIRES_ANNOTATION, NEVER_EXPIRES};
+use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_core::records::CORDON_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{
-    Clients, ControlError, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token, TokenOptions,
+    Access, Clients, ControlError, Credential, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token,
+    access::EKS_KEYS,
     objects::{
         self, AUTHORITY, CONNECTION, JOINED_SERVER_ANNOTATION, account_of, is_of_another_host, is_ours, namespaced,
     },
@@ -34,51 +35,60 @@ pub async fn join(
     options: JoinOptions,
     say: &mut dyn FnMut(String),
 ) -> Result<Joined, ControlError> {
-    join_with_token(clients, request, options, TokenOptions::default(), say).await
+    let (joined, _) = join_with_access(clients, request, options, &Access::default(), say).await?;
+    Ok(joined)
 }
 
-/// As [`join`], with a choice of token.
+/// As [`join`], with a choice of rights and credential. Also returns the kind of credential that the member has now.
 ///
 /// # Errors
 ///
 /// As [`join`]; or the member does not issue a token, or does not delete its `ServiceAccount`, in time.
-pub async fn join_with_token(
+pub async fn join_with_access(
     clients: &Clients,
     request: &JoinRequest,
     options: JoinOptions,
-    tokens: TokenOptions,
+    access: &Access,
     say: &mut dyn FnMut(String),
-) -> Result<Joined, ControlError> {
+) -> Result<(Joined, Credential), ControlError> {
     require_host(clients, request).await?;
     let host = objects::identity(&clients.host, Place::Host).await?;
-    let (request, was_non_expiring) = &with_known_names(clients, request).await?;
-    let token_secret = tokens.non_expiring.unwrap_or(*was_non_expiring).then(|| objects::token_secret(request));
-    let mut in_member = objects::member_objects(request);
-    in_member.extend(token_secret.clone());
+    let (request, previous) = &with_known_names(clients, request).await?;
+    let credential = access.credential.as_ref().or(previous.as_ref()).cloned().unwrap_or(Credential::ExpiringToken);
+    let access = Access { credential: Some(credential.clone()), ..access.clone() };
+    if access.is_iam() && (request.endpoint.insecure || request.endpoint.proxy.is_some()) {
+        let reason = "IAM authentication allows neither insecure-skip-tls-verify nor proxy-url".to_owned();
+        return Err(ControlError::Shape { what: "the context of the member".to_owned(), reason });
+    }
+    let in_member = access.member_objects(request);
     let found = look(clients, request, &in_member, &host, options).await?;
     let mut revocation = None;
-    if tokens.revoke {
+    if access.revoke && !access.is_iam() {
         say("revoking all earlier tokens".to_owned());
         revocation = Some(token::revoke(&clients.member, request, options.timeout).await?);
     }
-    let (deferred, in_member): (Vec<_>, Vec<_>) =
-        in_member.into_iter().partition(|object| tokens.revoke && object.kind() == "RoleBinding");
-    apply_in_member(&clients.member, in_member, &host, say).await?;
-    say("a token of the ServiceAccount".to_owned());
-    let token = match &token_secret {
-        Some(secret) => token::of_secret(&clients.member, secret, options.timeout).await?,
-        None => token::request(&clients.member, request).await?,
+    let (deferred, now): (Vec<_>, Vec<_>) =
+        in_member.iter().cloned().partition(|object| access.revoke && object.kind() == "RoleBinding");
+    apply_in_member(&clients.member, now, &host, say).await?;
+    let token = if access.is_iam() {
+        Token { secret: String::new(), expires: NEVER_EXPIRES.to_owned() }
+    } else {
+        say("a token of the ServiceAccount".to_owned());
+        match in_member.iter().find(|object| object.kind() == "Secret") {
+            Some(secret) => token::of_secret(&clients.member, secret, options.timeout).await?,
+            None => token::request(&clients.member, request).await?,
+        }
     };
-    for object in objects::host_objects(request, &token) {
+    for object in access.host_objects(request, &token) {
         say(format!("{object} in the host"));
         if let Some(found) = found.as_ref().filter(|_| object.kind() == "KubeFedCluster") {
             update_cluster(&clients.host, object, found, options.existing, say).await?;
         } else {
             let applied = apply(&clients.host, Place::Host, &object).await?;
-            forget_authority(&clients.host, &object, &applied).await?;
+            remove_stale_keys(&clients.host, &object, &applied).await?;
         }
     }
-    if token_secret.is_none() {
+    if credential != Credential::NonExpiringToken {
         token::delete_secret(&clients.member, request).await?;
     }
     if let Some(revocation) = revocation {
@@ -86,12 +96,18 @@ pub async fn join_with_token(
         revocation.until_enforced().await;
         apply_in_member(&clients.member, deferred, &host, say).await?;
     }
-    let excess = kubefedctl_binding(clients, request).await?;
-    say("waiting for the member to accept its token".to_owned());
-    let (unanswered, missing) = verify::verify(request, &token, options.timeout, say).await;
+    let (excess, (unanswered, missing)) = if access.is_iam() {
+        // Only mcdns has the AWS identity, so nothing can be verified here.
+        token::delete_account(&clients.member, request, &host).await?;
+        (None, (None, Vec::new()))
+    } else {
+        let excess = kubefedctl_binding(clients, request).await?;
+        say("waiting for the member to accept its token".to_owned());
+        (excess, verify::verify(request, &in_member, &token, options.timeout, say).await)
+    };
     let annotations = found.and_then(|found| found.metadata.annotations).unwrap_or_default();
     let is_cordoned = cordon::is_cordon(annotations.get(CORDON_ANNOTATION).map(String::as_str));
-    Ok(Joined { expires: token.expires, unanswered, missing, excess, is_cordoned })
+    Ok((Joined { expires: token.expires, unanswered, missing, excess, is_cordoned }, credential))
 }
 
 async fn apply_in_member(
@@ -131,22 +147,24 @@ async fn require_host(clients: &Clients, request: &JoinRequest) -> Result<(), Co
 
 /// The request with the names that an earlier join of this member gave. They contain the name that the host had in the
 /// kubeconfig of whoever joined it, and under other names a second `ServiceAccount` would outlive the member.
-/// Also returns whether the member has a non-expiring token.
-async fn with_known_names(clients: &Clients, request: &JoinRequest) -> Result<(JoinRequest, bool), ControlError> {
+/// Also returns the kind of credential that the member has.
+async fn with_known_names(
+    clients: &Clients,
+    request: &JoinRequest,
+) -> Result<(JoinRequest, Option<Credential>), ControlError> {
     let clusters = cordon::clusters(&clients.host, &request.namespace);
     let cluster = clusters.get_opt(request.member.as_str()).await;
     let cluster = cluster.map_err(ControlError::api(format!("read KubeFedCluster {}", request.member), Place::Host))?;
     let name = cluster.as_ref().and_then(|cluster| cluster.data["spec"]["secretRef"]["name"].as_str());
-    let Some(name) = name else { return Ok((request.clone(), false)) };
+    let Some(name) = name else { return Ok((request.clone(), None)) };
     let secrets = namespaced(&clients.host, "v1", "Secret", &request.namespace);
     let secret = secrets.get_opt(name).await.map_err(ControlError::api(format!("read Secret {name}"), Place::Host))?;
-    let Some(secret) = secret.filter(is_ours) else { return Ok((request.clone(), false)) };
+    let Some(secret) = secret.filter(is_ours) else { return Ok((request.clone(), None)) };
     let account = account_of(&secret).filter(|(namespace, _)| *namespace == request.namespace);
     let before = format!("{}-", request.member);
     let host = account.and_then(|(_, account)| account.strip_prefix(&before)).unwrap_or(&request.host);
     let secret_name = request.secret_name.clone().or_else(|| Some(name.to_owned()));
-    let is_non_expiring = secret.annotations().get(EXPIRES_ANNOTATION).is_some_and(|time| time == NEVER_EXPIRES);
-    Ok((JoinRequest { host: host.to_owned(), secret_name, ..request.clone() }, is_non_expiring))
+    Ok((JoinRequest { host: host.to_owned(), secret_name, ..request.clone() }, Some(Credential::of_secret(&secret))))
 }
 
 /// The binding by which kubefedctl has granted everything to the same `ServiceAccount`, if it is there.
@@ -289,17 +307,21 @@ async fn update_cluster(
     merge(client, &wanted, json!({"spec": stale})).await
 }
 
-/// Removes the authority that an earlier join left in the Secret, if the member has none any more: its certificate would
-/// be checked against that. An apply leaves it there, as Kubernetes does not count it among the fields of `stringData`.
-async fn forget_authority(
+/// Removes what an earlier join left in the Secret and this one does not write: another kind of credential, or an
+/// authority that the member's certificate would be checked against. An apply leaves these keys, as Kubernetes does not
+/// count them among the fields of `stringData`.
+async fn remove_stale_keys(
     client: &kube::Client,
     wanted: &Planned,
     applied: &DynamicObject,
 ) -> Result<(), ControlError> {
-    if applied.data["data"][AUTHORITY].is_null() || !wanted.value()["stringData"][AUTHORITY].is_null() {
+    let is_stale = |key: &&str| !applied.data["data"][*key].is_null() && wanted.value()["stringData"][*key].is_null();
+    let keys = [AUTHORITY, "token"].into_iter().chain(EKS_KEYS);
+    let stale: BTreeMap<&str, Value> = keys.filter(is_stale).map(|key| (key, Value::Null)).collect();
+    if stale.is_empty() {
         return Ok(());
     }
-    merge(client, wanted, json!({"data": {AUTHORITY: null}})).await
+    merge(client, wanted, json!({"data": stale})).await
 }
 
 /// Merges a change into an object of the host, for what an apply leaves there.

@@ -11,6 +11,7 @@
 //!
 //! The flags and objects are those of `kubefedctl join` (KubeFed v0.6.1), but the member grants only what mcdns needs,
 //! and by default the token comes from `TokenRequest`: Kubernetes 1.24 and later create no Secret for a `ServiceAccount`.
+//! [`Access`] adds the rights of the enabled sources, or replaces the `ServiceAccount` with IAM authentication.
 //!
 //! Invariants:
 //!
@@ -18,9 +19,11 @@
 //! * Nothing that somebody else created is changed unless requested (`--error-on-existing=false`).
 //! * Nothing of the operator's own credentials is written anywhere.
 
+mod access;
 mod apply;
 mod endpoint;
 mod failure;
+mod installed;
 mod names;
 pub mod objects;
 #[cfg(test)]
@@ -32,13 +35,15 @@ use std::time::Duration;
 
 use thiserror::Error;
 
+pub use access::{Access, Credential, IAM_GROUP};
 pub(crate) use apply::require_crd;
-pub use apply::{join, join_with_token};
+pub use apply::{join, join_with_access};
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
+pub use installed::{granted_sources, installed_options};
 use names::token_secret_name;
 pub use names::{MemberName, NameError, object_name, service_account_name};
-pub use objects::{Place, Planned, host_objects, member_objects, token_secret};
+pub use objects::{Place, Planned, host_objects, member_objects};
 
 /// The parameters of a join.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,17 +76,6 @@ pub struct JoinOptions {
     pub existing: Existing,
     /// How long to wait until the member accepts the new token.
     pub timeout: Duration,
-}
-
-/// Which token a join stores, and what happens to earlier ones.
-#[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
-pub struct TokenOptions {
-    /// Whether the token comes from a Secret in the member and never expires. `None` keeps the kind of token that the
-    /// member has; a new member gets an expiring one.
-    pub non_expiring: Option<bool>,
-    /// Invalidate every earlier token of the `ServiceAccount`.
-    pub revoke: bool,
 }
 
 /// What to do where the member, or an object of one of the names, exists already.

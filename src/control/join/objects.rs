@@ -65,7 +65,7 @@ pub enum Place {
 
 /// An object to create.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Planned(Value);
+pub struct Planned(pub(super) Value);
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -119,7 +119,7 @@ pub fn member_objects(request: &JoinRequest) -> Vec<Planned> {
 }
 
 /// The Secret into which the member's token controller writes a token that does not expire.
-pub fn token_secret(request: &JoinRequest) -> Planned {
+pub(super) fn token_secret(request: &JoinRequest) -> Planned {
     let account = request.service_account();
     let mut metadata = metadata(request.member.as_str(), Some(&request.namespace), &token_secret_name(&account));
     metadata["annotations"]["kubernetes.io/service-account.name"] = account.into();

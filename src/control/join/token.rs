@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{
     ControlError, JoinRequest, Place, Planned, Token,
     apply::api,
-    objects::{self, is_ours, namespaced},
+    objects::{self, is_of_another_host, is_ours, namespaced},
 };
 use crate::unjoin::delete;
 
@@ -51,6 +51,19 @@ pub(super) async fn revoke(
     }
     delete_secret(member, request).await?;
     Ok(Revocation(Instant::now()))
+}
+
+/// Deletes the `ServiceAccount` and its Role, if an earlier join from this host created them. That revokes its tokens.
+pub(super) async fn delete_account(member: &Client, request: &JoinRequest, host: &str) -> Result<(), ControlError> {
+    for object in objects::member_objects(request).iter().rev().filter(|object| object.namespace().is_some()) {
+        let objects = api(member, object);
+        let found = objects.get_opt(object.name()).await;
+        let found = found.map_err(ControlError::api(format!("read {object}"), Place::Member))?;
+        if found.is_some_and(|found| is_ours(&found) && !is_of_another_host(&found, host)) {
+            delete(&objects, Place::Member, object.kind(), object.name()).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Deletes the Secret with the non-expiring token, if join created one. That revokes the token.

@@ -8,10 +8,7 @@ use mcdns_core::proxy;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{
-    Failure, JoinRequest, Token,
-    objects::{HEALTH_PATHS, READ, READ_VERBS},
-};
+use super::{Failure, JoinRequest, Planned, Token};
 
 /// Pause between attempts. It takes a moment until the authorizer knows new roles.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -20,6 +17,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// why it did not answer, and which permissions are missing.
 pub(super) async fn verify(
     request: &JoinRequest,
+    granted: &[Planned],
     token: &Token,
     patience: Duration,
     say: &mut dyn FnMut(String),
@@ -44,7 +42,7 @@ pub(super) async fn verify(
     }
     say("checking the permissions of the token".to_owned());
     let mut missing: Vec<String> = Vec::new();
-    let mut waiting = permissions(request);
+    let mut waiting = permissions(granted);
     loop {
         let mut refused = Vec::new();
         for (name, attributes) in waiting {
@@ -116,30 +114,36 @@ async fn allowed(client: &Client, attributes: &Value) -> Result<bool, String> {
     Ok(answer["status"]["allowed"] == true)
 }
 
-/// The permissions that the token should have: in words, and as the `spec` of a `SelfSubjectAccessReview`.
-fn permissions(request: &JoinRequest) -> Vec<(String, Value)> {
+/// The permissions that the roles among these objects grant: in words, and as the `spec` of a `SelfSubjectAccessReview`.
+fn permissions(granted: &[Planned]) -> Vec<(String, Value)> {
+    fn items<'a>(rule: &'a Value, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        rule[key].as_array().into_iter().flatten().filter_map(Value::as_str)
+    }
     let mut all = Vec::new();
-    for (groups, resources) in READ {
-        for group in *groups {
-            for resource in *resources {
-                for verb in READ_VERBS {
-                    let place = if group.is_empty() { String::new() } else { format!(".{group}") };
-                    let attributes = json!({"group": group, "resource": resource, "verb": verb});
-                    all.push((format!("{verb} {resource}{place}"), json!({"resourceAttributes": attributes})));
+    for role in granted {
+        for rule in role.value()["rules"].as_array().into_iter().flatten() {
+            for path in items(rule, "nonResourceURLs") {
+                all.push((format!("get {path}"), json!({"nonResourceAttributes": {"path": path, "verb": "get"}})));
+            }
+            let (name, namespace) = (items(rule, "resourceNames").next(), role.namespace());
+            let object = name.map(|name| match namespace {
+                Some(namespace) => format!(" of {namespace}/{name}"),
+                None => format!(" {name}"),
+            });
+            let object = object.unwrap_or_default();
+            let groups = items(rule, "apiGroups");
+            for (group, path) in groups.flat_map(|group| items(rule, "resources").map(move |path| (group, path))) {
+                let (resource, subresource) = path.split_once('/').unwrap_or((path, ""));
+                let dot = if group.is_empty() { "" } else { "." };
+                for verb in items(rule, "verbs") {
+                    let attributes = json!({
+                        "group": group, "name": name, "namespace": namespace, "resource": resource,
+                        "subresource": subresource, "verb": verb,
+                    });
+                    all.push((format!("{verb} {path}{dot}{group}{object}"), json!({"resourceAttributes": attributes})));
                 }
             }
         }
     }
-    for path in HEALTH_PATHS {
-        let attributes = json!({"path": path, "verb": "get"});
-        all.push((format!("get {path}"), json!({"nonResourceAttributes": attributes})));
-    }
-    let account = request.service_account();
-    let attributes = json!({
-        "group": "", "name": account, "namespace": request.namespace, "resource": "serviceaccounts",
-        "subresource": "token", "verb": "create",
-    });
-    let name = format!("create serviceaccounts/token of {}/{account}", request.namespace);
-    all.push((name, json!({"resourceAttributes": attributes})));
     all
 }

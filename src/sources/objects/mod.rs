@@ -24,6 +24,7 @@ mod kubefed;
 mod names;
 mod one;
 mod reader;
+mod rights;
 mod shapes;
 mod traffic;
 mod unknown;
@@ -39,6 +40,7 @@ pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
 pub use one::read_listed;
 pub(crate) use one::{Namespaces, One, read_one, reported_pools};
+pub use rights::{Rights, enabled_sources, source_names};
 pub use traffic::validate_drain;
 pub(crate) use unknown::is_typo;
 

@@ -1,0 +1,128 @@
+//! What a member grants, and how mcdns authenticates to it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kube::core::DynamicObject;
+use serde_json::{Value, json};
+
+use super::{
+    JoinRequest, Planned, Token,
+    objects::{self, READ, READ_VERBS},
+};
+
+/// Annotation of the KubeFedCluster: the sources whose rights the member grants, separated by commas.
+pub(super) const SOURCES_ANNOTATION: &str = "mcdns.io/sources";
+/// The Kubernetes group that gets the rights in a member with IAM authentication.
+pub const IAM_GROUP: &str = "mcdns";
+
+/// Keys of the Secret of a member with IAM authentication.
+pub(super) const EKS_KEYS: [&str; 3] = ["eks-cluster", "eks-region", "eks-role-arn"];
+
+/// The rights and the credential of a member. The default is enough for record objects.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Access {
+    /// The names of the sources that `resources` is for.
+    pub sources: Vec<String>,
+    /// What is read in addition to [`READ`]: the names of resources by API group.
+    pub resources: BTreeMap<&'static str, BTreeSet<&'static str>>,
+    /// Whether the Namespace `kube-system` may be read.
+    pub identity: bool,
+    /// `None` keeps the kind of credential that the member has; a new member gets an expiring token.
+    pub credential: Option<Credential>,
+    /// Invalidate every earlier token of the `ServiceAccount`.
+    pub revoke: bool,
+}
+
+/// How mcdns authenticates to a member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Credential {
+    /// A token from `TokenRequest`, which mcdns renews.
+    ExpiringToken,
+    /// A token from a Secret in the member.
+    NonExpiringToken,
+    /// Tokens that mcdns signs with its AWS identity. None is stored.
+    Iam {
+        /// The name of the cluster in EKS.
+        cluster: String,
+        /// Its region, if the name of its API server does not have it.
+        region: Option<String>,
+        /// A role to assume.
+        role: Option<String>,
+    },
+}
+
+impl Credential {
+    /// Reads the Secret that an earlier join left in the host.
+    pub(super) fn of_secret(secret: &DynamicObject) -> Self {
+        let [cluster, region, role] = EKS_KEYS.map(|key| {
+            let bytes = data_encoding::BASE64.decode(secret.data["data"][key].as_str()?.as_bytes()).ok()?;
+            String::from_utf8(bytes).ok()
+        });
+        let annotations = secret.metadata.annotations.as_ref();
+        let expires = annotations.and_then(|all| all.get(objects::EXPIRES_ANNOTATION));
+        match cluster {
+            Some(cluster) => Self::Iam { cluster, region, role },
+            None if expires.is_some_and(|time| time == mcdns_api::token::NEVER_EXPIRES) => Self::NonExpiringToken,
+            None => Self::ExpiringToken,
+        }
+    }
+}
+
+impl Access {
+    /// Whether the member has IAM authentication, and so no `ServiceAccount`.
+    pub fn is_iam(&self) -> bool {
+        matches!(self.credential, Some(Credential::Iam { .. }))
+    }
+
+    /// The objects for the member, in order of creation.
+    pub fn member_objects(&self, request: &JoinRequest) -> Vec<Planned> {
+        let mut all = objects::member_objects(request);
+        if self.is_iam() {
+            all.retain(|object| object.namespace().is_none() && object.kind() != "Namespace");
+        }
+        for Planned(object) in &mut all {
+            if object["kind"] == "ClusterRole" {
+                let rules = object["rules"].as_array().cloned().unwrap_or_default();
+                object["rules"] = rules.into_iter().chain(self.additional_rules()).collect();
+            } else if self.is_iam() {
+                object["subjects"] =
+                    json!([{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": IAM_GROUP}]);
+            }
+        }
+        all.extend((self.credential == Some(Credential::NonExpiringToken)).then(|| objects::token_secret(request)));
+        all
+    }
+
+    /// The objects for the host, in order of creation. With IAM authentication, only the expiry of `token` is used.
+    pub fn host_objects(&self, request: &JoinRequest, token: &Token) -> Vec<Planned> {
+        let mut all = objects::host_objects(request, token);
+        for Planned(object) in &mut all {
+            if object["kind"] == "KubeFedCluster" && !self.sources.is_empty() {
+                object["metadata"]["annotations"][SOURCES_ANNOTATION] = self.sources.join(",").into();
+            }
+            if let Some(Credential::Iam { cluster, region, role }) = &self.credential
+                && let Some(data) = object.get_mut("stringData").and_then(Value::as_object_mut)
+            {
+                data.remove("token");
+                let values = EKS_KEYS.into_iter().zip([Some(cluster), region.as_ref(), role.as_ref()]);
+                data.extend(values.filter_map(|(key, value)| Some((key.to_owned(), value?.as_str().into()))));
+            }
+        }
+        all
+    }
+
+    /// The rules for what [`READ`] does not cover.
+    fn additional_rules(&self) -> impl Iterator<Item = Value> {
+        let rules = self.resources.iter().filter_map(|(group, resources)| {
+            let is_covered =
+                |resource: &&str| READ.iter().any(|(groups, names)| groups.contains(group) && names.contains(resource));
+            let resources: Vec<&str> = resources.iter().copied().filter(|resource| !is_covered(resource)).collect();
+            (!resources.is_empty()).then(|| json!({"apiGroups": [group], "resources": resources, "verbs": READ_VERBS}))
+        });
+        rules.chain(self.identity.then(|| {
+            json!({"apiGroups": [""], "resources": ["namespaces"], "resourceNames": ["kube-system"], "verbs": ["get"]})
+        }))
+    }
+}

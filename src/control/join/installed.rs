@@ -1,0 +1,64 @@
+//! Finds out from the host which sources its members must grant rights for.
+
+use std::collections::BTreeSet;
+
+use kube::{
+    Api, Client, ResourceExt,
+    api::{DynamicObject, ListParams},
+};
+use mcdns_core::discovery::DiscoveryOptions;
+
+use super::{ControlError, JoinRequest, Place, access::SOURCES_ANNOTATION, objects::namespaced};
+use crate::cordon;
+
+/// Selects the objects of the chart, and of the Kustomize base.
+const INSTALLED: &str = "app.kubernetes.io/part-of=mcdns";
+
+/// Returns the options in the settings of each installation that uses this system namespace.
+///
+/// The settings are in a `ConfigMap` in that namespace, or in the namespace of a `ServiceAccount` that the chart has bound
+/// there. Other namespaces are not searched, so that their users cannot choose the rights of members.
+///
+/// # Errors
+///
+/// The host does not answer, or a settings file does not say which sources it enables.
+pub async fn installed_options(host: &Client, system_namespace: &str) -> Result<Vec<DiscoveryOptions>, ControlError> {
+    let bindings = namespaced(host, "rbac.authorization.k8s.io/v1", "RoleBinding", system_namespace);
+    let bindings = list(&bindings, "RoleBindings").await?;
+    let subjects = bindings.iter().filter_map(|binding| binding.data["subjects"].as_array()).flatten();
+    let namespaces: BTreeSet<&str> =
+        subjects.filter_map(|subject| subject["namespace"].as_str()).chain([system_namespace]).collect();
+    let mut all = Vec::new();
+    for namespace in namespaces {
+        for map in list(&namespaced(host, "v1", "ConfigMap", namespace), "ConfigMaps").await? {
+            let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+            let what = format!("ConfigMap {namespace}/{}", map.name_any());
+            all.push(mcdns_config::discovery_options_in(text, "settings.yaml").map_err(|error| {
+                let reason = format!("its sources cannot be read; name them with --sources\n{error}");
+                ControlError::Shape { what, reason }
+            })?);
+        }
+    }
+    Ok(all)
+}
+
+/// Returns the sources that an earlier join granted rights for.
+///
+/// # Errors
+///
+/// The host does not answer, or refuses.
+pub async fn granted_sources(host: &Client, request: &JoinRequest) -> Result<Vec<String>, ControlError> {
+    let cluster = cordon::clusters(host, &request.namespace).get_opt(request.member.as_str()).await;
+    let cluster = cluster.map_err(ControlError::api(format!("read KubeFedCluster {}", request.member), Place::Host))?;
+    let sources = cluster.iter().filter_map(|cluster| cluster.annotations().get(SOURCES_ANNOTATION));
+    Ok(sources.flat_map(|sources| sources.split(',')).map(str::to_owned).collect())
+}
+
+/// Lists the objects of installations. An operator who may not list them can still join a member.
+async fn list(objects: &Api<DynamicObject>, what: &str) -> Result<Vec<DynamicObject>, ControlError> {
+    match objects.list(&ListParams::default().labels(INSTALLED)).await {
+        Ok(list) => Ok(list.items),
+        Err(kube::Error::Api(status)) if status.code == 403 => Ok(Vec::new()),
+        Err(error) => Err(ControlError::api(format!("list the {what} of mcdns"), Place::Host)(error)),
+    }
+}

@@ -1,0 +1,63 @@
+//! The rights that the sources of discovered names need, for `mcdns join` and the chart.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_core::discovery::{DiscoveryOptions, SourceKind};
+
+use super::discovery_resources;
+
+/// The name of the Argo CD inventory among those of the sources.
+const ARGO_CD: &str = "argocd";
+
+const KINDS: [SourceKind; 8] = [
+    SourceKind::Labels,
+    SourceKind::Annotations,
+    SourceKind::GatewayRoutes,
+    SourceKind::ServiceExports,
+    SourceKind::Flomesh,
+    SourceKind::ClusterSet,
+    SourceKind::Karmada,
+    SourceKind::Nacos,
+];
+
+/// What some sources read with `get`, `list` and `watch`: the names of resources by API group.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rights {
+    /// In the host.
+    pub host: BTreeMap<&'static str, BTreeSet<&'static str>>,
+    /// In each member.
+    pub member: BTreeMap<&'static str, BTreeSet<&'static str>>,
+    /// Whether the Namespace `kube-system` of each member is read, to recognise a cluster that is listed twice.
+    pub identity: bool,
+}
+
+impl Rights {
+    /// Returns the rights of the sources with these names. Unknown names need none.
+    pub fn of(sources: &[impl AsRef<str>]) -> Self {
+        let has = |name: &str| sources.iter().any(|source| source.as_ref() == name);
+        let sources = KINDS.into_iter().filter(|kind| has(kind.as_str())).collect();
+        let mut options = DiscoveryOptions { sources, ..DiscoveryOptions::default() };
+        options.inventories.argocd_namespace = has(ARGO_CD).then(|| ARGO_CD.into());
+        let mut rights = Self { identity: has(ARGO_CD), ..Self::default() };
+        for row in discovery_resources(&options).into_iter().map(|needed| needed.resource) {
+            let groups = if row.is_in_host() { &mut rights.host } else { &mut rights.member };
+            for version in row.api_versions {
+                let group = version.split_once('/').map_or("", |(group, _)| group);
+                groups.entry(group).or_default().insert(row.plural);
+            }
+        }
+        rights
+    }
+}
+
+/// Returns the names of all sources, as in the settings.
+pub fn source_names() -> impl Iterator<Item = &'static str> {
+    KINDS.into_iter().map(SourceKind::as_str).chain([ARGO_CD])
+}
+
+/// Returns the names of the enabled sources.
+pub fn enabled_sources(options: &DiscoveryOptions) -> impl Iterator<Item = &'static str> {
+    let inventory = options.inventories.argocd_namespace.is_some().then_some(ARGO_CD);
+    options.sources.iter().map(|source| source.as_str()).chain(inventory)
+}
