@@ -31,7 +31,10 @@ use mcdns_control::{
 use mcdns_core::{check::FindingCode, model::Timestamp};
 use mcdns_publish::ZoneReport;
 use mcdns_serve::{Dnstap, DnstapOutput, Listener, PolicyStore, Server};
-use mcdns_sources::kubernetes::{ClusterReport, HealthMode, HealthReport, KindReport, Report, Validity};
+use mcdns_sources::{
+    kubernetes::{ClusterReport, HealthMode, HealthReport, KindReport, Report, Validity},
+    objects::{Rights, source_names},
+};
 
 /// Patience for an answer on the loopback interface.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -97,6 +100,30 @@ fn the_permissions_of_the_manual_are_those_that_join_gives() {
     writeln!(table, "| paths | {} | get |", code(HEALTH_PATHS).join(", ")).expect("a string takes it");
     table.push_str("| system namespace | `serviceaccounts/token` of its own ServiceAccount | create |\n");
     assert_eq!(written, table);
+}
+
+#[test]
+fn the_manual_names_every_right_page_and_demo_of_the_sources() {
+    let (index, members) = (read(&page("sources/README.md")), read(&page("members.md")));
+    let (_, table, _) = marked(&members, "rights of sources");
+    for source in source_names() {
+        assert!(index.contains(&format!("`{source}`")), "the index omits {source}");
+        let row = table.lines().find(|row| row.starts_with(&format!("| `{source}` |"))).unwrap_or_default();
+        let written: BTreeSet<&str> = row.split('`').skip(3).step_by(2).collect();
+        let mut expected = BTreeSet::new();
+        for (group, mut resources) in Rights::of(&[source]).member {
+            resources.retain(|one| !READ.iter().any(|(groups, read)| groups.contains(&group) && read.contains(one)));
+            expected.extend((!group.is_empty() && !resources.is_empty()).then_some(group));
+            expected.extend(resources);
+        }
+        assert_eq!(written, expected, "the rights of {source}");
+    }
+    for folder in [page("sources"), top().join("deploy/demo/sources")] {
+        for entry in fs::read_dir(folder).expect("a folder") {
+            let name = entry.expect("an entry").file_name().into_string().expect("a name");
+            assert!(name == "README.md" || index.contains(&format!("{name})")), "the index has no link to {name}");
+        }
+    }
 }
 
 #[test]
@@ -330,7 +357,7 @@ fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
 #[test]
 fn every_link_between_pages_leads_somewhere() {
     let mut pages = vec![top().join("README.md")];
-    for folder in [page(""), page("decisions")] {
+    for folder in [page(""), page("decisions"), page("sources")] {
         let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
         pages.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "md")));
     }

@@ -11,7 +11,7 @@ fn demos() -> Vec<PathBuf> {
     let entries = fs::read_dir(repository().join("deploy/demo/sources")).expect("a directory");
     let demos: Vec<PathBuf> =
         entries.map(|entry| entry.expect("a directory").path()).filter(|path| path.is_dir()).collect();
-    assert!(demos.len() >= 7, "{demos:?}");
+    assert!(demos.len() >= 9, "{demos:?}");
     demos
 }
 
