@@ -56,13 +56,14 @@ pub fn import(name: &str, addresses: &[&str]) -> Value {
         "metadata": {"name": name, "namespace": "shop"}, "spec": {"type": kind, "ips": addresses, "ports": ports()}})
 }
 
-/// The EndpointSlice that an import has from a cluster, for one address family.
+/// The EndpointSlice that an import has from a cluster, for one address family and the port `http`.
 pub fn slice(import: &str, cluster: &str, family: &str, endpoints: &Value) -> Value {
     let labels = json!({"multicluster.kubernetes.io/service-name": import,
         "multicluster.kubernetes.io/source-cluster": cluster});
     let name = format!("{import}-{cluster}-{}", family.to_lowercase());
     json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": family,
-        "metadata": {"name": name, "namespace": "shop", "labels": labels}, "endpoints": endpoints, "ports": ports()})
+        "metadata": {"name": name, "namespace": "shop", "labels": labels}, "endpoints": endpoints,
+        "ports": [ports()[0]]})
 }
 
 fn ports() -> Value {

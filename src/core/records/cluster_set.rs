@@ -163,6 +163,10 @@ impl Engine {
     /// Says why the default view is not served.
     fn cluster_set_fault(&self) -> Option<Finding> {
         let ClusterSetOptions { zone, cluster } = self.cluster_set()?;
+        // The host may not have been read yet.
+        if self.clusters.states.is_empty() {
+            return None;
+        }
         let (code, field, why, help) = if let Some(domain) = self.domain_of(zone) {
             (FindingCode::NameTaken, "zone", format!("Domain {domain} has the same zone"), "choose another zone")
         } else if !self.clusters.states.contains_key(cluster) {

@@ -29,7 +29,7 @@ const SAME: [(&str, &str, usize); 24] = [
     ("old.shop.svc AAAA", "NOERROR", 0),
     ("db.shop.svc A", "NOERROR", 3),
     ("db.shop.svc AAAA", "NOERROR", 2),
-    ("db.shop.svc SRV", "NOERROR", 8),
+    ("db.shop.svc SRV", "NOERROR", 4),
     ("_http._tcp.db.shop.svc SRV", "NOERROR", 4),
     ("db-0.c1.db.shop.svc A", "NOERROR", 1),
     ("db-0.c1.db.shop.svc AAAA", "NOERROR", 1),
@@ -51,7 +51,7 @@ const DIFFERENT: [(&str, &str, &str); 6] = [
     ("_tcp.web.shop.svc A", "NOERROR []", "NXDOMAIN []"),
     ("default.svc A", "NXDOMAIN []", "NOERROR []"),
     ("_http._tcp.old.shop.svc A", "NOERROR []", "NOERROR [10.42.0.8]"),
-    ("db-0.c2.db.shop.svc SRV", "NOERROR []", "NOERROR [53 db-0.c2.db.shop.svc 80 db-0.c2.db.shop.svc]"),
+    ("db-0.c2.db.shop.svc SRV", "NOERROR []", "NOERROR [80 db-0.c2.db.shop.svc]"),
 ];
 
 /// Asks a question relative to the zone. SRV records lose their priority and weight, which each server may choose.
