@@ -74,7 +74,7 @@ pub(super) fn read(layers: &mut Layers<'_>, list: &Field<List<schema::Nacos>>) -
     for entry in list.iter() {
         let texts = layers.parse_list(&entry.servers, |text| NacosServer::parse(text).map(|_| text.to_owned()));
         let servers: Vec<_> = texts.iter().flatten().filter_map(|text| NacosServer::parse(text).ok()).collect();
-        if entry.servers.items().is_empty() {
+        if !entry.servers.items().iter().any(|item| layers.has(item)) {
             layers.refuse(&entry.servers, "is missing", "list the servers, such as [nacos:8848]");
         }
         layers.row(&entry.servers, join(&servers, ToString::to_string));

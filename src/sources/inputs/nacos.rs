@@ -81,10 +81,10 @@ impl NacosSource {
 impl Source for NacosSource {
     fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
         Box::pin(async {
-            let Report { entry, observations, findings, is_current } = receive(&mut self.reports).await;
+            let Report { entry, observations, findings, is_current, is_complete } = receive(&mut self.reports).await;
             let entry = &mut self.entries[entry];
             (entry.is_current, entry.findings) = (Some(is_current), findings);
-            entry.is_known |= is_current;
+            entry.is_known |= is_complete;
             self.event(observations)
         })
     }

@@ -45,6 +45,8 @@ pub(crate) struct Report {
     pub(crate) findings: Vec<Diagnostic>,
     /// Whether the last attempt to read has succeeded.
     pub(crate) is_current: bool,
+    /// Whether, in addition, the instances of every service are known.
+    pub(crate) is_complete: bool,
 }
 
 /// Follows one entry of `sources.nacos`.
@@ -90,19 +92,25 @@ impl Follower {
         is_own
     }
 
-    /// Uses the servers in turn, and reports a failure whenever all of them have failed.
+    /// Uses the servers in turn, and reports their errors whenever all of them have failed.
     pub(crate) async fn run(mut self) {
-        let (servers, mut failures) = (self.settings.servers.clone(), 0);
+        let (servers, mut errors, mut rounds) = (self.settings.servers.clone(), Vec::<Diagnostic>::new(), 0_u32);
         for server in servers.iter().cycle() {
             let Err(error) = self.follow(server).await;
-            failures = if self.reported.take().is_some() { 0 } else { failures + 1 };
-            if failures > 0 && failures % servers.len() == 0 {
+            if self.reported.take().is_some() {
+                errors.clear();
+                rounds = 0;
+            } else {
                 let message = format!("{server} cannot be read, so the last known instances stay in use: {error}");
                 let finding = Finding::new(FindingCode::Unreadable, message).about(&self.settings).help(error.help());
-                let findings = self.findings().chain([finding.into()]).collect();
-                _ = self.reports.send(Report { entry: self.entry, findings, ..Report::default() }).await;
+                errors.push(finding.into());
             }
-            sleep(RETRY.delay(u32::try_from(failures / servers.len()).unwrap_or(u32::MAX))).await;
+            if errors.len() == servers.len() {
+                let findings = self.findings().chain(std::mem::take(&mut errors)).collect();
+                _ = self.reports.send(Report { entry: self.entry, findings, ..Report::default() }).await;
+                rounds = rounds.saturating_add(1);
+            }
+            sleep(RETRY.delay(rounds)).await;
         }
     }
 
@@ -258,7 +266,8 @@ impl Follower {
         }
         let findings: Vec<Diagnostic> = self.findings().collect();
         if self.reported.replace(findings.clone()).as_ref() != Some(&findings) || !observations.is_empty() {
-            permit.send(Report { entry: self.entry, observations, findings, is_current: true });
+            let is_complete = self.services.values().all(|service| service.fact.is_some());
+            permit.send(Report { entry: self.entry, observations, findings, is_current: true, is_complete });
         }
         removed
     }
