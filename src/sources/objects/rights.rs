@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_core::discovery::{DiscoveryOptions, SourceKind};
 
-use super::discovery_resources;
+use super::{discovery_resources, kinds::group_of};
 
 /// The name of the Argo CD inventory among those of the sources.
 const ARGO_CD: &str = "argocd";
@@ -43,8 +43,7 @@ impl Rights {
         for row in discovery_resources(&options).into_iter().map(|needed| needed.resource) {
             let groups = if row.is_in_host() { &mut rights.host } else { &mut rights.member };
             for version in row.api_versions {
-                let group = version.split_once('/').map_or("", |(group, _)| group);
-                groups.entry(group).or_default().insert(row.plural);
+                groups.entry(group_of(version)).or_default().insert(row.plural);
             }
         }
         rights
