@@ -225,8 +225,8 @@ impl Follower {
         request
     }
 
-    /// Reports what has changed, and returns the services that are forgotten. A service that is gone stays as an empty
-    /// one for the grace period, during which the engine uses its last instances.
+    /// Reports what has changed, and returns the services that are forgotten. A service that is gone keeps its last fact
+    /// for the grace period, so that the deletion guard sees which names its deletion would remove.
     async fn apply(
         &mut self,
         results: Vec<(String, Result<ServiceInfo, Error>)>,
@@ -244,7 +244,16 @@ impl Follower {
                     let (instances, findings) = info.instances();
                     let fact = Arc::new(self.fact(&name, instances));
                     service.findings = findings;
-                    if service.fact.replace(fact.clone()).as_ref() != Some(&fact) {
+                    let had_instances = service
+                        .fact
+                        .as_ref()
+                        .is_some_and(|last| !last.instances.is_empty() && last.empty_since.is_none());
+                    if had_instances && fact.instances.is_empty() && !listed.contains(&name) {
+                        let message =
+                            "Nacos reports no instance and no such service; the last ones stay in use for now";
+                        let help = "it is deleted after the grace period, unless an instance registers again";
+                        service.findings.push(Finding::new(FindingCode::NoTargets, message).help(help));
+                    } else if service.fact.replace(fact.clone()).as_ref() != Some(&fact) {
                         let object = Object::new(Extension::Nacos(fact.clone()).to_fact());
                         observations.push(Observation { key: key.clone(), object: Some(object.into()) });
                     }
