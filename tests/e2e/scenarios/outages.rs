@@ -144,8 +144,6 @@ fn while_etcd_is_down_and_no_api_server_is_well_every_answer_stays() {
         &[(GLOBAL, &[&[ONE, TWO], &[ONE], &[TWO]]), (FIRST, &[&[ONE], &[TWO]]), (SECOND, &[&[TWO], &[ONE]])],
     );
     asker.finish(ENOUGH);
-    // What was written up to here is from before the outage.
-    let revived = jiff::Timestamp::now();
     world.etcd().revive();
     world.host_server().until_ready();
     world.member(1).until_ready();
@@ -154,9 +152,11 @@ fn while_etcd_is_down_and_no_api_server_is_well_every_answer_stays() {
         let path = "/api/v1/namespaces/test/services/nginx/status";
         world.api(2).try_request(&http::Method::PATCH, path, Some(&moved))
     });
-    for cluster in ["c1", "c2"] {
-        wait_for("a probe after the outage says that the member is Ready", || match probed_ready(&world, cluster) {
-            Some(time) if time > revived => Ok(()),
+    // The leader may still write verdicts from the outage. Waiting for further probes lets mcdns read all of those back.
+    for cluster in ["c1", "c2", "c1", "c2"] {
+        let since = jiff::Timestamp::now();
+        wait_for("a new probe says that the member is Ready", || match probed_ready(&world, cluster) {
+            Some(time) if time > since => Ok(()),
             other => Err(format!("{cluster}: {other:?}")),
         });
     }
