@@ -357,7 +357,9 @@ impl Context<'_> {
             if !state.is_placed(cluster, placement.as_ref()) {
                 return Offer::NotPlaced;
             }
-            if !state.observed && !(claim.is_discovered && workload.is_in(cluster)) {
+            // Karmada and ErieCanal give addresses in clusters that are not read.
+            let has_exports = claim.is_discovered && workload.is_in(cluster);
+            if !state.observed && !has_exports {
                 let pool = pools.iter().find(|pool| pool.cluster == *cluster).map(|pool| &pool.items[..]);
                 return pool.or_else(|| workload.reported_in(cluster)).map_or(Offer::Unobserved, Offer::LoadBalancer);
             }
