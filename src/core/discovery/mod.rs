@@ -6,7 +6,7 @@
 //!                           View: notes what was read, so that a change runs only the adapters that depend on it
 //! ```
 //!
-//! An adapter is a pure function of one object, the objects that it reads through its [`View`](view::View), and the
+//! An adapter is a pure function of one object, the objects that it reads through its `View`, and the
 //! time. Whatever must outlast a change of the object, such as addresses in their grace period, is carried over into the
 //! new fact before that is stored, and so survives a restart.
 

@@ -124,7 +124,7 @@ impl TrafficPolicy {
     /// How long the targets of an unreadable cluster are kept by default while they pass their check.
     pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
 
-    /// Returns [`TargetRef::records`] of all its targets, given its namespace.
+    /// Returns `TargetRef::records` of all its targets, given its namespace.
     pub fn records<'a>(&'a self, namespace: &'a Arc<str>) -> impl Iterator<Item = RecordKey> + 'a {
         self.target_refs.iter().flat_map(move |target| target.records(namespace))
     }
