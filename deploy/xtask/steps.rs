@@ -11,7 +11,7 @@ use clap::ValueEnum;
 
 use crate::{
     console::{say, time},
-    dist, e2e, generate, image, instructions,
+    dist, e2e, generate, grafana, image, instructions,
     process::{cargo, command, run},
     rooms, scan,
     suite::{self, Counts},
@@ -28,7 +28,7 @@ pub(crate) enum Step {
     Format,
     /// Check the dependency rules between crates.
     Rooms,
-    /// Check the CRDs, chart, Kustomize files, dashboard and alert rules.
+    /// Check the CRDs, chart, Kustomize files and dashboard, and test the alert rules.
     Generated,
     /// Lint source and tests.
     Clippy,
@@ -90,7 +90,7 @@ impl Step {
             Self::Scan => scan::run(top),
             Self::Format => run(&mut cargo(top, &["fmt", "--all", "--check"])),
             Self::Rooms => rooms::run(top),
-            Self::Generated => generate::run(top, true),
+            Self::Generated => generate::run(top, true).and_then(|()| grafana::test_alerts(top)),
             Self::Clippy => {
                 run(cargo(top, &["clippy", "--workspace", "--quiet"]).args([
                     "--all-targets",

@@ -58,6 +58,15 @@ const PACKAGES: &[Package] = &[
     Package { name: "faketime", program: "faketime", purpose: "lets the clock of one program jump" },
     Package { name: "iproute2", program: "ip", purpose: "gives the image's program a network of its own" },
     Package { name: "dnsperf", program: "dnsperf", purpose: "load for name servers, over HTTPS too" },
+    Package { name: "prometheus", program: "promtool", purpose: "tests the alert rules" },
+    Package { name: "chromium", program: "chromium", purpose: "runs the web console in tests" },
+    Package { name: "chromium-driver", program: "chromedriver", purpose: "controls Chromium through WebDriver" },
+    Package {
+        name: "python3-jsonschema",
+        // A library, located relative to the directory of programs.
+        program: "../lib/python3/dist-packages/jsonschema/validators.py",
+        purpose: "validates JSON in the OpenAPI tests",
+    },
 ];
 
 /// What only `cargo xtask bench traffic` needs.

@@ -186,7 +186,7 @@ const ALERTS: &[Alert] = &[
     },
     Alert {
         name: "McdnsFailoverFlapping",
-        expression: "max by (job) (increase(mcdns_traffic_transitions_total{kind=\"failback\"}[30m])) > 3 * max by (job) (mcdns_traffic_policies)",
+        expression: "max by (job) (increase(mcdns_traffic_transitions_total{kind=\"failback\"}[30m])) > 3 * clamp_min(max by (job) (mcdns_traffic_policies), 1)",
         duration: "0m",
         severity: "warning",
         summary: "Traffic keeps moving between tiers",
@@ -233,6 +233,11 @@ const ALERTS: &[Alert] = &[
         what_to_do: "The condition `Drained` says whether it waits for a publisher or for a long TTL to expire.",
     },
 ];
+
+/// The names of all alerts.
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    ALERTS.iter().map(|alert| alert.name)
+}
 
 /// `groups` of a file of rules, which is the `spec` of a `PrometheusRule` too.
 pub(super) fn rules(families: &Families) -> anyhow::Result<Value> {

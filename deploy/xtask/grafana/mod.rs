@@ -5,7 +5,9 @@
 //! round, every metric of the manual is on the dashboard: one that no panel names gets a plain one in the last row.
 //!
 //! To add a panel or an alert, add a line to `panels::ROWS` or `alerts::ALERTS` and run `cargo xtask generate`.
+//! An alert also needs a test case in `alert_cases::CASES`.
 
+mod alert_cases;
 mod alerts;
 mod dashboard;
 mod panels;
@@ -15,6 +17,11 @@ use std::{collections::BTreeMap, fs, path::Path};
 use anyhow::{Context, ensure};
 
 use crate::generate::{BANNER, Made, yaml};
+
+pub(crate) use alert_cases::test_alerts;
+
+/// The generated Prometheus rules.
+const RULES_FILE: &str = "deploy/grafana/alerts.yaml";
 
 /// The page with the table of metrics.
 const MANUAL: &str = "docs/commands.md";
@@ -39,7 +46,7 @@ pub(crate) fn made(top: &Path) -> anyhow::Result<Vec<Made>> {
     Ok(vec![
         Made::new("deploy/grafana/mcdns.json", dashboard.clone()),
         Made::new("deploy/chart/files/mcdns.json", dashboard),
-        Made::new("deploy/grafana/alerts.yaml", alerts),
+        Made::new(RULES_FILE, alerts),
         // Inside a PrometheusRule, a comment would stand in the middle of an object.
         Made::new("deploy/chart/files/alerts.yaml", yaml::write(&rules)?),
     ])

@@ -823,7 +823,7 @@ spec:
         summary: Traffic keeps moving between tiers
       expr: >-
         max by (job) (increase(mcdns_traffic_transitions_total{kind="failback"}[30m]))
-        > 3 * max by (job) (mcdns_traffic_policies)
+        > 3 * clamp_min(max by (job) (mcdns_traffic_policies), 1)
       for: 0m
       labels:
         severity: warning
