@@ -15,6 +15,7 @@ mod image;
 mod instructions;
 mod rooms;
 mod scan;
+mod script;
 mod steps;
 mod suite;
 

@@ -13,7 +13,7 @@ use crate::{
     console::{say, time},
     dist, e2e, generate, grafana, image, instructions,
     process::{cargo, command, run},
-    rooms, scan,
+    rooms, scan, script,
     suite::{self, Counts},
 };
 
@@ -30,6 +30,8 @@ pub(crate) enum Step {
     Rooms,
     /// Check the CRDs, chart, Kustomize files and dashboard, and test the alert rules.
     Generated,
+    /// Type-check and lint the script and style sheet of the web console.
+    Script,
     /// Lint source and tests.
     Clippy,
     /// Run unit, integration and documentation tests.
@@ -91,6 +93,7 @@ impl Step {
             Self::Format => run(&mut cargo(top, &["fmt", "--all", "--check"])),
             Self::Rooms => rooms::run(top),
             Self::Generated => generate::run(top, true).and_then(|()| grafana::test_alerts(top)),
+            Self::Script => script::run(top),
             Self::Clippy => {
                 run(cargo(top, &["clippy", "--workspace", "--quiet"]).args([
                     "--all-targets",

@@ -129,6 +129,11 @@ pub(crate) fn provide_go(top: &Path) -> anyhow::Result<()> {
     install(top, &[Package { name: "golang-go", program: "go", purpose: "builds what Debian does not have" }])
 }
 
+/// Installs Debian's npm, which depends on Node.js.
+pub(crate) fn provide_npm(top: &Path) -> anyhow::Result<()> {
+    install(top, &[Package { name: "npm", program: "npm", purpose: "installs TypeScript and Biome" }])
+}
+
 /// Installs what Debian's Python makes environments with.
 pub(crate) fn provide_python(top: &Path) -> anyhow::Result<()> {
     install(top, &[Package { name: "python3-venv", program: "python3", purpose: "runs what is written in Python" }])

@@ -1,13 +1,14 @@
 //! The external programs that tests run, each installed when it is first needed.
 //!
 //! A [`Tool`] lives in `$XDG_CACHE_HOME/mcdns/tools/NAME-VERSION/bin` (by default below `~/.cache`), so all checkouts
-//! share it. It comes from conda-forge if `micromamba` exists and a package does, and is otherwise built from source.
-//! Programs on the `PATH` are not used, because goldens depend on exact versions.
+//! share it. It comes from conda-forge if `micromamba` exists and a package does, and is otherwise built from source
+//! or installed with pip or npm. Programs on the `PATH` are not used, because goldens depend on exact versions.
 
 pub mod console;
 pub mod debian;
 mod go;
 mod moto;
+mod npm;
 pub mod process;
 
 use std::{
@@ -94,6 +95,10 @@ pub const TRAEFIK: Tool = Tool {
 };
 /// r-nacos, a reimplementation of the Nacos server.
 pub const RNACOS: Tool = Tool { name: "rnacos", version: "0.8.8", recipe: Recipe::Crate, conda: None };
+/// The TypeScript compiler, which type-checks the script of the web console.
+pub const TYPESCRIPT: Tool = Tool { name: "tsc", version: "5.9.3", recipe: Recipe::Npm("typescript"), conda: None };
+/// Biome, a linter for JavaScript and CSS.
+pub const BIOME: Tool = Tool { name: "biome", version: "2.6.11", recipe: Recipe::Npm("@biomejs/biome"), conda: None };
 /// The last release of mcdns, for upgrade tests.
 pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "976648e", recipe: Recipe::Commit, conda: None };
 
@@ -118,6 +123,8 @@ enum Recipe {
     GoModule { module: &'static str, package: &'static str },
     /// A Python virtual environment with moto's pinned requirements.
     Moto,
+    /// `npm install` of this package.
+    Npm(&'static str),
     /// `cargo install` from the registry.
     Crate,
     /// A commit of this repository.
@@ -158,6 +165,7 @@ impl Tool {
                 go::build(&here.join(module), package, self.version, &bin.join(self.name))
             }
             Recipe::Moto => moto::install(here, prefix),
+            Recipe::Npm(package) => npm::install(here, &format!("{package}@{}", self.version), prefix),
             Recipe::Crate => install(here, &[self.name, "--version", self.version]),
             Recipe::Commit => {
                 let source = prefix.join("source");

@@ -1,0 +1,19 @@
+//! Installs npm packages, and provides npm and Node.js if they are missing.
+
+use std::path::Path;
+
+use anyhow::Context;
+
+use crate::{
+    debian,
+    process::{command, find, run},
+};
+
+/// Installs `package@version` below `prefix`, with its programs in `bin`. Install scripts are not run.
+pub(crate) fn install(here: &Path, package: &str, prefix: &Path) -> anyhow::Result<()> {
+    if find("npm").is_none() {
+        debian::provide_npm(here)?;
+    }
+    let install = ["install", "--global", "--ignore-scripts", "--no-audit", "--no-fund", package, "--prefix"];
+    run(command(here, "npm", &install).arg(prefix)).context("npm must reach a registry; see `npm config get registry`")
+}
