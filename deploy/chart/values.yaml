@@ -89,10 +89,25 @@ ports:
   quic: 8531
   # -- DNS over HTTPS.
   https: 8443
-  # -- Health, readiness and metrics.
+  # -- Health, readiness, metrics, the web console and the API.
   admin: 8080
   # -- Probe results for peers. Opened only with probes.tlsSecret.
   peers: 8444
+
+# Access to the web console and the API on the admin port. /healthz, /readyz and /metrics never need a token or TLS.
+# See docs/console.md and docs/api.md.
+admin:
+  # -- Requests that must come from loopback or carry a token: `actions`, or `all` to include reads.
+  authenticate: actions
+  # -- Accept requests from loopback (`kubectl exec`, `kubectl port-forward`) without a token. Set it to false if a
+  # sidecar or proxy forwards other clients' requests from loopback.
+  trustLoopback: true
+  # -- Secret of type kubernetes.io/tls in the release namespace. Adds TLS to the admin port; other machines can then use
+  # plain HTTP only for /healthz, /readyz and /metrics. A renewed certificate is loaded without a restart.
+  tlsSecret: ""
+  # -- Let the pods patch KubeFedClusters and write Drains, so that a cordon or drain from the console or API reaches all
+  # replicas. If false, only actions at a single replica work. Host-only servers never get these permissions.
+  hostActions: true
 
 # -- Listen addresses of the pods. Add "::" for dual-stack pods; use ["::"] for IPv6-only pods.
 listenAddresses: ["0.0.0.0"]
@@ -215,8 +230,8 @@ podDisruptionBudget:
 networkPolicy:
   # -- Create a NetworkPolicy that allows DNS and the peer port from anywhere, and the admin port from `adminFrom`.
   enabled: true
-  # -- Peers (NetworkPolicyPeer) that may reach the admin port. An empty list allows only kubelet probes. Access is
-  # read-only: changes are accepted only from loopback (`kubectl exec`, `kubectl port-forward`).
+  # -- Peers (NetworkPolicyPeer) that may reach the admin port. An empty list allows only kubelet probes. Actions
+  # also need loopback or a token; see `admin`.
   adminFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   # -- Egress rules (NetworkPolicyEgressRule). Empty allows all egress, because member API servers can be anywhere.

@@ -91,6 +91,13 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- toYaml (mergeOverwrite (dict "clients" $clients "probes" $probes "port" 8444) $values) }}
 {{- end }}
 
+{{- /* The values of the admin port, with the defaults that `helm upgrade --reuse-values` leaves out. */ -}}
+{{- define "mcdns.admin" -}}
+{{- $values := dict "authenticate" "actions" "trustLoopback" true "tlsSecret" "" "hostActions" true }}
+{{- range $key, $value := .Values.admin }}{{ if not (kindIs "invalid" $value) }}{{ $_ := set $values $key $value }}{{ end }}{{ end }}
+{{- toYaml $values }}
+{{- end }}
+
 {{- /* The settings file: values derived by the chart, overridden by `settings`. */ -}}
 {{- define "mcdns.settings" -}}
 {{- $values := .Values }}
@@ -122,8 +129,14 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- if not (include "mcdns.inHost" .) }}{{ $_ := set $kubernetes "kubeconfig" "/etc/mcdns/host/kubeconfig" }}{{ end }}
 {{- /* "::" takes IPv4 as well, and the kubelet probes the first address of the pod, whichever family that has. */ -}}
 {{- $address := ternary "::" (first .Values.listenAddresses) (has "::" .Values.listenAddresses) }}
-{{- $admin := include "mcdns.listener" (dict "address" $address "port" .Values.ports.admin) }}
-{{- $settings := dict "version" 1 "stateDir" "/var/lib/mcdns" "sources" (dict "kubernetes" $kubernetes) "serve" $serve "admin" (dict "listen" $admin) "log" .Values.log }}
+{{- $admin := dict "listen" (include "mcdns.listener" (dict "address" $address "port" .Values.ports.admin)) }}
+{{- /* Defaults are left out, so that an older image accepts the file. */ -}}
+{{- with include "mcdns.admin" . | fromYaml }}
+{{- if ne .authenticate "actions" }}{{ $_ := set $admin "authenticate" .authenticate }}{{ end }}
+{{- if not .trustLoopback }}{{ $_ := set $admin "trustLoopback" false }}{{ end }}
+{{- if .tlsSecret }}{{ $_ := merge $admin (dict "certificate" "/etc/mcdns/admin-tls/tls.crt" "key" "/etc/mcdns/admin-tls/tls.key") }}{{ end }}
+{{- end }}
+{{- $settings := dict "version" 1 "stateDir" "/var/lib/mcdns" "sources" (dict "kubernetes" $kubernetes) "serve" $serve "admin" $admin "log" .Values.log }}
 {{- if not .Values.hostOnly.enabled }}{{ $_ := set $settings "dnsEndpoints" (dict "groups" .Values.dnsEndpoints.groups) }}{{ end }}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
 {{- $clients := dict }}

@@ -5,6 +5,7 @@
 {{- with $traffic.probes.tokenSecret }}{{ $_ := set $secrets "peer-token" (list . "token") }}{{ end }}
 {{- with $traffic.probes.tlsSecret }}{{ $_ := set $secrets "peer-tls" (list . "tls.crt" "tls.key") }}{{ end }}
 {{- with $traffic.probes.caSecret }}{{ $_ := set $secrets "peer-ca" (list . "ca.crt") }}{{ end }}
+{{- with (include "mcdns.admin" . | fromYaml).tlsSecret }}{{ $_ := set $secrets "admin-tls" (list . "tls.crt" "tls.key") }}{{ end }}
 {{- $discovery := include "mcdns.discovery" . | fromYaml }}
 {{- with $discovery.karmada.kubeconfigSecret }}{{ $_ := set $secrets "karmada" (list . "kubeconfig") }}{{ end }}
 {{- with $discovery.nacos.passwordSecret }}{{ $_ := set $secrets "nacos" (list . "password") }}{{ end -}}

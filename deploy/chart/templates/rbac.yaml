@@ -49,6 +49,13 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  # The admin port authenticates and authorizes bearer tokens through the API server.
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -99,6 +106,15 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ printf "%s-holds" $lease | quote }}]
     verbs: [list, watch, update]
+  {{- if (include "mcdns.admin" . | fromYaml).hostActions }}
+  # A cordon or drain from the console or API is written to the host, so that all replicas follow it.
+  - apiGroups: [core.kubefed.io]
+    resources: [kubefedclusters]
+    verbs: [patch]
+  - apiGroups: [mcdns.io]
+    resources: [drains]
+    verbs: [create, update, delete]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -142,6 +158,13 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ printf "%s-holds" $lease | quote }}]
     verbs: [list, watch]
+  # The admin port authenticates and authorizes bearer tokens through the API server.
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

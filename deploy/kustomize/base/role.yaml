@@ -79,3 +79,17 @@ rules:
   - list
   - watch
   - update
+- apiGroups:
+  - core.kubefed.io
+  resources:
+  - kubefedclusters
+  verbs:
+  - patch
+- apiGroups:
+  - mcdns.io
+  resources:
+  - drains
+  verbs:
+  - create
+  - update
+  - delete

@@ -30,6 +30,8 @@ const REFUSED: &[(&str, &str)] = &[
     ("probes.peers[0]=http://tokyo.example", "peers"),
     ("clients.networks[0].cluster=ohio", "cidr"),
     ("domain.name=Not_A_Name,domain.zone=example.com", "domain"),
+    ("admin.authenticate=none", "authenticate"),
+    ("admin.trustLoopback=no", "trustLoopback"),
     ("image=null", "missing property 'image'"),
 ];
 
@@ -40,6 +42,8 @@ const EMPTY: &[&str] = &[
     // What `helm upgrade --reuse-values` makes of a release that predates them.
     "clients=null,probes=null,ports.peers=null",
     "domain=null,hostMember=null,karmada=null,nacos=null",
+    "admin=null",
+    "admin.authenticate=null,admin.trustLoopback=null,admin.tlsSecret=null,admin.hostActions=null",
     "settings=null",
     "settings.sources=null",
     "settings.sources.kubernetes=null",
@@ -80,6 +84,17 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
         "/etc/mcdns/nacos",
         2,
     ),
+    (&["admin.authenticate=all"], "authenticate: all", 1),
+    (&["admin.trustLoopback=false,admin.tlsSecret=a"], "trustLoopback: false", 1),
+    // The certificate, the key and the mount.
+    (&["admin.tlsSecret=a"], "/etc/mcdns/admin-tls", 3),
+    // Only a replica that writes gets the permissions for host actions, but every account can review tokens.
+    (&[], "resources: [drains]", 1),
+    (&["admin.hostActions=false"], "resources: [drains]", 0),
+    (&["admin.hostActions=false"], "verbs: [patch]", 0),
+    (&["hostOnly.enabled=true"], "resources: [drains]", 0),
+    (&["hostOnly.enabled=true"], "resources: [tokenreviews]", 1),
+    (&["hostReader.create=true"], "resources: [subjectaccessreviews]", 2),
     // The lowest port that a pod opens, whichever that is.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
