@@ -3,12 +3,13 @@
 use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::OneLine;
 use crate::model::Origin;
 
 /// How serious a finding is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// Something wanted is not published; commands that report findings exit with 1.
@@ -20,9 +21,10 @@ pub enum Severity {
 }
 
 /// Where the cause is in a file.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 pub struct Place {
     /// Path as the user would write it.
+    #[schema(value_type = String)]
     pub file: Arc<str>,
     /// Line, from 1; 0 for the whole file.
     pub line: u32,
@@ -31,7 +33,7 @@ pub struct Place {
 }
 
 /// One thing to report to a person. Sorted by place, then object, code and message.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 pub struct Finding {
     /// Where the cause is, if it is in a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,6 +45,7 @@ pub struct Finding {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
     /// What kind of finding.
+    #[schema(value_type = String)]
     pub code: FindingCode,
     /// How serious it is.
     pub severity: Severity,

@@ -4,7 +4,11 @@
 //! one record are kept together ([`RecordFacts`]), so that a change leads to its record by one look-up,
 //! whatever the size of the federation.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -241,6 +245,32 @@ impl Model {
                 (before != after).then(|| Touched::HostName(key.name.clone()))
             }
             _ => None,
+        }
+    }
+
+    /// Copies what is needed to compute these records, and no other record or DNSEndpoint.
+    pub(crate) fn subset(&self, records: &BTreeSet<RecordKey>) -> Self {
+        fn pick<'k, K: Ord + Clone + 'k, V: Clone>(
+            map: &BTreeMap<K, V>,
+            keys: impl Iterator<Item = &'k K>,
+        ) -> BTreeMap<K, V> {
+            keys.filter_map(|key| Some((key.clone(), map.get(key)?.clone()))).collect()
+        }
+        let names = |kind| records.iter().filter(move |key| key.kind == kind).map(|key| &key.name);
+        let extensions = self.extensions.iter();
+        let extensions =
+            extensions.filter(|((kind, scope), _)| *scope == Scope::Host || *kind == ExtensionKind::IngressBackends);
+        Self {
+            domains: self.domains.clone(),
+            clusters: self.clusters.clone(),
+            members: self.members.clone(),
+            services: pick(&self.services, names(RecordKind::Service)),
+            ingresses: pick(&self.ingresses, names(RecordKind::Ingress)),
+            host_addresses: self.host_addresses.clone(),
+            extensions: extensions.map(|(key, objects)| (key.clone(), objects.clone())).collect(),
+            discovered: pick(&self.discovered, records.iter()),
+            client_policies: self.client_policies.clone(),
+            ..Self::default()
         }
     }
 

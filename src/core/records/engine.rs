@@ -27,7 +27,7 @@ use super::{
     hold::{Counts, Holds},
     host_users::HostUsers,
     record_state::RecordState,
-    traffic::Traffic,
+    traffic::{RecordUsage, Traffic},
     unsettled::{WaitingNames, Waits},
     update::{NameChange, Update},
     wire::alias_rrset,
@@ -509,10 +509,11 @@ impl Engine {
         let hosts = hosts.collect();
         let unsettled = self.unsettled(&computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
+        let usage = RecordUsage::of(&computed);
         let Computed { global, climb, claims, wanted, .. } = computed;
         let claimant = Claimant::new(key, claim.created, self.ranks_last(key));
         let wanted = wanted.into_iter().collect();
-        Some(RecordState { claimant, global, climb, claims, wanted, hosts, unsettled, findings, traffic })
+        Some(RecordState { claimant, global, climb, claims, wanted, hosts, unsettled, findings, traffic, usage })
     }
 
     /// A record as last seen.

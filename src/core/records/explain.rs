@@ -1,6 +1,7 @@
 //! Why a name has the answer it has.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{
     EmptyLevels,
@@ -22,11 +23,13 @@ use crate::{
 };
 
 /// Everything there is to say about one name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Explanation {
     /// The name asked about.
+    #[schema(value_type = String)]
     pub name: OwnerName,
     /// The zone that it is in, if any.
+    #[schema(value_type = Option<String>)]
     pub zone: Option<OwnerName>,
     /// One sentence: who holds the name, or why nobody does.
     pub verdict: String,
@@ -39,7 +42,7 @@ pub struct Explanation {
 }
 
 /// A record behind a name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordExplanation {
     /// `Kind namespace/name`.
     pub record: String,
@@ -56,7 +59,7 @@ pub struct RecordExplanation {
 }
 
 /// What became of one cluster at one name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterExplanation {
     /// The cluster.
     pub cluster: String,

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use super::{
     claims::Claimant,
     compute::{Claim, Wanted},
-    traffic::RecordTraffic,
+    traffic::{RecordTraffic, RecordUsage},
     unsettled::Unsettled,
 };
 use crate::{
@@ -25,6 +25,7 @@ pub(crate) struct RecordState {
     pub(super) unsettled: Option<Unsettled>,
     pub(super) findings: Vec<Finding>,
     pub(super) traffic: Option<Box<RecordTraffic>>,
+    pub(super) usage: RecordUsage,
 }
 
 impl RecordState {

@@ -10,6 +10,7 @@ use std::{
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// Metadata services outside the link-local ranges: AWS, Google Cloud, Azure, Alibaba Cloud and Oracle Cloud.
 const METADATA: [IpAddr; 6] = [
@@ -78,7 +79,7 @@ pub struct ProbeKey {
 }
 
 /// What is known about the health of an address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub enum AddressVerdict {
     /// It passes its check.
     Passing,
@@ -102,10 +103,11 @@ pub struct ProbeResult {
 }
 
 /// The vote of one vantage point on a probe.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Vote {
     /// Its name.
+    #[schema(value_type = String)]
     pub vantage_point: Arc<str>,
     /// Whether any of its replicas passes.
     pub healthy: bool,

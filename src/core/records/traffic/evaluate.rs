@@ -15,7 +15,7 @@ use crate::{
         level_label,
     },
     plan::ClusterTarget,
-    records::{ClusterState, engine::Context},
+    records::{ClusterState, compute::Computed, engine::Context},
     steering::{Choice, Chosen, Contribution, Target},
     traffic::{
         AddressVerdict, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, HealthCheck, HealthView,
@@ -162,6 +162,32 @@ impl<'a> Context<'a> {
             evaluation.clients = self.evaluate_clients(&key, &evaluation, &by_stage);
         }
         Some(evaluation)
+    }
+
+    /// Takes the evaluation of a record. One without a policy or a drain gets that of an empty policy.
+    pub(super) fn take_evaluation(&self, computed: &mut Computed) -> Evaluation {
+        if let Some(evaluation) = computed.traffic.take() {
+            return *evaluation;
+        }
+        let pools = computed.chosen.contributions.iter().filter_map(|contribution| {
+            let locality = &self.clusters.states.get(&contribution.cluster)?.locality;
+            Some(Pool {
+                name: contribution.cluster.clone(),
+                is_external: false,
+                location: Location {
+                    cluster: contribution.cluster.clone(),
+                    region: locality.region.clone(),
+                    availability_zones: locality.availability_zones.clone(),
+                },
+                targets: self.cluster_targets(contribution).collect(),
+                eligibility: Eligibility { choice: contribution.choice, is_expired: false },
+                tier: 0,
+                weight: 1,
+            })
+        });
+        let mut evaluation = Evaluation { pools: pools.collect(), ..Evaluation::default() };
+        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.view, &[])));
+        evaluation
     }
 
     /// Adds a pool for each cluster that has objects of the workload or is in its placement.

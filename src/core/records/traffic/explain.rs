@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 pub(in crate::records) use super::names::Coverage;
 use super::{Evaluation, track::RecordHealthState};
@@ -20,7 +21,7 @@ use crate::{
 };
 
 /// How a TrafficPolicy and drains shape the answers at a name.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct TrafficExplanation {
@@ -35,7 +36,7 @@ pub struct TrafficExplanation {
 }
 
 /// One step of the evaluation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct StepExplanation {
     /// `clients`, `eligibility`, `health`, `drain`, `failover`, `proximity`, `weights` or `maxAddresses`.
@@ -43,15 +44,17 @@ pub struct StepExplanation {
     /// What it does here.
     pub summary: String,
     /// The pools that it removes, each with the reason.
+    #[schema(value_type = BTreeMap<String, String>)]
     pub removed: BTreeMap<ClusterName, String>,
 }
 
 /// One cluster or external target.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct PoolExplanation {
     /// Its name.
+    #[schema(value_type = String)]
     pub name: ClusterName,
     /// Its failover tier, counted from 1; `None` without tiers.
     pub tier: Option<usize>,
@@ -64,10 +67,11 @@ pub struct PoolExplanation {
 }
 
 /// One address of a pool.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct AddressExplanation {
     /// The address.
+    #[schema(value_type = String)]
     pub address: IpAddr,
     /// `None` without a health check.
     pub verdict: Option<AddressVerdict>,

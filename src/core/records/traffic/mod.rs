@@ -9,7 +9,7 @@
 //! | `probes.rs` | which probes are wanted, and their results |
 //! | `drains.rs` | which drains are in force, and their progress |
 //! | `clients.rs` | the networks of members |
-//! | `explain.rs`, `simulate.rs`, `routing.rs` | views for commands and publishers |
+//! | `explain.rs`, `shares.rs`, `simulate.rs`, `scenario.rs`, `routing.rs` | views for commands, the console and publishers |
 //! | `track.rs` | what is kept from one computation of a record to the next |
 
 mod clients;
@@ -21,6 +21,8 @@ mod names;
 mod policies;
 mod probes;
 mod routing;
+mod scenario;
+mod shares;
 mod simulate;
 mod track;
 
@@ -36,6 +38,8 @@ pub(super) use evaluate::Evaluation;
 pub use explain::*;
 pub use policies::PolicyReport;
 pub use routing::*;
+pub use scenario::Scenario;
+pub use shares::*;
 pub use simulate::*;
 pub(super) use track::RecordTraffic;
 pub use track::{TrafficEvent, TrafficEventKind};

@@ -8,6 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use utoipa::ToSchema;
 
 use super::{Evaluation, names::Coverage};
 use crate::{
@@ -15,15 +16,15 @@ use crate::{
     dns::OwnerName,
     health::Health,
     model::{
-        ClusterFact, ClusterName, Condition, ConditionStatus, ExtensionKind, Fact, HostWord, Kind, Object, ObjectKey,
-        Observation, RecordKey, Scope, level_label,
+        ClusterFact, ClusterName, Condition, ConditionStatus, ExtensionKind, Fact, HostWord, Kind, Model, Object,
+        ObjectKey, Observation, RecordKey, Scope, level_label,
     },
     records::{
         EmptyLevels, Engine,
         compute::{Computed, Wanted},
     },
     steering::{Choice, TargetProblem},
-    traffic::{AddressVerdict, Decision, Drain, Eligibility, Location, Pool, ProbeResult},
+    traffic::{AddressVerdict, Drain, Pool, ProbeResult},
 };
 
 /// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
@@ -31,14 +32,16 @@ use crate::{
 pub struct Simulator(Engine);
 
 /// The result of a simulation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Simulation {
     /// The clusters and external targets that fail or are drained.
+    #[schema(value_type = Vec<String>)]
     pub pools: BTreeSet<ClusterName>,
     /// The affected names, by record.
     pub names: Vec<SimulatedName>,
     /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
+    #[schema(value_type = Vec<String>)]
     pub unresolved_hosts: BTreeSet<Arc<str>>,
     /// Discovered workloads whose clusters are unknown, because no member was read. They are missing from `names`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -46,22 +49,25 @@ pub struct Simulation {
 }
 
 /// What happens to one name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SimulatedName {
     /// The name.
+    #[schema(value_type = String)]
     pub name: OwnerName,
     /// `Kind namespace/name` of its record.
     pub record: String,
     /// The pools that answer now, after following CNAMEs.
+    #[schema(value_type = Vec<String>)]
     pub before: BTreeSet<ClusterName>,
     /// The pools that would answer.
+    #[schema(value_type = Vec<String>)]
     pub after: BTreeSet<ClusterName>,
     /// What that means for clients.
     pub outcome: SimulatedOutcome,
 }
 
 /// What a change means for the clients of a name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub enum SimulatedOutcome {
     /// Other pools take the traffic.
@@ -83,12 +89,17 @@ pub struct UnknownLocation {
 
 /// The pools in the answers at a name, each with whether it is healthy.
 type Answers = BTreeMap<ClusterName, bool>;
+type AllAnswers = BTreeMap<(RecordKey, OwnerName), Answers>;
 
 impl Engine {
     /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
     pub fn simulator(&self) -> Simulator {
+        self.simulator_with(self.model.clone())
+    }
+
+    pub(super) fn simulator_with(&self, model: Model) -> Simulator {
         let mut copy = Self::new(self.options.clone()).with_traffic_options(self.traffic.options.clone());
-        copy.model = self.model.clone();
+        copy.model = model;
         copy.clusters.last_localities = self.clusters.last_localities.clone();
         copy.preset_cordons(self.asked_cordons().clone());
         copy.remember_traffic(self.traffic_memory());
@@ -136,13 +147,46 @@ impl Simulator {
 
     /// Completes a drain. It replaces any drain of the same name.
     pub fn drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
-        let key = ExtensionKind::Drain.host_key(&self.0.options.system_namespace, name);
-        self.0.model.apply(&Observation { key, object: None });
-        self.observe(&[]);
-        self.0.request_drain(name, None, None);
+        self.remove_drain(name);
         let before = self.answers();
         self.0.request_drain(name, Some(drain.clone()), None);
         self.compare(&before, &[drain.cluster.clone()].into(), |record| drain.covers(record), Answers::is_empty)
+    }
+
+    /// Removes drains of a cluster.
+    pub(super) fn undrain(mut self, cluster: &ClusterName, names: &[Arc<str>]) -> Simulation {
+        self.observe(&[]);
+        let before = self.answers();
+        for name in names {
+            self.remove_drain(name);
+        }
+        self.compare_after_return(&before, cluster)
+    }
+
+    /// Cordons or uncordons a cluster.
+    pub(super) fn cordon(mut self, cluster: &ClusterName, cordoned: bool) -> Simulation {
+        self.observe(&[]);
+        let before = self.answers();
+        self.0.ask_cordon(cluster, cordoned, None);
+        if cordoned {
+            let is_lost = |after: &Answers| !after.values().any(|is_healthy| *is_healthy);
+            return self.compare(&before, &[cluster.clone()].into(), |_| true, is_lost);
+        }
+        self.compare_after_return(&before, cluster)
+    }
+
+    /// Lists the names whose pools have changed since a cluster has returned.
+    fn compare_after_return(&self, before: &AllAnswers, cluster: &ClusterName) -> Simulation {
+        let changed = self.compare(before, &BTreeSet::new(), |_| true, Answers::is_empty);
+        Simulation { pools: [cluster.clone()].into(), ..changed }
+    }
+
+    fn remove_drain(&mut self, name: &Arc<str>) {
+        let key = ExtensionKind::Drain.host_key(&self.0.options.system_namespace, name);
+        self.0.model.apply(&Observation { key: key.clone(), object: None });
+        self.0.traffic.note_changed(&key);
+        self.observe(&[]);
+        self.0.request_drain(name, None, None);
     }
 
     /// Applies observations as if no host had reported them, so that local cordons stay.
@@ -201,39 +245,17 @@ impl Simulator {
         Ok(selected)
     }
 
-    /// Computes every record. One without a policy or a drain gets the evaluation of an empty policy.
+    /// Computes every record.
     fn evaluations(&self) -> impl Iterator<Item = (&RecordKey, Computed, Evaluation)> {
         self.0.records.keys().filter_map(|key| {
             let mut computed = self.0.context().compute(key, false)?;
-            let evaluation = computed.traffic.take().map_or_else(|| self.unmanaged(&computed), |managed| *managed);
+            let evaluation = self.0.context().take_evaluation(&mut computed);
             Some((key, computed, evaluation))
         })
     }
 
-    fn unmanaged(&self, computed: &Computed) -> Evaluation {
-        let pools = computed.chosen.contributions.iter().filter_map(|contribution| {
-            let locality = &self.0.clusters.states.get(&contribution.cluster)?.locality;
-            Some(Pool {
-                name: contribution.cluster.clone(),
-                is_external: false,
-                location: Location {
-                    cluster: contribution.cluster.clone(),
-                    region: locality.region.clone(),
-                    availability_zones: locality.availability_zones.clone(),
-                },
-                targets: self.0.context().cluster_targets(contribution).collect(),
-                eligibility: Eligibility { choice: contribution.choice, is_expired: false },
-                tier: 0,
-                weight: 1,
-            })
-        });
-        let mut evaluation = Evaluation { pools: pools.collect(), ..Evaluation::default() };
-        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.view, &[])));
-        evaluation
-    }
-
     /// Returns this server's answers at every name that a record holds and has a pool for.
-    fn answers(&self) -> BTreeMap<(RecordKey, OwnerName), Answers> {
+    fn answers(&self) -> AllAnswers {
         let (published, mut all) = (self.0.published(), BTreeMap::new());
         for (key, computed, evaluation) in self.evaluations() {
             let mut names = self.0.context().coverage(&evaluation, &computed);
@@ -273,14 +295,17 @@ impl Simulator {
     /// Lists the names of `is_covered` records whose pools have changed, or still include one of `pools`.
     fn compare(
         &self,
-        before: &BTreeMap<(RecordKey, OwnerName), Answers>,
+        before: &AllAnswers,
         pools: &BTreeSet<ClusterName>,
         is_covered: impl Fn(&RecordKey) -> bool,
         is_lost: impl Fn(&Answers) -> bool,
     ) -> Simulation {
         let (mut all, mut names) = (self.answers(), Vec::new());
-        for (key, before) in before.iter().filter(|((record, _), before)| !before.is_empty() && is_covered(record)) {
+        for (key, before) in before.iter().filter(|((record, _), _)| is_covered(record)) {
             let after = all.remove(key).unwrap_or_default();
+            if before.is_empty() && after.is_empty() {
+                continue;
+            }
             let is_kept = after.keys().any(|pool| pools.contains(pool));
             let outcome = match (is_lost(&after), is_kept) {
                 (_, false) if after == *before => continue,
@@ -302,6 +327,13 @@ impl Simulator {
         let unread = self.0.unread_workloads().filter(|workload| is_covered(&workload.record(None)));
         let unread_workloads = unread.map(|workload| workload.to_string()).collect();
         Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
+    }
+}
+
+impl UnknownLocation {
+    /// `cluster` or `region`.
+    pub fn kind(&self) -> &'static str {
+        self.kind
     }
 }
 

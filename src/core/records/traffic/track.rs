@@ -29,7 +29,7 @@ pub(crate) struct RecordTraffic {
     tracked: Option<(NamespacedName, Tracked)>,
     probes: Vec<ProbeKey>,
     effects: Vec<(Arc<str>, RecordEffect)>,
-    backends: BTreeSet<NamespacedName>,
+    pub(super) backends: BTreeSet<NamespacedName>,
     deadline: Option<Timestamp>,
 }
 

@@ -11,7 +11,8 @@ use mcdns_core::{
         IngressRecordFact, Kind, NodeFact, Object, ObjectKey, Observation, PlacementFact, ServiceRecordFact, Timestamp,
         pack_endpoints,
     },
-    records::{Engine, Options},
+    records::{Engine, Options, Scenario},
+    traffic::Drain,
 };
 use proptest::prelude::*;
 
@@ -205,6 +206,25 @@ proptest! {
         full.remember(incremental.memory());
         prop_assert_eq!(full.observe(&known, now).refused, []);
         prop_assert_eq!(results(&incremental), results(&full));
+    }
+
+    #[test]
+    fn a_simulation_of_the_affected_records_equals_one_of_all(
+        observations in proptest::collection::vec(observation(), 20..120),
+        cluster in cluster_name(),
+        region in label(),
+    ) {
+        let mut engine = Engine::new(Options::default());
+        engine.observe(&observations, Some(Timestamp(100_000)));
+        for scenario in [
+            Scenario::Fail { clusters: vec![cluster.to_owned()], regions: Vec::new() },
+            Scenario::Fail { clusters: Vec::new(), regions: vec![region] },
+            Scenario::Drain("drain".into(), Drain::new(cluster.into())),
+            Scenario::Cordon(cluster.into(), true),
+            Scenario::Cordon(cluster.into(), false),
+        ] {
+            prop_assert_eq!(engine.simulator_for(&scenario).run(&scenario), engine.simulator().run(&scenario));
+        }
     }
 
     #[test]

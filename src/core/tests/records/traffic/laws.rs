@@ -1,14 +1,20 @@
 //! Properties that hold after any sequence of changes.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use mcdns_core::{
+    clients::ClientMap,
     model::{ConditionStatus, Extension, ExtensionKind, Observation},
+    records::{NameState, RecordUsage, Scenario},
     traffic::{AddressVerdict, Drain, ExternalTarget, Failover, TrafficPolicy, Weights},
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
-use super::{THREE, checked, federation, file_policy, in_file, in_host, nginx, policy, tiers, weights};
+use super::{THREE, checked, federation, file_policy, in_file, in_host, nginx, policy, record, tiers, weights};
 use crate::records::federation::{Federation, cluster_at, gone, of, placement, service_alone, slice};
 
 const CLUSTERS: [(&str, &str); 3] = [("a", "us/us1"), ("b", "us/us2"), ("c", "eu/eu1")];
@@ -89,6 +95,33 @@ proptest! {
             prop_assert_eq!(LEVELS.map(|at| incremental.answers(at)), LEVELS.map(|at| full.answers(at)));
             prop_assert_eq!(incremental.report(), full.report());
             prop_assert!(incremental.engine.probes().eq(full.engine.probes()));
+        }
+    }
+
+    #[test]
+    fn shares_add_up_and_name_the_pools_that_answer(
+        observations in vec(prop_oneof![any_observation(), any_drain()], 1..8),
+        failing in any::<u8>(),
+        seconds in 0..900_i64,
+    ) {
+        let mut federation = federation(THREE, observations);
+        fail(&mut federation, failing);
+        federation.wait_until(seconds);
+        let engine = &federation.engine;
+        let summary = engine.record_summary(&record()).unwrap();
+        let routing = engine.routing(&summary.names[0], &ClientMap::default(), None).unwrap();
+        let used: Vec<_> = routing.shares.iter().filter(|share| share.actual > 0.0).map(|share| share.pool.clone()).collect();
+        prop_assert_eq!(BTreeSet::from_iter(&used), BTreeSet::from_iter(&routing.levels[0].answering));
+        prop_assert_eq!(used.is_empty(), summary.usage.state == NameState::NoAddresses);
+        let parts: u32 = summary.usage.pools.iter().map(|pool| pool.parts).sum();
+        let wanted: f64 = routing.shares.iter().map(|share| share.wanted).sum();
+        prop_assert!(used.is_empty() || parts.abs_diff(RecordUsage::WHOLE) < 5 && (wanted - 100.0).abs() < 0.001);
+        let drains: Vec<_> = engine.drain_names().cloned().collect();
+        for cluster in summary.usage.pools.iter().map(|pool| pool.name.clone()) {
+            let failure = Scenario::Fail { clusters: vec![cluster.to_string()], regions: Vec::new() };
+            for scenario in [failure, Scenario::Undrain(cluster, drains.clone())] {
+                prop_assert_eq!(engine.simulator_for(&scenario).run(&scenario), engine.simulator().run(&scenario));
+            }
         }
     }
 
