@@ -23,12 +23,14 @@ use crate::{
     settings::{Flags, LOG_FORMATS, parse},
 };
 
+mod console;
 mod examples;
 mod members;
 mod release;
 mod skydns;
 mod traffic;
 
+pub use console::{Dashboard, Status};
 use examples::{
     CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, EXPLAIN_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES,
     RUN_EXAMPLES, SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
@@ -99,7 +101,7 @@ pub struct Listening {
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
     pub listen: Vec<SocketAddr>,
 
-    /// HTTP listen address for health, readiness and metrics [default: 127.0.0.1:8080, if free]
+    /// HTTP listen address for the console, the API, probes and metrics [default: 127.0.0.1:8080, if free]
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
     pub admin: Option<SocketAddr>,
 }
@@ -130,6 +132,8 @@ pub enum Command {
     Explain(Explain),
     Simulate(Simulate),
     Plan(Plan),
+    Status(Status),
+    Dashboard(Dashboard),
     Clusters(Clusters),
     Join(Join),
     Unjoin(Unjoin),
@@ -286,8 +290,8 @@ pub struct Lookup {
 /// Explain the answer for a name: record, clusters, targets, and what was excluded and why.
 ///
 /// For a record with a TrafficPolicy or a drain, it shows each step and the share of each pool.
-/// With DIR, it computes from that directory; with --kubeconfig or --context (and as `kubectl mcdns`), from the live
-/// host cluster. Otherwise it queries the running server at its admin address.
+/// With DIR, it computes from that directory. With --kubeconfig or --context (and as `kubectl mcdns`), it asks a replica
+/// in that cluster, or else computes from its objects. Otherwise it queries the running server at its admin address.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXPLAIN_EXAMPLES)]
 pub struct Explain {
@@ -309,9 +313,9 @@ pub struct Explain {
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
-    /// Admin address of the running server [default: 127.0.0.1:8080]
-    #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
-    pub admin: Option<SocketAddr>,
+    /// Admin address of the running server: ADDR:PORT or a URL [default: 127.0.0.1:8080]
+    #[arg(long, value_name = "URL")]
+    pub admin: Option<String>,
     /// Where the host is.
     #[command(flatten)]
     pub host: Host,
@@ -361,16 +365,16 @@ impl Arguments {
     pub fn flags(&self) -> Flags {
         let none = Server::default();
         let nowhere = Listening::default();
-        let (directory, server, listening, admin) = match &self.command {
-            Command::Run(run) => (run.directory.as_ref(), &run.server, &run.server.listening, None),
-            Command::Demo(demo) => (None, &none, &demo.listening, None),
-            Command::Serve(serve) => (None, &serve.server, &serve.server.listening, None),
-            Command::Settings(settings) => (None, &settings.server, &settings.server.listening, None),
-            Command::Records(records) => (records.directory.as_ref(), &none, &nowhere, None),
-            Command::Explain(explain) => (explain.directory.as_ref(), &none, &nowhere, explain.admin),
-            Command::Simulate(simulate) => (simulate.directory.as_ref(), &none, &nowhere, None),
-            Command::Plan(plan) => (plan.directory.as_ref(), &none, &nowhere, plan.admin),
-            _ => (None, &none, &nowhere, None),
+        let (directory, server, listening) = match &self.command {
+            Command::Run(run) => (run.directory.as_ref(), &run.server, &run.server.listening),
+            Command::Demo(demo) => (None, &none, &demo.listening),
+            Command::Serve(serve) => (None, &serve.server, &serve.server.listening),
+            Command::Settings(settings) => (None, &settings.server, &settings.server.listening),
+            Command::Records(records) => (records.directory.as_ref(), &none, &nowhere),
+            Command::Explain(explain) => (explain.directory.as_ref(), &none, &nowhere),
+            Command::Simulate(simulate) => (simulate.directory.as_ref(), &none, &nowhere),
+            Command::Plan(plan) => (plan.directory.as_ref(), &none, &nowhere),
+            _ => (None, &none, &nowhere),
         };
         let no_host = Host::default();
         let no_skydns = SkyDns::default();
@@ -389,7 +393,7 @@ impl Arguments {
             skydns_zones: skydns.skydns_zone.clone(),
             system_namespace: self.host().and_then(|host| host.kubefed_namespace.clone()),
             listen: listening.listen.clone(),
-            admin: listening.admin.or(admin),
+            admin: listening.admin,
             log_format: self.common.log_format,
         }
     }

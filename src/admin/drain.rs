@@ -1,53 +1,55 @@
-//! Drains as commands and the admin port see them, and the routes that change them at this server.
+//! Drains as commands and the admin port see them, and the actions that change them.
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use axum::{
-    Json,
-    extract::{Path, Query, State},
-    http::StatusCode,
-    response::{IntoResponse, Response},
-};
+use axum::http::StatusCode;
 use mcdns_control::drain::StoredDrain;
 use mcdns_core::{
     check::OneLine,
     dns::Ttl,
     model::{ClusterName, Timestamp},
-    records::{Engine, Simulation},
+    records::Engine,
     traffic::{Drain, DrainPhase, DrainStatus},
     units::TimeSpan,
 };
 use mcdns_runtime::{Input, now};
 use mcdns_sources::objects::validate_drain;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::{
     Admin,
-    routes::{acknowledge, available},
+    error::{self, ApiError},
+    scope::{Scope, at_host},
 };
 
 /// The phase of a drain without a status.
 pub const NOT_STARTED: &str = "NotStarted";
 
 /// A drain and its progress; an item of `/drains`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DrainSummary {
     /// The name of the Drain.
+    #[schema(value_type = String)]
     pub name: Arc<str>,
     /// The cluster or external target that loses its traffic.
+    #[schema(value_type = String)]
     pub cluster: ClusterName,
     /// The pool that takes its place.
+    #[schema(value_type = Option<String>)]
     pub to: Option<ClusterName>,
     /// The namespaces that it is limited to.
+    #[schema(value_type = Vec<String>)]
     pub namespaces: BTreeSet<Arc<str>>,
     /// The records that it is limited to.
+    #[schema(value_type = Vec<String>)]
     pub records: BTreeSet<Arc<str>>,
     /// How long the share takes to move, such as `10m`.
     pub over: String,
     /// Where it is defined.
     pub source: DrainSource,
-    /// `status.phase`, or [`NOT_STARTED`].
+    /// `status.phase`, or `NotStarted`.
     pub phase: String,
     /// The share that has moved.
     pub percent: u8,
@@ -58,7 +60,7 @@ pub struct DrainSummary {
 }
 
 /// Where a drain is defined.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", tag = "kind")]
 pub enum DrainSource {
     /// In the host cluster.
@@ -102,7 +104,7 @@ pub struct DrainPlan {
 }
 
 /// What a request does to the drain of its scope.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum DrainChange {
     /// There was none.
@@ -114,7 +116,7 @@ pub enum DrainChange {
 }
 
 /// The response to `POST /drain/CLUSTER`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct DrainResponse {
     /// What the request has done.
     pub change: DrainChange,
@@ -125,7 +127,7 @@ pub struct DrainResponse {
 }
 
 /// The response to `DELETE /drain/CLUSTER`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct UndrainResponse {
     /// The drains that were removed.
     pub removed: Vec<DrainSummary>,
@@ -189,6 +191,16 @@ impl DrainSummary {
     pub fn is_drained(&self) -> bool {
         self.phase == DrainPhase::Drained.as_str()
     }
+
+    /// Whether it cannot finish without a change.
+    pub(crate) fn is_stuck(&self) -> bool {
+        [NOT_STARTED, DrainPhase::Paused.as_str(), DrainPhase::Blocked.as_str()].contains(&&*self.phase)
+    }
+
+    /// Whether it covers all records.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.namespaces.is_empty() && self.records.is_empty()
+    }
 }
 
 /// `drain ohio-1-5f0c11aa (ohio-1 to tokyo-1, namespaces shop, over 10m)`.
@@ -211,6 +223,11 @@ impl DrainRequest {
     /// Checks the request against an engine, and finds the drain that it creates or changes. `writable` is the source
     /// that the caller can change.
     pub fn plan(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> Result<DrainPlan, String> {
+        self.check(cluster, engine, writable).map_err(|error| error.to_string())
+    }
+
+    /// [`DrainRequest::plan`] with an error that names the parameter.
+    pub(crate) fn check(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> error::Result<DrainPlan> {
         let all = DrainSummary::all(engine, None);
         let existing = all.iter().find(|drain| *drain.cluster == *cluster && self.has_scope_of(drain));
         let before = existing.and_then(|drain| engine.drain_report(&drain.name, None)).map(|report| report.spec);
@@ -235,7 +252,8 @@ impl DrainRequest {
         };
         let change = if before.as_deref() == Some(&spec) { DrainChange::Unchanged } else { DrainChange::Updated };
         if change == DrainChange::Updated && existing.source != *writable && !self.dry_run {
-            return Err(format!("{existing} cannot be changed here\n  help: {}", existing.source.advice()));
+            let error = ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, format!("{existing} cannot be changed here"));
+            return Err(error.help(&existing.source.advice()));
         }
         Ok(DrainPlan { name: existing.name.clone(), spec, change })
     }
@@ -275,89 +293,91 @@ fn entries(list: &str) -> BTreeSet<Arc<str>> {
     list.split(',').filter(|_| !list.is_empty()).map(Arc::from).collect()
 }
 
-fn validate(spec: &Drain, engine: &Engine) -> Result<(), String> {
+fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
     // The rules for a Drain that is written by hand apply to a request too.
     let written = serde_json::json!({
         "cluster": spec.cluster, "to": spec.to, "namespaces": spec.namespaces, "records": spec.records,
         "over": TimeSpan(spec.over).to_string(), "ttl": spec.ttl,
     });
-    let (message, help) = match validate_drain(&serde_json::from_value(written).map_err(|error| error.to_string())?) {
-        Err(finding) => (format!("{}: {}", finding.field.unwrap_or_default(), finding.message), finding.help),
+    let written = serde_json::from_value(written).map_err(|_| ApiError::internal())?;
+    let (message, finding) = match validate_drain(&written) {
+        Err(finding) => (format!("{}: {}", finding.field.as_deref().unwrap_or_default(), finding.message), *finding),
         Ok(_) => match engine.drain_problems(spec).into_iter().next() {
-            Some((_, finding)) => (finding.message, finding.help),
+            Some((_, finding)) => (finding.message.clone(), finding),
             None => return Ok(()),
         },
     };
-    Err(format!(
-        "{}{}",
-        OneLine(&message),
-        help.map(|help| format!("\n  help: {}", OneLine(&help))).unwrap_or_default()
-    ))
+    let parameter = finding.field.as_deref().and_then(|field| field.split(['.', '[']).find(|part| *part != "spec"));
+    let help = finding.help.map(|help| OneLine(&help).to_string());
+    let error = ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, OneLine(&message));
+    Err(ApiError { parameter: parameter.map(str::to_owned), help, ..error })
 }
 
-pub(crate) async fn list(State(admin): State<Arc<Admin>>) -> Response {
-    available(admin.runtime.view(|state| Json(DrainSummary::all(state.engine(), Some(now())))).await)
+pub(crate) async fn list(admin: &Admin) -> error::Result<Vec<DrainSummary>> {
+    admin.view(|state| DrainSummary::all(state.engine(), Some(now()))).await
 }
 
-pub(crate) async fn drain(
-    State(admin): State<Arc<Admin>>,
-    Path(cluster): Path<String>,
-    Query(request): Query<DrainRequest>,
-) -> Response {
-    if !admin.has_federation {
-        return (StatusCode::NOT_FOUND, "only master files are served; there is no cluster to drain\n").into_response();
-    }
-    let checked = admin.runtime.view(move |state| {
-        let engine = state.engine();
-        let plan = request.plan(&cluster, engine, &DrainSource::Admin)?;
-        let existing = DrainSummary::of(engine, &plan.name, Some(now()));
-        Ok::<_, String>((plan, existing, request.dry_run.then(|| engine.simulator())))
+/// Starts or changes a drain.
+pub(crate) async fn start(
+    admin: Arc<Admin>,
+    cluster: String,
+    request: DrainRequest,
+    scope: Option<Scope>,
+) -> error::Result<DrainResponse> {
+    admin.require_federation("cluster to drain")?;
+    let host = admin.host_for(scope)?;
+    let writable = if host.is_some() { DrainSource::Host } else { DrainSource::Admin };
+    let checked = admin.view(move |state| {
+        let plan = request.check(&cluster, state.engine(), &writable)?;
+        let existing = DrainSummary::of(state.engine(), &plan.name, Some(now()));
+        Ok::<_, ApiError>((plan, existing.filter(|drain| drain.source != writable)))
     });
-    let (DrainPlan { name, spec, change }, existing, simulator) = match checked.await {
-        Some(Ok(checked)) => checked,
-        Some(Err(why)) => return (StatusCode::UNPROCESSABLE_ENTITY, why + "\n").into_response(),
-        None => return available(None::<()>),
-    };
-    if let Some(simulator) = simulator {
-        // This computes every record twice, which must delay neither the engine nor the health probes.
-        let simulation = tokio::task::spawn_blocking(move || simulator.drain(&name, &spec));
-        return available(simulation.await.ok().map(Json::<Simulation>));
+    let (DrainPlan { name, spec, change }, defined_elsewhere) = checked.await??;
+    let has_state = admin.runtime.status().state.is_some();
+    if let Some(drain) = defined_elsewhere {
+        return Ok(DrainResponse { change, persistent: has_state || drain.source != DrainSource::Admin, drain });
     }
-    if let Some(drain) = existing.filter(|drain| drain.source != DrainSource::Admin) {
-        return Json(DrainResponse { change, persistent: true, drain }).into_response();
+    if let Some(host) = host {
+        let stored = DrainSummary::stored(&at_host(host.drain(&name, &spec)).await?);
+        let drain = stored.map_err(|why| ApiError::new(StatusCode::BAD_GATEWAY, why))?;
+        return Ok(DrainResponse { change, persistent: true, drain });
     }
     let reply = admin.runtime.command(Input::Drain(name.clone(), Some(spec)), move |commit, state| {
         DrainSummary::of(state.engine(), &name, Some(now())).filter(|_| !commit.failed)
     });
-    let Some(drain) = reply.await.flatten() else { return available(None::<()>) };
+    let drain = reply.await.flatten().ok_or_else(ApiError::unavailable)?;
     tracing::warn!(%drain, "drain requested at the admin port");
-    let (text, persistent) = (format!("{drain} has started\n"), admin.runtime.status().state.is_some());
-    stored(&admin, text, DrainResponse { change, persistent, drain }).await
+    admin.persist(&format!("{drain} has started")).await?;
+    Ok(DrainResponse { change, persistent: has_state, drain })
 }
 
-pub(crate) async fn undrain(
-    State(admin): State<Arc<Admin>>,
-    Path(cluster): Path<String>,
-    Query(request): Query<DrainRequest>,
-) -> Response {
-    let all = admin.runtime.view(|state| DrainSummary::all(state.engine(), Some(now())));
-    let Some(all) = all.await else { return available(None::<()>) };
-    let response = request.select(&cluster, all, &DrainSource::Admin);
-    if request.dry_run {
-        return Json(response).into_response();
+/// Removes the selected drains at this replica and, depending on the scope, in the host.
+pub(crate) async fn remove(
+    admin: Arc<Admin>,
+    cluster: String,
+    request: DrainRequest,
+    scope: Option<Scope>,
+) -> error::Result<UndrainResponse> {
+    let mut all = list(&admin).await?;
+    let mut in_host = UndrainResponse::default();
+    if let Some(host) = admin.host_for(scope)? {
+        all.retain(|drain| drain.source != DrainSource::Host);
+        let stored = at_host(host.drains()).await?;
+        in_host = request.select(&cluster, stored.iter().flat_map(DrainSummary::stored).collect(), &DrainSource::Host);
+        for drain in &in_host.removed {
+            at_host(host.undrain(&drain.name)).await?;
+        }
     }
+    let mut response = request.select(&cluster, all, &DrainSource::Admin);
     for drain in &response.removed {
-        if admin.runtime.command(Input::Drain(drain.name.clone(), None), |commit, _| commit.failed).await != Some(false)
-        {
-            return available(None::<()>);
+        let failed = admin.runtime.command(Input::Drain(drain.name.clone(), None), |commit, _| commit.failed);
+        if failed.await != Some(false) {
+            return Err(ApiError::unavailable());
         }
         tracing::warn!(%drain, "drain removed at the admin port");
     }
-    stored(&admin, format!("the drains of {} at this server are removed\n", OneLine(&cluster)), response).await
-}
-
-/// Answers with `response` once the change is stored, or with `text` and the reason why it is not.
-async fn stored(admin: &Admin, text: String, response: impl Serialize) -> Response {
-    let reply = acknowledge(admin, Some((StatusCode::OK, text))).await;
-    if reply.status() == StatusCode::OK { Json(response).into_response() } else { reply }
+    admin.persist(&format!("the drains of {} at this server are removed", OneLine(&cluster))).await?;
+    response.removed.extend(in_host.removed);
+    response.remaining.extend(in_host.remaining);
+    Ok(response)
 }

@@ -2,8 +2,9 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use axum::http::StatusCode;
 use mcdns_core::{
-    check::{Diagnostic, hints},
+    check::{Diagnostic, OneLine, hints},
     clients::ClientMap,
     dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata},
     model::Timestamp,
@@ -12,11 +13,17 @@ use mcdns_core::{
 use mcdns_serve::Condition;
 use mcdns_state::Change;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
-use crate::answer::answer;
+use crate::{
+    Admin,
+    answer::answer,
+    error::{ApiError, Result},
+    paging::Limit,
+};
 
 /// An explanation together with the answers it explains.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Explained {
     /// What a client gets, by type asked for.
     pub answers: Vec<Answered>,
@@ -40,9 +47,10 @@ pub struct Question<'a> {
 }
 
 /// What a client gets.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Answered {
     /// Type asked for.
+    #[schema(value_type = String)]
     pub asked: RecordType,
     /// RCODE.
     pub rcode: String,
@@ -51,19 +59,24 @@ pub struct Answered {
 }
 
 /// A change of a name.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Changed {
-    /// When it was computed.
+    /// When it was computed, in milliseconds since 1970.
+    #[schema(value_type = i64)]
     pub at: Timestamp,
     /// The generation that it belongs to.
     pub generation: u64,
     /// Zone of the name.
+    #[schema(value_type = String)]
     pub apex: OwnerName,
     /// The name.
+    #[schema(value_type = String)]
     pub owner: OwnerName,
     /// Its RRsets until then; empty where it did not exist.
+    #[schema(value_type = Vec<(String, u32, Vec<String>)>)]
     pub before: Vec<RrsetText>,
     /// Its RRsets from then on; empty where it is gone.
+    #[schema(value_type = Vec<(String, u32, Vec<String>)>)]
     pub after: Vec<RrsetText>,
     /// Which observations caused it.
     pub reason: String,
@@ -98,14 +111,59 @@ pub fn explained<'d>(
     engine: &Engine,
     clients: &Arc<ClientMap>,
     knows_zones: bool,
-    mut explanation: Explanation,
+    explanation: Explanation,
     findings: impl IntoIterator<Item = &'d Diagnostic>,
 ) -> Explained {
-    explanation.hints.splice(0..0, hints(name, explanation.record.is_none(), findings));
+    let explanation = with_hints(name, explanation, findings);
     let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
     let snapshot = &engine.snapshot().clone().with_clients(clients.clone());
     let is_ready = knows_zones || snapshot.zones().len() > 0;
     let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
     let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked, client)).collect();
     Explained { answers, explanation, traffic: engine.explain_traffic(name, clients, client) }
+}
+
+/// Adds those of the `findings` that may be the cause.
+pub(crate) fn with_hints<'d>(
+    name: &OwnerName,
+    mut explanation: Explanation,
+    findings: impl IntoIterator<Item = &'d Diagnostic>,
+) -> Explanation {
+    explanation.hints.splice(0..0, hints(name, explanation.record.is_none(), findings));
+    explanation
+}
+
+pub(crate) fn parse_name(text: &str) -> Result<OwnerName> {
+    let invalid = |error| format!("`{}` is not a valid name: {error}", OneLine(text));
+    text.parse().map_err(|error| ApiError::new(StatusCode::BAD_REQUEST, invalid(error)).about("name"))
+}
+
+pub(crate) async fn explain(
+    admin: &Admin,
+    name: &str,
+    record_type: Option<RecordType>,
+    client: Option<IpAddr>,
+) -> Result<Explained> {
+    let name = parse_name(name)?;
+    admin.require_federation("federation to explain")?;
+    // External zones are not in the snapshot of the engine.
+    let knows_zones = admin.runtime.status().knows_zones || admin.runtime.store().load().zones().len() > 0;
+    admin
+        .view(move |state| {
+            let (engine, question) = (state.engine(), Question { name: &name, record_type, client });
+            explained(question, engine, state.clients(), knows_zones, engine.explain(&name), state.source_findings())
+        })
+        .await
+}
+
+/// Returns the changes of a name, or the latest ones of all names.
+pub(crate) async fn history(admin: &Admin, name: Option<&str>, limit: Option<Limit>) -> Result<Vec<Changed>> {
+    let name = name.map(parse_name).transpose()?;
+    admin.require_federation("federation to explain")?;
+    let changes = admin.view(move |state| match name {
+        Some(name) => state.history().of(&name),
+        None => state.history().latest(limit.unwrap_or_default().0),
+    });
+    let changes = changes.await?;
+    Ok(changes.iter().take(limit.map_or(usize::MAX, |limit| limit.0)).map(|change| Changed::from(&**change)).collect())
 }

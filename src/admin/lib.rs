@@ -1,40 +1,41 @@
-//! The admin port: health, readiness, metrics, and explanations.
+//! The admin port: probes, metrics, the API and the console. `docs/api.md` lists the routes.
 //!
-//! | path | answers |
-//! |---|---|
-//! | `/healthz` | 200 while the process runs |
-//! | `/readyz` | 200 while anything can be answered, 503 when nothing can; the body says what is stale or missing |
-//! | `/metrics` | Prometheus text exposition |
-//! | `/explain?name=&type=&client=` | what `mcdns explain -o json` prints |
-//! | `/history?name=` | changes of a name, newest first, as JSON |
-//! | `/findings` | what is wrong, as JSON |
-//! | `/plan?output=&to=` | what `mcdns plan` prints; as POST with `checksum=` and `force=`, has that plan applied |
-//! | `POST /cordon/CLUSTER`, `DELETE /cordon/CLUSTER` | cordons a cluster at this replica, or uncordons it |
-//! | `/drains` | all drains with their progress, as JSON |
-//! | `POST /drain/CLUSTER`, `DELETE /drain/CLUSTER` | starts or removes a [drain](drain::DrainRequest) at this replica |
-//! | `/holds` | what `mcdns release` lists, as JSON |
-//! | `POST /release/CHECKSUM` | releases a hold of any kind |
-//! | `POST /skydns/release/WORD` | confirms a deletion of SkyDNS keys that is being held back |
+//! ```text
+//!   request ─► access::guard ─┬─ /api/v1 (JSON) ───┐    one module per subject     ┌─ views and commands ─► runtime
+//!                             ├─ / and /ui (HTML) ─┼─► overview, names, drain, … ──┤
+//!                             └─ unversioned ──────┘                               └─ index, events ◄─ commits
+//! ```
 //!
-//! There are no passwords. In a Pod the port is open to others, for probes and metrics, so requests that change
-//! something are accepted from loopback only: whoever can reach that has passed the API server's authorisation
-//! (`kubectl exec`, `kubectl port-forward`) or is on the machine. The [listener](mcdns_sources::listener) refuses
-//! requests from a page in a browser, and limits connections.
-//!
-//! The port has its own thread. The first three paths read only the runtime's status, so a slow update delays no probe.
+//! The port has its own thread. `/healthz`, `/readyz` and `/metrics` read only the runtime's status, so a slow update
+//! delays no probe. Lists are read from an index, so a request delays no update for long.
 
+mod access;
 pub mod answer;
+mod api;
+mod console;
+pub mod cordon;
 pub mod drain;
+mod error;
+pub mod events;
 pub mod explain;
 pub mod families;
 pub mod host_metrics;
+mod index;
 mod metrics;
+pub mod names;
+pub mod overview;
+mod paging;
 pub mod plan;
 pub mod probe_metrics;
 pub mod publish_metrics;
-mod release;
+pub mod publishers;
+mod readiness;
+pub mod release;
 mod routes;
+mod scope;
 mod server_metrics;
+mod simulate;
+pub mod traffic;
 mod traffic_metrics;
 mod vitals;
 pub mod webhook_metrics;
@@ -46,13 +47,19 @@ use std::{
     thread,
 };
 
+use axum::http::StatusCode;
+use mcdns_control::delegate::Delegate;
 use mcdns_runtime::{Commit, RuntimeHandle, State, Subscriber, faults};
-use mcdns_serve::Server;
+use mcdns_serve::{CertificateFiles, Server};
 use mcdns_sources::skydns::Releases;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
+pub use access::Access;
+pub use error::ApiError;
 pub use families::{Buckets, Families, Family};
 pub use metrics::Metrics;
+pub use paging::Page;
+pub use scope::Scope;
 use traffic_metrics::TrafficMetrics;
 
 /// What the admin port reads.
@@ -64,6 +71,14 @@ pub struct Admin {
     pub has_federation: bool,
     /// Releases held SkyDNS keys, if keys are watched.
     pub releases: Option<Releases>,
+    /// Who may read and act.
+    pub access: Access,
+    /// Checks tokens and stores actions, if there is a host cluster.
+    pub host: Option<Delegate>,
+    shared_index: index::SharedIndex,
+    events: events::Events,
+    /// Lets one simulation run at a time.
+    simulations: Arc<Semaphore>,
 }
 
 /// The open admin port. It counts commits, and closes when it is dropped.
@@ -76,7 +91,28 @@ pub struct AdminServer {
 impl Admin {
     /// Fails only if metrics conflict, which is a bug.
     pub fn new(runtime: RuntimeHandle) -> prometheus::Result<Self> {
-        Ok(Self { runtime, metrics: Metrics::new()?, has_federation: true, releases: None })
+        Ok(Self {
+            runtime,
+            metrics: Metrics::new()?,
+            has_federation: true,
+            releases: None,
+            access: Access::default(),
+            host: None,
+            shared_index: index::SharedIndex::default(),
+            events: events::Events::default(),
+            simulations: Arc::new(Semaphore::new(1)),
+        })
+    }
+
+    /// Runs `read` on the engine's thread, where it delays changes.
+    async fn view<T: Send + 'static>(&self, read: impl FnOnce(&State) -> T + Send + 'static) -> error::Result<T> {
+        self.runtime.view(read).await.ok_or_else(ApiError::unavailable)
+    }
+
+    /// Fails, saying that there is no `what`, if only master files are served.
+    fn require_federation(&self, what: &str) -> error::Result<()> {
+        let text = || format!("only master files are served; there is no {what}");
+        if self.has_federation { Ok(()) } else { Err(ApiError::new(StatusCode::NOT_FOUND, text())) }
     }
 
     /// Serves on `listener`, with the counters of `server` among the metrics.
@@ -96,12 +132,15 @@ impl Admin {
         let noted = traffic.clone();
         self.metrics.add(move |families| noted.lock().unwrap_or_else(PoisonError::into_inner).collect(families));
         listener.set_nonblocking(true)?;
+        let certificate =
+            self.access.tls.as_ref().map(CertificateFiles::resolver).transpose().map_err(io::Error::other)?;
         let (admin, (close, closed)) = (Arc::new(self), oneshot::channel());
-        let router = routes::router(admin.clone());
+        let (router, pump) = (routes::router(admin.clone()), events::pump(admin.clone()));
         let serve = async move {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             tokio::select! {
-                () = mcdns_sources::listener::serve(listener, router) => Ok(()),
+                served = mcdns_sources::listener::serve_site(listener, router, certificate) => served,
+                () = pump => Ok(()),
                 _ = closed => Ok(()),
             }
         };
@@ -118,6 +157,8 @@ impl Admin {
 impl Subscriber for AdminServer {
     fn commit(&mut self, commit: &Commit, state: &State) {
         self.traffic.lock().unwrap_or_else(PoisonError::into_inner).note(commit, state);
+        self.admin.shared_index.note(commit, state);
+        self.admin.events.note(commit);
         for update in commit.updates.iter().filter(|_| !commit.initial) {
             self.admin.metrics.updated(commit.latency.as_secs_f64(), update.changes.len());
         }

@@ -1,5 +1,8 @@
 //! The request and the response of `/plan`.
 
+use std::sync::Arc;
+
+use axum::http::StatusCode;
 use mcdns_core::{
     check::{Finding, OneLine, Severity},
     dns::OwnerName,
@@ -8,9 +11,15 @@ use mcdns_core::{
 use mcdns_publish::{PublishError, Publishing, Reviewed};
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{
+    Admin,
+    error::{ApiError, Result},
+};
 
 /// How plans are rendered.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum PlanFormat {
     /// For a terminal.
@@ -40,7 +49,7 @@ pub struct PlanQuery {
 }
 
 /// The answer of the running program.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct PlanAnswer {
     /// Text to print.
     pub text: String,
@@ -48,6 +57,12 @@ pub struct PlanAnswer {
     pub failed: Vec<String>,
     /// True if something wanted is not published and will not be without help.
     pub findings: bool,
+}
+
+/// [`respond`], if anything is published.
+pub(crate) async fn answer(admin: Arc<Admin>, query: PlanQuery) -> Result<PlanAnswer> {
+    let nothing = || ApiError::new(StatusCode::NOT_FOUND, "nothing is published: the settings have no publish.to");
+    Ok(respond(&admin.runtime, admin.runtime.publishing().ok_or_else(nothing)?, &query).await)
 }
 
 /// Answers `/plan` of the admin port, with the findings of the runtime.

@@ -2,128 +2,144 @@
 
 use std::{sync::Arc, time::Duration};
 
-use axum::{
-    Json,
-    extract::{Path, State},
-    http::StatusCode,
-    response::{IntoResponse, Response},
-};
+use axum::http::StatusCode;
 use mcdns_core::{check::OneLine, plan::HeldChanges, records::HoldSummary};
 use mcdns_publish::{PublishError, Reviewed, ZoneReport};
 use mcdns_runtime::{Input, Status, plural};
 use mcdns_sources::skydns::Released;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::{
     Admin,
-    routes::{acknowledge, available},
+    error::{ApiError, Result},
+    publishers,
 };
 
 /// How long to wait while keys are being listed, before asking the client to try again.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// An item of `/holds`.
-#[derive(Serialize)]
-struct Listed {
-    #[serde(flatten)]
-    summary: HoldSummary,
+/// Deletions that wait for a release.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Hold {
+    /// Releases this hold, once.
+    pub checksum: String,
+    /// What is held: `objects`, `skydns` or `publisher`.
+    pub kind: String,
+    /// What happened.
+    pub message: String,
     /// The held objects or DNS names.
-    objects: Vec<String>,
+    pub objects: Vec<String>,
+}
+
+/// The result of a release.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ReleaseResponse {
+    /// What was done, for people.
+    pub message: String,
 }
 
 /// All holds. This does not wait for the engine.
-pub(super) fn summaries(admin: &Admin, status: &Status) -> Vec<HoldSummary> {
-    status.holds.iter().cloned().chain(of_publishers(admin).into_iter().map(|listed| listed.summary)).collect()
+pub(crate) fn summaries(admin: &Admin, status: &Status) -> Vec<HoldSummary> {
+    let of_publishers = of_publishers(admin).into_iter();
+    let of_publishers = of_publishers.map(|hold| HoldSummary::new(&hold.kind, &hold.checksum, hold.message));
+    status.holds.iter().cloned().chain(of_publishers).collect()
 }
 
-fn of_publishers(admin: &Admin) -> Vec<Listed> {
-    let listed = |report: &ZoneReport, held: &HeldChanges| {
+fn of_publishers(admin: &Admin) -> Vec<Hold> {
+    let hold = |report: &ZoneReport, held: &HeldChanges| {
         let changes = plural(held.changes.len(), "change");
         let message = format!("{changes} to {} at {}: {}", report.zone, report.publisher, held.why);
         let mut objects: Vec<String> = held.changes.iter().map(|change| change.owner().to_string()).collect();
         objects.dedup();
-        Listed { summary: HoldSummary::new("publisher", &held.checksum, message), objects }
+        Hold { checksum: held.checksum.clone(), kind: "publisher".to_owned(), message, objects }
     };
-    let reports = admin.runtime.publishing().map(mcdns_publish::Publishing::reports).unwrap_or_default();
-    reports.iter().flat_map(|report| report.held.iter().map(move |held| listed(report, held))).collect()
+    publishers::reports(admin)
+        .iter()
+        .flat_map(|report| report.held.iter().map(move |held| hold(report, held)))
+        .collect()
 }
 
-pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Response {
-    let holds = admin.runtime.view(|state| {
+pub(crate) async fn list(admin: &Admin) -> Result<Vec<Hold>> {
+    let holds = admin.view(|state| {
         let objects = state.engine().held_objects();
-        let listed = |summary: HoldSummary| {
-            let objects = objects.get(&*summary.checksum).into_iter().flatten().map(ToString::to_string).collect();
-            Listed { summary, objects }
+        let hold = |HoldSummary { checksum, kind, message, .. }| {
+            let objects = objects.get(&*checksum).into_iter().flatten().map(ToString::to_string).collect();
+            Hold { checksum, kind, message, objects }
         };
-        state.holds().into_iter().map(listed).collect::<Vec<_>>()
+        state.holds().into_iter().map(hold).collect::<Vec<_>>()
     });
-    available(holds.await.map(|holds| Json(holds.into_iter().chain(of_publishers(&admin)).collect::<Vec<_>>())))
+    Ok(holds.await?.into_iter().chain(of_publishers(admin)).collect())
 }
 
-pub(super) async fn release(State(admin): State<Arc<Admin>>, Path(checksum): Path<String>) -> Response {
+pub(crate) async fn release(admin: Arc<Admin>, checksum: String) -> Result<ReleaseResponse> {
     let holds = summaries(&admin, &admin.runtime.status());
-    match holds.iter().find(|hold| hold.checksum == checksum).map(|hold| &*hold.kind) {
+    let message = match holds.iter().find(|hold| hold.checksum == checksum).map(|hold| &*hold.kind) {
         Some("objects") => release_objects(&admin, checksum).await,
         Some("publisher") => release_changes(&admin, &checksum).await,
-        Some(_) => release_keys(State(admin), Path(checksum)).await,
-        None if holds.is_empty() => {
-            (StatusCode::NOT_FOUND, "no objects, no published records and no SkyDNS keys are held\n").into_response()
+        Some(_) => release_keys(admin, checksum).await,
+        None if holds.is_empty() => Err(not_held("no objects, no published records and no SkyDNS keys are held")),
+        None => Err(no_match(&checksum)),
+    };
+    Ok(ReleaseResponse { message: message? })
+}
+
+fn not_held(text: &str) -> ApiError {
+    ApiError::new(StatusCode::NOT_FOUND, text).about("checksum")
+}
+
+pub(crate) fn no_match(checksum: &str) -> ApiError {
+    let text = format!("{} does not match what is held; `mcdns release` lists the checksums", OneLine(checksum));
+    ApiError::new(StatusCode::CONFLICT, text).about("checksum")
+}
+
+async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
+    let reply = admin.runtime.command(Input::Release(checksum.clone()), move |commit, _| {
+        if commit.failed {
+            return Err(ApiError::internal());
         }
-        None => no_match(&checksum).into_response(),
+        let update = commit.updates.first().ok_or_else(|| no_match(&checksum))?;
+        let (objects, names) = (update.accepted.len(), update.changes.len());
+        tracing::warn!(checksum, objects, names, "hold released at the admin port");
+        Ok(format!("released {}: {} changed", plural(objects, "object"), plural(names, "name")))
+    });
+    let message = reply.await.ok_or_else(ApiError::unavailable)??;
+    admin.persist(&message).await?;
+    Ok(message)
+}
+
+async fn release_changes(admin: &Admin, checksum: &str) -> Result<String> {
+    let publishing = admin.runtime.publishing().ok_or_else(|| no_match(checksum))?;
+    match publishing.apply(None, checksum, true).await {
+        Reviewed::Applied(step) => {
+            let done = format!("released: {} applied", plural(step.done, "change"));
+            match step.error {
+                None => Ok(done),
+                Some(error) => Err(ApiError::new(StatusCode::BAD_GATEWAY, format!("{done}; then: {error}"))),
+            }
+        }
+        Reviewed::Outdated => Err(no_match(checksum)),
+        Reviewed::Failed(PublishError::NotLeader) => {
+            Err(ApiError::new(StatusCode::CONFLICT, "this replica is not the leader; send the request to the leader"))
+        }
+        Reviewed::Failed(error) => Err(ApiError::new(StatusCode::BAD_GATEWAY, format!("nothing was changed: {error}"))),
     }
 }
 
-fn no_match(checksum: &str) -> (StatusCode, String) {
-    let text = format!("{} does not match what is held; `mcdns release` lists the checksums\n", OneLine(checksum));
-    (StatusCode::CONFLICT, text)
-}
-
-async fn release_objects(admin: &Admin, checksum: String) -> Response {
-    let reply = admin.runtime.command(Input::Release(checksum.clone()), move |commit, _| {
-        if commit.failed {
-            return (StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the log\n".to_owned());
-        }
-        let Some(update) = commit.updates.first() else { return no_match(&checksum) };
-        let (objects, names) = (update.accepted.len(), update.changes.len());
-        tracing::warn!(checksum, objects, names, "hold released at the admin port");
-        (StatusCode::OK, format!("released {}: {} changed\n", plural(objects, "object"), plural(names, "name")))
-    });
-    acknowledge(admin, reply.await).await
-}
-
-async fn release_changes(admin: &Admin, checksum: &str) -> Response {
-    let Some(publishing) = admin.runtime.publishing() else { return no_match(checksum).into_response() };
-    let reply = match publishing.apply(None, checksum, true).await {
-        Reviewed::Applied(step) => {
-            let done = plural(step.done, "change");
-            match step.error {
-                None => (StatusCode::OK, format!("released: {done} applied\n")),
-                Some(error) => (StatusCode::BAD_GATEWAY, format!("released: {done} applied; then: {error}\n")),
-            }
-        }
-        Reviewed::Outdated => no_match(checksum),
-        Reviewed::Failed(PublishError::NotLeader) => {
-            (StatusCode::CONFLICT, "this replica is not the leader; send the request to the leader\n".to_owned())
-        }
-        Reviewed::Failed(error) => (StatusCode::BAD_GATEWAY, format!("nothing was changed: {error}\n")),
-    };
-    reply.into_response()
-}
-
-pub(super) async fn release_keys(State(admin): State<Arc<Admin>>, Path(word): Path<String>) -> Response {
-    let Some(releases) = &admin.releases else {
-        return (StatusCode::NOT_FOUND, "no SkyDNS keys are watched, so none are held\n").into_response();
-    };
+pub(crate) async fn release_keys(admin: Arc<Admin>, word: String) -> Result<String> {
+    let releases = admin.releases.as_ref().ok_or_else(|| not_held("no SkyDNS keys are watched, so none are held"))?;
     match tokio::time::timeout(PATIENCE, releases.release(&word)).await {
-        Ok(Released::Keys(keys)) => {
-            format!("released {}: this replica no longer answers from what was deleted in etcd\n", plural(keys, "key"))
-                .into_response()
-        }
-        Ok(Released::AnotherWord(_)) => no_match(&word).into_response(),
-        Ok(Released::Nothing) => (StatusCode::NOT_FOUND, "no SkyDNS keys are held\n").into_response(),
+        Ok(Released::Keys(keys)) => Ok(format!(
+            "released {}: this replica no longer answers from what was deleted in etcd",
+            plural(keys, "key")
+        )),
+        Ok(Released::AnotherWord(_)) => Err(no_match(&word)),
+        Ok(Released::Nothing) => Err(not_held("no SkyDNS keys are held")),
         Err(_) => {
-            let text = "the keys are being listed; nothing was released, try again\n";
-            (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
+            let text = "the keys are being listed; nothing was released, try again";
+            Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text))
         }
     }
 }

@@ -148,7 +148,7 @@ pub struct Cordon {
     /// Reason, kept in the annotation
     #[arg(long, value_name = "TEXT", value_parser = reason, conflicts_with = "admin")]
     pub reason: Option<String>,
-    /// Apply to one replica through its admin address: ADDR:PORT or http://HOST:PORT
+    /// Apply to one replica through its admin address: ADDR:PORT or a URL
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
@@ -163,7 +163,7 @@ pub struct Uncordon {
     /// Name of the KubeFedCluster
     #[arg(value_name = "CLUSTER")]
     pub cluster: String,
-    /// Apply to one replica through its admin address: ADDR:PORT or http://HOST:PORT
+    /// Apply to one replica through its admin address: ADDR:PORT or a URL
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.

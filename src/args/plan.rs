@@ -1,15 +1,16 @@
 //! `mcdns plan` and its flags.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
 
-use super::socket_address;
+use super::Host;
 
 /// Show what publishers would change, and why.
 ///
 /// With DIR, it computes from that directory and compares with each publisher's current records; nothing is changed.
-/// Without DIR, it queries the running server at its admin address, which can apply exactly the plan that was reviewed.
+/// Without DIR, it queries the running server at its admin address or, with --context, the leader in that cluster. A
+/// server can apply exactly the plan that was reviewed.
 ///
 /// Exit code 1: a change is held, a name belongs to another manager or cannot be published, the input has an
 /// error, or a publisher cannot be read.
@@ -17,7 +18,7 @@ use super::socket_address;
 #[command(after_help = PLAN_EXAMPLES)]
 pub struct Plan {
     /// Federation directory [default: query the running server]
-    #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
+    #[arg(value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with_all = ["kubeconfig", "context"])]
     pub directory: Option<PathBuf>,
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = PlanOutput::Text)]
@@ -34,9 +35,12 @@ pub struct Plan {
     /// Also apply held changes
     #[arg(long, requires = "apply")]
     pub force: bool,
-    /// Admin address of the running server [default: 127.0.0.1:8080]
-    #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address)]
-    pub admin: Option<SocketAddr>,
+    /// Admin address of the running server: ADDR:PORT or a URL [default: 127.0.0.1:8080]
+    #[arg(long, value_name = "URL")]
+    pub admin: Option<String>,
+    /// Where the host is.
+    #[command(flatten)]
+    pub host: Host,
 }
 
 /// How plans are printed.

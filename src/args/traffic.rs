@@ -65,7 +65,7 @@ pub struct DrainTarget {
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
-    /// Apply to one server through its admin address: ADDR:PORT or http://HOST:PORT
+    /// Apply to one server through its admin address: ADDR:PORT or a URL
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
@@ -75,8 +75,8 @@ pub struct DrainTarget {
 
 /// Show where names would move if a cluster or region failed; changes and probes nothing.
 ///
-/// With DIR, it reads a federation directory, otherwise the live host cluster. Exit code 1 means that a name would have
-/// no healthy target, or that the result is incomplete.
+/// With DIR, it reads a federation directory. Otherwise it asks a replica in the host cluster, or else computes from
+/// the objects there. Exit code 1 means that a name would have no healthy target, or that the result is incomplete.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SIMULATE_EXAMPLES, group = ArgGroup::new("failure").required(true).multiple(true))]
 pub struct Simulate {
@@ -92,6 +92,9 @@ pub struct Simulate {
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
+    /// Ask the server at this admin address: ADDR:PORT or a URL
+    #[arg(long, value_name = "URL", conflicts_with_all = ["directory", "kubeconfig", "context"])]
+    pub admin: Option<String>,
     /// Where the host is.
     #[command(flatten)]
     pub host: Host,

@@ -1,77 +1,268 @@
-//! The client of a running server's admin port.
+//! The client of a running server's API, reached directly or through the Kubernetes API server.
 
-use std::{
-    net::{SocketAddr, ToSocketAddrs},
-    time::Duration,
-};
+use std::{fs::File, pin::Pin, sync::Arc, time::Duration};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::BodyExt as _;
-use hyper_util::{
-    client::legacy::{Client, connect::HttpConnector},
-    rt::TokioExecutor,
+use hyper_util::rt::TokioIo;
+use mcdns_admin::ApiError;
+use mcdns_control::replicas::{self, Replica};
+use mcdns_core::{bounded, check::OneLine};
+use mcdns_sources::listener::{Stream, Tokens};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use rustls::{
+    ClientConfig, RootCertStore,
+    pki_types::{CertificateDer, ServerName, pem::PemObject as _},
 };
+use serde::de::DeserializeOwned;
+use tokio::{net::TcpStream, runtime::Runtime, time::timeout};
+use tokio_rustls::TlsConnector;
 
-/// How long the running program may take to answer from what it already knows.
-const PATIENCE: Duration = Duration::from_secs(5);
+use super::{kube_clients, live, small_runtime};
+use crate::{args::Host, output::Output, settings::Settings};
 
-/// The body of an answer with code 200; `help` is shown if nothing answers.
-pub(super) fn ask(admin: SocketAddr, method: &str, path_and_query: &str, help: &str) -> Result<String> {
-    ask_patiently(admin, method, path_and_query, help, PATIENCE)
+/// Time limit of a direct connection.
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+/// Time limit of a response from what the server already knows.
+pub(super) const QUICK: Duration = Duration::from_secs(15);
+/// Time limit of a simulation, or of a response for which the server asks a provider.
+pub(super) const SLOW: Duration = Duration::from_mins(5);
+
+/// The parameters of a request; those without a value are left out.
+pub(super) type Query<'a> = &'a [(&'a str, Option<String>)];
+
+/// The admin port of one server.
+pub(super) struct AdminPort {
+    runtime: Runtime,
+    route: Route,
+    token: Option<HeaderValue>,
 }
 
-/// Like [`ask`], with `patience` for answers that the running program must first get from others.
-pub(super) fn ask_patiently(
-    admin: SocketAddr,
-    method: &str,
-    path_and_query: &str,
-    help: &str,
-    patience: Duration,
-) -> Result<String> {
-    let no_program = || format!("cannot connect to the admin port {admin}\n  help: {help}");
-    let mut connector = HttpConnector::new();
-    connector.set_connect_timeout(Some(PATIENCE));
-    let client = Client::builder(TokioExecutor::new()).build(connector);
-    let request = http::Request::builder().method(method).uri(format!("http://{admin}{path_and_query}"));
-    let exchange = async {
-        let response = client.request(request.body(String::new())?).await?;
-        anyhow::Ok((response.status().as_u16(), response.collect().await?.to_bytes()))
+enum Route {
+    Direct { url: Uri, tls: Option<TlsConnector> },
+    Forwarded(Box<Replica>),
+}
+
+impl AdminPort {
+    /// The server that `--admin` names, or else the one of the settings.
+    pub(super) fn at(admin: Option<&str>, settings: &Settings) -> Result<Self> {
+        let url = parse_url(&admin.map_or_else(|| settings.admin.value.to_string(), str::to_owned))?;
+        let tls = (url.scheme_str() == Some("https")).then(|| connector(settings)).transpose()?;
+        Self::new(Route::Direct { url, tls }, small_runtime()?, settings)
+    }
+
+    /// A replica in the host cluster.
+    pub(super) fn in_cluster(host: &Host, settings: &Settings) -> Result<Self> {
+        let runtime = small_runtime()?;
+        let client = runtime.block_on(kube_clients::host(host, "; or name a server with --admin ADDR:PORT"))?;
+        let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+        let replica =
+            runtime.block_on(reachable_replica(&client, &namespace, &settings.kubernetes.lease_name.value))?;
+        Self::new(Route::Forwarded(replica.into()), runtime, settings)
+    }
+
+    /// A replica in the cluster if the arguments name one, otherwise as [`AdminPort::at`].
+    pub(super) fn open(admin: Option<&str>, host: &Host, settings: &Settings) -> Result<Self> {
+        if admin.is_none() && live::is_meant(host) {
+            Self::in_cluster(host, settings)
+        } else {
+            Self::at(admin, settings)
+        }
+    }
+
+    /// Asks a replica in the cluster, for a command that can do with the objects of the host. Returns `None` if none
+    /// can be reached or it has no such API, and says so.
+    pub(super) fn ask_replica<T>(
+        host: &Host,
+        settings: &Settings,
+        output: Output,
+        ask: impl FnOnce(&Self) -> Result<T>,
+    ) -> Result<Option<T>> {
+        let why = match Self::in_cluster(host, settings) {
+            Ok(port) => match ask(&port) {
+                Err(error) if error.is::<Unusable>() => error,
+                result => return result.map(Some),
+            },
+            // The command itself reports a kubeconfig that cannot be used.
+            Err(error) if !error.is::<replicas::ReplicaError>() && !error.is::<Unusable>() => return Ok(None),
+            Err(error) => error,
+        };
+        let why = why.to_string();
+        let why = why.lines().next().unwrap_or_default();
+        output.say(&format!("note: computing from the objects of the host, because no replica can be asked: {why}"));
+        Ok(None)
+    }
+
+    fn new(route: Route, runtime: Runtime, settings: &Settings) -> Result<Self> {
+        let read = |path: &std::path::PathBuf| {
+            Tokens::read_named(path).map_err(|why| anyhow!("admin.clientTokenFile {} {why}", path.display()))
+        };
+        let tokens = settings.admin_access.client_token_file.value.as_ref().map(read).transpose()?;
+        Ok(Self { runtime, route, token: tokens.and_then(|tokens| tokens.first().cloned()) })
+    }
+
+    /// The URL of the console, or the name of the Pod.
+    pub(super) fn describe(&self) -> String {
+        self.route.to_string()
+    }
+
+    /// Fails unless the server answers.
+    pub(super) fn check(&self) -> Result<()> {
+        self.runtime.block_on(self.route.exchange(Request::get("/healthz"), QUICK)).map(drop)
+    }
+
+    /// Sends a request to a route below `/api/v1/`.
+    pub(super) fn ask<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        route: &str,
+        query: Query<'_>,
+        limit: Duration,
+    ) -> Result<T> {
+        let query: Vec<_> = query.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))).collect();
+        let mut request =
+            Request::builder().method(method).uri(format!("/api/v1/{route}?{}", serde_urlencoded::to_string(query)?));
+        if let Some(token) = &self.token {
+            request = request.header(header::AUTHORIZATION, token);
+        }
+        let (status, body) = self.runtime.block_on(self.route.exchange(request, limit))?;
+        let mismatch = || {
+            Unusable(format!(
+                "unexpected response ({status}) from {}\n  help: check that it is the admin port of mcdns, in this version",
+                self.route
+            ))
+        };
+        if status.is_success() {
+            return Ok(serde_json::from_slice(&body).map_err(|_| mismatch())?);
+        }
+        let error: ApiError = serde_json::from_slice(&body).map_err(|_| mismatch())?;
+        match status {
+            // The server has checked the arguments, and its message needs no introduction.
+            StatusCode::UNPROCESSABLE_ENTITY => bail!("{error}"),
+            StatusCode::UNAUTHORIZED => Err(Unusable(format!(
+                "the admin port answers 401: {error}\n  help: commands send the token in admin.clientTokenFile \
+                 (MCDNS_ADMIN_CLIENT_TOKEN_FILE)"
+            ))
+            .into()),
+            _ => bail!("the admin port answers {}: {error}", status.as_u16()),
+        }
+    }
+}
+
+/// The server cannot be asked, whatever the request is.
+#[derive(Debug)]
+struct Unusable(String);
+
+impl std::fmt::Display for Unusable {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Unusable {}
+
+impl Route {
+    async fn connect(&self) -> Result<Pin<Box<dyn Stream>>> {
+        let (url, tls) = match self {
+            Self::Forwarded(replica) => return Ok(Box::pin(replica.connect().await?)),
+            Self::Direct { url, tls } => (url, tls),
+        };
+        let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+        let stream = timeout(CONNECT_LIMIT, TcpStream::connect((host, url.port_u16().unwrap_or(443)))).await??;
+        Ok(match tls {
+            Some(tls) => Box::pin(tls.connect(ServerName::try_from(host.to_owned())?, stream).await?),
+            None => Box::pin(stream),
+        })
+    }
+
+    async fn exchange(&self, request: http::request::Builder, limit: Duration) -> Result<(StatusCode, Vec<u8>)> {
+        let (host, help) = match self {
+            Self::Direct { url, .. } => (
+                url.authority().map_or("", http::uri::Authority::as_str),
+                "is `mcdns run` running there? Name its admin port with --admin ADDR:PORT, or a host cluster with --context",
+            ),
+            Self::Forwarded(_) => ("localhost", "look at the state and the log of the Pod"),
+        };
+        let exchange = async {
+            let (mut sender, connection) =
+                hyper::client::conn::http1::handshake(TokioIo::new(self.connect().await?)).await?;
+            tokio::spawn(connection);
+            let response = sender.send_request(request.header(header::HOST, host).body(String::new())?).await?;
+            anyhow::Ok((response.status(), response.collect().await?.to_bytes().into()))
+        };
+        timeout(limit, exchange).await.unwrap_or_else(|late| Err(late.into())).map_err(|error| {
+            if error.is::<replicas::ReplicaError>() {
+                return error;
+            }
+            let place = if matches!(self, Self::Direct { .. }) { host.to_owned() } else { format!("of {self}") };
+            Unusable(format!("cannot connect to the admin port {place}: {}\n  help: {help}", error.root_cause())).into()
+        })
+    }
+}
+
+impl std::fmt::Display for Route {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Direct { url, .. } => url.fmt(f),
+            Self::Forwarded(replica) => write!(f, "Pod {}", OneLine(&replica.name)),
+        }
+    }
+}
+
+/// Returns the first replica whose admin port answers, or the error of the first one.
+pub(super) async fn reachable_replica(client: &kube::Client, namespace: &str, lease: &str) -> Result<Replica> {
+    let mut first_error = None;
+    for replica in replicas::find(client, namespace, lease).await? {
+        match Route::Forwarded(replica.clone().into()).exchange(Request::get("/healthz"), QUICK).await {
+            Ok(_) => return Ok(replica),
+            Err(error) => first_error = first_error.or(Some(error)),
+        }
+    }
+    Err(first_error.unwrap_or_else(|| replicas::ReplicaError::NotFound.into()))
+}
+
+/// Parses `ADDR:PORT`, `http://HOST:PORT` or `https://HOST[:PORT]`.
+fn parse_url(text: &str) -> Result<Uri> {
+    let whole = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
+    let is_valid = |url: &Uri| {
+        let has_port = url.port_u16().is_some()
+            || url.scheme_str() == Some("https") && url.authority().map(AsRef::as_ref) == url.host();
+        matches!(url.scheme_str(), Some("http" | "https"))
+            && has_port
+            && !text.contains('@')
+            && url.path_and_query().is_none_or(|path| path == "/")
     };
-    let exchange = async { tokio::time::timeout(patience, exchange).await? };
-    let (status, body) = super::small_runtime()?
-        .block_on(exchange)
-        .map_err(|error| anyhow::anyhow!("{}", error.root_cause()))
-        .with_context(no_program)?;
-    let body = String::from_utf8_lossy(&body);
-    if status == 422 {
-        // The server has checked the arguments, and its message needs no introduction.
-        bail!("{}", body.trim());
-    }
-    if status != 200 {
-        bail!("the admin port answers {status}: {}", body.trim());
-    }
-    Ok(body.into_owned())
+    whole.parse().ok().filter(is_valid).with_context(|| {
+        format!(
+            "`{}` is not an admin address\n  help: write ADDR:PORT, http://HOST:PORT or https://HOST:PORT",
+            OneLine(text)
+        )
+    })
 }
 
-/// Resolves `ADDR:PORT` or `http://HOST:PORT`.
-pub(super) fn address(url: &str) -> Result<SocketAddr> {
-    let help = "write ADDR:PORT or http://HOST:PORT; for an encrypted connection, use kubectl port-forward";
-    let rest = url.strip_prefix("http://").unwrap_or(url).trim_end_matches('/');
-    if rest.contains('/') {
-        bail!("`{url}` is not an admin address\n  help: {help}");
-    }
-    let mut found =
-        rest.to_socket_addrs().with_context(|| format!("`{url}` is not an admin address\n  help: {help}"))?;
-    found.next().with_context(|| format!("`{url}` does not resolve to an address"))
-}
-
-/// An octet in a query string or path (RFC 3986 section 2.1).
-pub(super) fn escape(octet: u8) -> String {
-    if octet.is_ascii_alphanumeric() || b"-._~".contains(&octet) {
-        char::from(octet).to_string()
+fn connector(settings: &Settings) -> Result<TlsConnector> {
+    let mut roots = RootCertStore::empty();
+    if let Some(path) = &settings.admin_access.client_ca.value {
+        let pem = File::open(path).and_then(bounded::pem);
+        let pem = pem.with_context(|| format!("admin.clientCa {} cannot be read", path.display()))?;
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&pem).flatten());
     } else {
-        format!("%{octet:02X}")
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
+    ensure!(
+        !roots.is_empty(),
+        "there is no certificate to trust\n  help: name a PEM file with admin.clientCa (MCDNS_ADMIN_CLIENT_CA)"
+    );
+    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    Ok(Arc::new(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth())
+        .into())
+}
+
+/// Escapes a segment of a path, or a value in a query.
+pub(super) fn escape(text: &str) -> String {
+    const RESERVED: &percent_encoding::AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 #[cfg(test)]
@@ -81,10 +272,13 @@ mod tests {
     #[test]
     fn an_admin_port_is_written_as_an_address_or_as_a_url() {
         for url in ["127.0.0.1:8080", "http://127.0.0.1:8080", "http://127.0.0.1:8080/"] {
-            assert_eq!(address(url).expect(url).to_string(), "127.0.0.1:8080");
+            assert_eq!(parse_url(url).expect(url), "http://127.0.0.1:8080/");
         }
-        for url in ["https://127.0.0.1:8080", "http://127.0.0.1:8080/cordon", "127.0.0.1", ""] {
-            assert!(address(url).is_err(), "{url}");
+        assert_eq!(parse_url("https://dns.example").expect("a URL").host(), Some("dns.example"));
+        for url in
+            ["ftp://127.0.0.1:8080", "http://127.0.0.1:8080/cordon", "127.0.0.1", "https://a:99999", "me@a:1", ""]
+        {
+            assert!(parse_url(url).is_err(), "{url}");
         }
     }
 }

@@ -1,10 +1,16 @@
 //! `mcdns cordon` and `mcdns uncordon`.
 
 use anyhow::Result;
+use http::Method;
+use mcdns_admin::cordon::CordonResponse;
 use mcdns_control::cordon;
 use mcdns_core::check::OneLine;
 
-use super::{Outcome, admin_port, kube_clients, live, small_runtime};
+use super::{
+    Outcome,
+    admin_port::{AdminPort, QUICK, escape},
+    kube_clients, live, small_runtime,
+};
 use crate::{
     args::{Cordon, Host, Uncordon},
     output::Output,
@@ -17,7 +23,7 @@ const HOST_DOWN: &str = "if the host cluster is not writable, use the admin port
 /// Cordons a cluster.
 pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) -> Result<Outcome> {
     if let Some(admin) = &arguments.admin {
-        return at_replica(admin, &arguments.cluster, true, output);
+        return at_replica(admin, &arguments.cluster, Method::POST, settings, output);
     }
     let reason = arguments.reason.as_deref().unwrap_or_default();
     // First, because the cordon removes the cluster's targets from the statuses that this reads.
@@ -40,7 +46,7 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
 /// Removes a cordon.
 pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output) -> Result<Outcome> {
     if let Some(admin) = &arguments.admin {
-        return at_replica(admin, &arguments.cluster, false, output);
+        return at_replica(admin, &arguments.cluster, Method::DELETE, settings, output);
     }
     let before = at_host(&arguments.host, &arguments.cluster, None, settings)?;
     output.say(&match before.as_deref() {
@@ -64,11 +70,9 @@ fn at_host(host: &Host, cluster: &str, reason: Option<&str>, settings: &Settings
     })
 }
 
-fn at_replica(admin: &str, cluster: &str, cordoned: bool, output: Output) -> Result<Outcome> {
-    let path: String = cluster.bytes().map(admin_port::escape).collect();
-    let method = if cordoned { "POST" } else { "DELETE" };
-    let help = "is `mcdns run` running there? The admin port is on loopback unless settings say otherwise";
-    let told = admin_port::ask(admin_port::address(admin)?, method, &format!("/cordon/{path}"), help)?;
-    output.say(told.trim_end());
+fn at_replica(admin: &str, cluster: &str, method: Method, settings: &Settings, output: Output) -> Result<Outcome> {
+    let (route, scope) = (format!("clusters/{}/cordon", escape(cluster)), [("scope", Some("replica".to_owned()))]);
+    let response: CordonResponse = AdminPort::at(Some(admin), settings)?.ask(method, &route, &scope, QUICK)?;
+    output.say(&response.text(cluster));
     Ok(Outcome::Fine)
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Result, bail};
-use mcdns_admin::Admin;
+use mcdns_admin::{Access, Admin};
 use mcdns_core::check::Finding;
 use mcdns_runtime::{Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, SourceId, State, open_state};
 
@@ -32,10 +32,13 @@ impl Builder {
     /// Takes over from a predecessor, if there is one, and opens the state directory.
     pub(super) fn new(settings: &Settings) -> Result<Self> {
         let sockets = Sockets::new(settings)?;
+        let access = Access::new(&settings.admin_access).map_err(anyhow::Error::msg)?;
         let setup = Setup { history: settings.history.value, state: open_state(settings)?, ..Setup::default() };
         let (runtime, inbox) = RuntimeHandle::new();
         let components = Components { setup, ..Components::default() };
-        Ok(Self { admin: Admin::new(runtime.clone())?, runtime, components, sockets, inbox })
+        let mut admin = Admin::new(runtime.clone())?;
+        admin.access = access;
+        Ok(Self { runtime, components, admin, sockets, inbox })
     }
 
     /// Starts to answer, and returns the address of the admin port too.

@@ -1,12 +1,12 @@
 //! `mcdns drain` and `mcdns undrain`.
 
 use std::{
-    net::SocketAddr,
     thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Result, anyhow};
+use http::Method;
 use kube::Client;
 use mcdns_admin::drain::{DrainChange, DrainRequest, DrainResponse, DrainSource, DrainSummary, UndrainResponse};
 use mcdns_control::drain as objects;
@@ -14,22 +14,22 @@ use mcdns_core::{check::OneLine, records::Simulation, units::TimeSpan};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::runtime::Runtime;
 
-use super::{Outcome, admin_port, kube_clients, live, simulate, small_runtime};
+use super::{
+    Outcome,
+    admin_port::{AdminPort, QUICK, SLOW, escape},
+    kube_clients, live, simulate, small_runtime,
+};
 use crate::{
     args::{self, Drain, DrainTarget},
     output::Output,
     settings::Settings,
 };
 
-const HELP: &str =
-    "is `mcdns run` running there? Name its admin port with --admin ADDR:PORT, or a host cluster with --context";
-/// A dry run computes every record twice.
-const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Where drains are kept.
 enum Store {
-    Server(SocketAddr),
+    Server(AdminPort),
     Host { runtime: Runtime, client: Client, namespace: String },
 }
 
@@ -44,11 +44,19 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
         ..scope(target)
     };
     let store = Store::open(target, settings)?;
-    let mut response: DrainResponse = match &store {
-        Store::Server(admin) if request.dry_run => {
-            return preview(&ask(*admin, "POST", &path(target, &request))?, target, output);
+    if request.dry_run {
+        let more = [("action", Some("drain".to_owned())), ("cluster", Some(target.cluster.clone()))];
+        let ask = |port: &AdminPort| port.ask(Method::GET, "simulate", &[&query(&request)[..], &more].concat(), SLOW);
+        let simulation = match &store {
+            Store::Server(port) => Some(ask(port)?),
+            Store::Host { .. } => AdminPort::ask_replica(&target.host, settings, output, ask)?,
+        };
+        if let Some(simulation) = simulation {
+            return preview(&simulation, target, output);
         }
-        Store::Server(admin) => ask(*admin, "POST", &path(target, &request))?,
+    }
+    let mut response: DrainResponse = match &store {
+        Store::Server(port) => at_server(port, Method::POST, target, &request)?,
         Store::Host { runtime, client, namespace } => {
             let mut engine = live::load(&target.host, settings, output)?.engine;
             for cluster in arguments.to.iter().chain([&target.cluster]) {
@@ -86,7 +94,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
 pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output) -> Result<Outcome> {
     let (request, store) = (scope(target), Store::open(target, settings)?);
     let response: UndrainResponse = match &store {
-        Store::Server(admin) => ask(*admin, "DELETE", &path(target, &request))?,
+        Store::Server(port) => at_server(port, Method::DELETE, target, &request)?,
         Store::Host { runtime, client, namespace } => {
             let mut all = Vec::new();
             for stored in runtime.block_on(objects::list(client, namespace))? {
@@ -171,15 +179,9 @@ fn print_json(response: &impl Serialize, target: &DrainTarget, output: Output) -
 }
 
 impl Store {
-    /// Without flags, chooses the host unless the settings name a directory or nothing points to a cluster.
     fn open(target: &DrainTarget, settings: &Settings) -> Result<Self> {
-        if let Some(admin) = &target.admin {
-            return Ok(Self::Server(admin_port::address(admin)?));
-        }
-        let has_host = kube_clients::has_default_host();
-        let uses_host = settings.kubernetes.enabled.value.unwrap_or(has_host && settings.directory.value.is_none());
-        if !uses_host && !live::is_meant(&target.host) {
-            return Ok(Self::Server(settings.admin.value));
+        if target.admin.is_some() || !live::is_preferred(&target.host, settings) {
+            return AdminPort::at(target.admin.as_deref(), settings).map(Self::Server);
         }
         let runtime = small_runtime()?;
         let client = runtime.block_on(kube_clients::host(&target.host, "; or name a server with --admin ADDR:PORT"))?;
@@ -189,8 +191,9 @@ impl Store {
 
     fn get(&self, name: &str) -> Result<Option<DrainSummary>> {
         match self {
-            Self::Server(admin) => {
-                Ok(ask::<Vec<DrainSummary>>(*admin, "GET", "/drains")?.into_iter().find(|drain| *drain.name == *name))
+            Self::Server(port) => {
+                let all: Vec<DrainSummary> = port.ask(Method::GET, "drains", &[], QUICK)?;
+                Ok(all.into_iter().find(|drain| *drain.name == *name))
             }
             Self::Host { runtime, client, namespace } => {
                 let stored = runtime.block_on(objects::get(client, namespace, name))?;
@@ -204,22 +207,22 @@ fn scope(target: &DrainTarget) -> DrainRequest {
     DrainRequest { namespaces: target.namespace.join(","), records: target.record.join(","), ..DrainRequest::default() }
 }
 
-fn path(target: &DrainTarget, request: &DrainRequest) -> String {
-    let escape = |text: &str| text.bytes().map(admin_port::escape).collect::<String>();
-    let parameters = [
+fn query(request: &DrainRequest) -> [(&'static str, Option<String>); 5] {
+    [
         ("namespaces", Some(request.namespaces.clone())),
         ("records", Some(request.records.clone())),
         ("to", request.to.as_deref().map(str::to_owned)),
         ("over", request.over.map(|over| over.to_string())),
         ("ttl", request.ttl.map(|ttl| ttl.to_string())),
-        ("dryRun", Some(request.dry_run.to_string())),
-    ];
-    let query: Vec<_> =
-        parameters.iter().filter_map(|(key, value)| Some(format!("{key}={}", escape(value.as_ref()?)))).collect();
-    format!("/drain/{}?{}", escape(&target.cluster), query.join("&"))
+    ]
 }
 
-fn ask<T: DeserializeOwned>(admin: SocketAddr, method: &str, path: &str) -> Result<T> {
-    let body = admin_port::ask_patiently(admin, method, path, HELP, REQUEST_TIMEOUT)?;
-    serde_json::from_str(&body).context("unexpected response from the admin port; check that the mcdns versions match")
+fn at_server<T: DeserializeOwned>(
+    port: &AdminPort,
+    method: Method,
+    target: &DrainTarget,
+    request: &DrainRequest,
+) -> Result<T> {
+    let query = [&query(request)[..], &[("scope", Some("replica".to_owned()))]].concat();
+    port.ask(method, &format!("clusters/{}/drain", escape(&target.cluster)), &query, QUICK)
 }

@@ -1,11 +1,9 @@
 //! `mcdns explain`: why a name has the answer it has, and what changed when.
 
-use std::{
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-};
+use std::{net::IpAddr, sync::Arc};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
+use http::Method;
 use mcdns_admin::explain::{Changed, Explained, Question, RrsetText, explained};
 use mcdns_core::{
     check::OneLine,
@@ -15,9 +13,12 @@ use mcdns_core::{
     traffic::AddressVerdict,
 };
 use mcdns_sources::inputs::read_geoip;
-use serde::de::DeserializeOwned;
 
-use super::{Outcome, admin_port, live, load};
+use super::{
+    Outcome,
+    admin_port::{AdminPort, QUICK},
+    live, load,
+};
 use crate::{
     args,
     output::{Output, Paint},
@@ -27,23 +28,33 @@ use crate::{
 /// Prints why.
 pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
     if arguments.history {
-        return history(arguments, settings.admin.value, output);
+        return history(arguments, settings, output);
     }
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
     let computed = |loaded: &load::Loaded, knows_zones, explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
         explained(question, &loaded.engine, &clients, knows_zones, explanation, &loaded.diagnostics)
     };
+    let query = [
+        ("name", Some(arguments.name.to_string())),
+        ("type", arguments.record_type.map(|one| one.to_string())),
+        ("client", arguments.client.map(|one| one.to_string())),
+    ];
+    let ask = |port: &AdminPort| port.ask(Method::GET, "explain", &query, QUICK);
     let explained = match &arguments.directory {
         Some(path) => {
             let loaded = load::load(path, settings, output)?;
             computed(&loaded, false, loaded.engine.explain(&arguments.name))
         }
         None if arguments.admin.is_none() && live::is_meant(&arguments.host) => {
-            let (loaded, explanation) = live::explain(&arguments.host, &arguments.name, settings, output)?;
-            computed(&loaded, true, explanation)
+            if let Some(explained) = AdminPort::ask_replica(&arguments.host, settings, output, ask)? {
+                explained
+            } else {
+                let (loaded, explanation) = live::explain(&arguments.host, &arguments.name, settings, output)?;
+                computed(&loaded, true, explanation)
+            }
         }
-        None => ask(settings.admin.value, "explain", question)?,
+        None => ask(&AdminPort::at(arguments.admin.as_deref(), settings)?)?,
     };
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&explained)? + "\n"))?,
@@ -159,9 +170,10 @@ fn health(address: &AddressExplanation, output: Output) -> Option<String> {
     Some(output.paint(paint, &format!("{verdict}{reason}{votes}")))
 }
 
-fn history(arguments: &args::Explain, admin: SocketAddr, output: Output) -> Result<Outcome> {
+fn history(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
+    let port = AdminPort::open(arguments.admin.as_deref(), &arguments.host, settings)?;
     let mut changes: Vec<Changed> =
-        ask(admin, "history", Question { name: &arguments.name, record_type: None, client: None })?;
+        port.ask(Method::GET, "history", &[("name", Some(arguments.name.to_string()))], QUICK)?;
     if let Some(wanted) = arguments.record_type {
         let only = |rrsets: &mut Vec<RrsetText>| rrsets.retain(|(record_type, ..)| *record_type == wanted);
         for change in &mut changes {
@@ -197,18 +209,4 @@ fn held(rrsets: &[RrsetText]) -> String {
 fn date(at: Timestamp) -> String {
     jiff::Timestamp::from_millisecond(at.0)
         .map_or_else(|_| at.0.to_string(), |at| at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
-}
-
-/// Asks the running program at its admin port.
-fn ask<T: DeserializeOwned>(
-    admin: SocketAddr,
-    path: &str,
-    Question { name, record_type, client }: Question<'_>,
-) -> Result<T> {
-    let help = "is `mcdns run` running? Specify its admin address with --admin ADDR:PORT, or a federation directory";
-    let record_type = record_type.map(|one| format!("&type={one}")).unwrap_or_default();
-    let client = client.map(|client| format!("&client={client}")).unwrap_or_default();
-    let name: String = name.to_string().bytes().map(admin_port::escape).collect();
-    let body = admin_port::ask(admin, "GET", &format!("/{path}?name={name}{record_type}{client}"), help)?;
-    serde_json::from_str(&body).context("unexpected response from the admin port; check that the mcdns versions match")
 }

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer};
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
+    delegate::Delegate,
     tokens::{self, SecretRef},
     writer::KeptEndpoints,
 };
@@ -37,10 +38,13 @@ pub(super) async fn add(
     let reports = source.handle().reports();
     builder.admin.metrics.add(move |families| collect_sources(&reports.borrow(), mcdns_runtime::now().0, families));
 
+    let namespace = settings.system_namespace.value.clone();
+    builder.admin.host = Some(Delegate::new(client.clone(), namespace.clone(), !kubernetes.host_only.value));
+
     let mut controller = Controller::new(settings, builder.runtime.clone(), events);
     let mut storage = WebhookStorage::ReadOnly;
     if !kubernetes.host_only.value {
-        let members = Members { handle: source.handle().clone(), namespace: settings.system_namespace.value.clone() };
+        let members = Members { handle: source.handle().clone(), namespace };
         let (reports, endpoints) =
             controller.start_writing(client.clone(), settings, KubernetesSource::ID, Arc::new(members));
         let handle = source.handle().clone();

@@ -59,6 +59,13 @@ pub(super) fn is_meant(host: &Host) -> bool {
     host.kubeconfig.is_some() || host.context.is_some() || args::program_name() == "kubectl-mcdns"
 }
 
+/// True for a command that can use a server too: the host is meant, or the environment points to one and the settings
+/// name no directory.
+pub(super) fn is_preferred(host: &Host, settings: &Settings) -> bool {
+    let by_default = kube_clients::has_default_host() && settings.directory.value.is_none();
+    is_meant(host) || settings.kubernetes.enabled.value.unwrap_or(by_default)
+}
+
 /// What a host contains.
 struct Read {
     observations: Vec<Observation>,
@@ -379,7 +386,7 @@ async fn list(
         }
         match page["metadata"]["continue"].as_str().filter(|token| !token.is_empty()) {
             Some(token) => {
-                from = format!("&continue={}", token.bytes().map(super::admin_port::escape).collect::<String>());
+                from = format!("&continue={}", super::admin_port::escape(token));
             }
             None => return Ok(Some(objects)),
         }

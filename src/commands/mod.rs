@@ -6,6 +6,7 @@ mod check;
 mod clusters;
 mod cordon;
 mod daemon;
+mod dashboard;
 mod delegation;
 mod demo;
 mod drain;
@@ -23,6 +24,7 @@ mod release;
 mod run;
 mod serve;
 mod simulate;
+mod status;
 
 use std::{collections::BTreeMap, io, process::ExitCode};
 
@@ -152,6 +154,8 @@ fn with_settings(arguments: &Arguments, settings: &Settings, output: Output) -> 
         Command::Explain(explain) => explain::explain(explain, settings, output),
         Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),
         Command::Plan(plan) => plan::plan(plan, settings, output),
+        Command::Status(status) => status::status(status, settings, output),
+        Command::Dashboard(dashboard) => dashboard::dashboard(dashboard, settings, output),
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
         Command::Join(join) => members::join(join, settings, output),
         Command::Unjoin(unjoin) => members::unjoin(unjoin, settings, output),

@@ -1,28 +1,32 @@
 //! `mcdns plan`: what publishers would change, and why.
 
-use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
+use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, rendered};
 use mcdns_core::{check::Finding, model::Timestamp, plan::GuardOptions};
 use mcdns_publish::{EngineSource, PublishedZone, WithEngine};
 use tokio::sync::watch;
 
-use super::{Outcome, admin_port, load, publishers::destinations, small_runtime};
+use super::{
+    Outcome,
+    admin_port::{AdminPort, SLOW},
+    load,
+    publishers::destinations,
+    small_runtime,
+};
 use crate::{
     args::{self, PlanOutput},
     output::Output,
     settings::Settings,
 };
 
-/// How long a plan may take: a large zone is read page by page, at five pages per second.
-const PATIENCE: Duration = Duration::from_mins(5);
-
 /// Prints plans, or has one applied.
 pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<Outcome> {
     let answer = match &arguments.directory {
         Some(path) => from_directory(load::load(path, settings, output)?, arguments, settings)?,
-        None => ask(arguments, settings.admin.value)?,
+        None => ask(arguments, settings)?,
     };
     output.print(&answer.text)?;
     for failed in &answer.failed {
@@ -72,22 +76,17 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
     Ok(rendered(&plans, failed, findings, format))
 }
 
-fn ask(arguments: &args::Plan, admin: SocketAddr) -> Result<PlanAnswer> {
-    let checksum = arguments.apply.then(|| arguments.checksum.clone()).flatten();
-    let method = if arguments.apply { "POST" } else { "GET" };
+fn ask(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
+    let (port, to) =
+        (AdminPort::open(arguments.admin.as_deref(), &arguments.host, settings)?, ("to", arguments.to.clone()));
+    if arguments.apply {
+        let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];
+        return port.ask(Method::POST, "plan", &query, SLOW);
+    }
     let form = match arguments.output {
         PlanOutput::Text => "text",
         PlanOutput::Json => "json",
         PlanOutput::Markdown => "markdown",
     };
-    let mut path = format!("/plan?output={form}&force={}", arguments.force);
-    for (key, value) in [("to", &arguments.to), ("checksum", &checksum)] {
-        if let Some(value) = value {
-            let value: String = value.bytes().map(admin_port::escape).collect();
-            path.extend(["&", key, "=", &value]);
-        }
-    }
-    let help = "is `mcdns run` running? Specify its admin address with --admin ADDR:PORT, or a federation directory";
-    let body = admin_port::ask_patiently(admin, method, &path, help, PATIENCE)?;
-    serde_json::from_str(&body).context("unexpected response from the admin port; check that the mcdns versions match")
+    port.ask(Method::GET, "plan", &[to, ("output", Some(form.to_owned()))], SLOW)
 }

@@ -58,6 +58,8 @@ pub(super) fn run(
                 vec![("serving", format!("{zones}: {}", plural(state.engine().record_keys().count(), "record")))];
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
             facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
+            let scheme = if settings.admin_access.tls().is_some() { "https" } else { "http" };
+            facts.extend(admin.map(|admin| ("console", format!("{scheme}://{admin}/"))));
             facts.extend(admin.map(|admin| ("admin", format!("http://{admin}/readyz"))));
             let hints = hints(server.server().addresses().first().copied(), admin);
             print_summary(&facts, state, server, hints, output);

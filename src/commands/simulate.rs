@@ -3,13 +3,18 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
+use http::Method;
 use mcdns_core::{
     check::OneLine,
     model::ClusterName,
     records::{SimulatedName, SimulatedOutcome, Simulation},
 };
 
-use super::{Outcome, live, load};
+use super::{
+    Outcome,
+    admin_port::{AdminPort, SLOW},
+    live, load,
+};
 use crate::{
     args::{self, Simulate},
     output::{Output, Paint, plural},
@@ -18,15 +23,24 @@ use crate::{
 
 /// Prints what a failure would do.
 pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output) -> Result<Outcome> {
-    let loaded = match &arguments.directory {
-        Some(path) => load::load(path, settings, output)?,
-        None => live::load(&arguments.host, settings, output)?,
+    let query =
+        [("cluster", Some(arguments.fail_cluster.join(","))), ("region", Some(arguments.fail_region.join(",")))];
+    let ask = |port: &AdminPort| port.ask(Method::GET, "simulate", &query, SLOW);
+    let compute = |loaded: load::Loaded| {
+        // An object that cannot be read is missing from the simulation.
+        if Outcome::of(&loaded.findings) == Outcome::Findings {
+            output.say("warning: the federation has errors, which may affect the result; `mcdns records` lists them");
+        }
+        loaded.engine.simulator().fail(&arguments.fail_cluster, &arguments.fail_region)
     };
-    // An object that cannot be read is missing from the simulation.
-    if Outcome::of(&loaded.findings) == Outcome::Findings {
-        output.say("warning: the federation has errors, which may affect the result; `mcdns records` lists them");
-    }
-    let simulation = loaded.engine.simulator().fail(&arguments.fail_cluster, &arguments.fail_region)?;
+    let simulation = match (&arguments.directory, &arguments.admin) {
+        (Some(path), _) => compute(load::load(path, settings, output)?)?,
+        (None, Some(admin)) => ask(&AdminPort::at(Some(admin), settings)?)?,
+        (None, None) => match AdminPort::ask_replica(&arguments.host, settings, output, ask)? {
+            Some(simulation) => simulation,
+            None => compute(live::load(&arguments.host, settings, output)?)?,
+        },
+    };
     print(&simulation, "without", arguments.output, output)?;
     let is_complete = simulation.unresolved_hosts.is_empty() && simulation.unread_workloads.is_empty();
     let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0 && is_complete;
@@ -69,7 +83,7 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
     if !simulation.unread_workloads.is_empty() {
         output.say(&format!(
             "warning: the result leaves out {}, because this command does not read members\n  \
-             help: a replica knows them: mcdns drain CLUSTER --dry-run --admin ADDR:PORT",
+             help: a replica knows them; name one with --admin ADDR:PORT",
             plural(simulation.unread_workloads.len(), "discovered workload")
         ));
     }

@@ -148,6 +148,7 @@ choices! {
         ("auto", KarmadaMembers::Auto), ("direct", KarmadaMembers::Direct),
         ("proxy", KarmadaMembers::Proxy), ("none", KarmadaMembers::None),
     ];
+    Authenticated: bool = [("actions", false), ("all", true)];
     Emptying: bool = [("hold", false), ("allow", true)];
     LogFormat: LineFormat = LOG_FORMATS;
     LogLevel: &'static str = ["error", "warn", "info", "debug", "trace"].map(|level| (level, level));

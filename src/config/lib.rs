@@ -8,6 +8,7 @@
 //! remedy. Unknown keys are refused with the nearest known one: a setting that nothing acts on is worse than none.
 //! Relative paths are below the working directory, like those of flags.
 
+mod admin;
 mod clients;
 mod deletion_guard;
 mod discovery;
@@ -80,6 +81,7 @@ use parse::Misfit;
 use schema::Document;
 use tree::Node;
 
+pub use admin::AdminSettings;
 pub use clients::ClientSettings;
 pub use deletion_guard::DeletionGuardSettings;
 pub use discovery::{DiscoverySettings, KarmadaSettings};
@@ -162,8 +164,10 @@ pub struct Settings {
     pub publish: Setting<PublishSettings>,
     /// `webhook`: zones that external-dns publishes here.
     pub webhook: WebhookSettings,
-    /// `admin.listen`: health, readiness, metrics.
+    /// `admin.listen`: health, readiness, metrics, the API and the console.
     pub admin: Setting<SocketAddr>,
+    /// The rest of `admin`.
+    pub admin_access: AdminSettings,
     /// `history`: how many past changes are kept.
     pub history: Setting<HistoryLimits>,
     /// `log.format`.
@@ -434,6 +438,8 @@ impl Settings {
         keep!(self.deletion_guard, running.deletion_guard, document.deletion_guard => min_objects, percent, settle, window);
         keep!(self, running, document => publish);
         keep!(self, running, document.admin => admin = listen);
+        let (new, old) = (&mut self.admin_access, &running.admin_access);
+        keep!(new, old, document.admin => protects_reads = authenticate, trust_loopback, token_file, certificate, key);
         keep!(self, running, document => history);
         keep!(self, running, document.log => log_format = format);
         keep!(self.tracing, running.tracing, document.tracing => endpoint, ca, sample);
@@ -499,6 +505,7 @@ impl Settings {
                 SocketAddr::from(([127, 0, 0, 1], 8080)),
                 flag("--admin", flags.admin),
             ),
+            admin_access: admin::read(layers, &document.admin),
             history: read_history(layers, &document.history),
             log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
             log_level: layers.value(&log.level, "info").map(str::to_owned),

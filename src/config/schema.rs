@@ -57,7 +57,7 @@ sections! {
         dns_endpoints: DnsEndpoints, "API groups of DNSEndpoints.";
         publish: Publish, "Publishing to other DNS systems.";
         webhook: Webhook, "The webhook that external-dns writes to.";
-        admin: Admin, "The admin API.";
+        admin: Admin, "The admin API and the console.";
         history: History, "Limits of the change history.";
         log: Log, "Logging.";
         tracing: Tracing, "Trace export.";
@@ -313,6 +313,13 @@ sections! {
     }
     Admin {
         listen: Socket, "Address and port.";
+        authenticate: Authenticated, "Which requests need loopback or a token; probes and metrics never do.";
+        trust_loopback: Switch, "Whether requests from loopback need no token.";
+        token_file: FilePath, "File with tokens that may do everything, one per line with an optional name.";
+        certificate: FilePath, "Certificate chain (PEM), leaf first; other machines must then use TLS.";
+        key: FilePath, "Private key (PEM).";
+        client_token_file: FilePath, "File with the token that commands send.";
+        client_ca: FilePath, "CA bundle that commands verify the server with (PEM).";
     }
     History {
         changes: Count, "Changes kept in memory.";

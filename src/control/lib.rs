@@ -15,6 +15,7 @@
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
 //! * [`events`] writes Kubernetes Events.
 //! * [`holds`] shares held deletions between replicas.
+//! * [`delegate`] checks the callers of the admin API and writes their actions; [`replicas`] leads commands to it.
 //! * [`tokens`] renews the credentials for members.
 //!
 //! # Two versions side by side
@@ -33,6 +34,7 @@
 
 pub mod controller;
 pub mod cordon;
+pub mod delegate;
 pub mod desired;
 pub mod drain;
 pub mod events;
@@ -41,6 +43,7 @@ mod host;
 pub mod join;
 pub mod lease;
 mod notice;
+pub mod replicas;
 mod time;
 pub mod tokens;
 pub mod traffic;

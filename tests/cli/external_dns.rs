@@ -1,11 +1,10 @@
 //! The real external-dns publishes into a zone of ours: its webhook provider talks to `run`.
 
-mod program;
-
 use std::fs;
 
-use program::{Finished, Program, Scratch, finish, text};
 use support::external_dns::{Connector, Endpoint};
+
+use crate::program::{Finished, Program, Scratch, finish, text};
 
 const FIRST: &[&str] = &[
     "www.example.net 60 A 192.0.2.1 192.0.2.2",

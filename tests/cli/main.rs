@@ -2,6 +2,8 @@
 
 mod against_nsd;
 mod answers;
+mod api;
+mod api_access;
 mod compatibility;
 mod conformance;
 mod delegation;

@@ -9,7 +9,7 @@ pub mod external_dns;
 pub mod federation;
 pub mod moto;
 mod ports;
-mod random;
+pub mod random;
 pub mod route53;
 pub mod zone;
 

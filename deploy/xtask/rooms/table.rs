@@ -275,6 +275,7 @@ pub(super) const ROOMS: &[Room] = &[
         folder: "src/admin",
         may_use: Rooms::These(&[
             "src/probe",
+            "src/config",
             "src/control",
             "src/core",
             "src/publish",

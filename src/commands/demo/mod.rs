@@ -89,7 +89,7 @@ fn next_steps(
     let ([ohio, tokyo], marker) = (backends, quote(&backends[0].marker));
     let server = dns.map_or_else(String::new, |dns| format!("@{} -p {} ", dns.ip(), dns.port()));
     let standby = if tokyo.address.is_ipv6() { format!(" {HELLO} AAAA") } else { String::new() };
-    vec![
+    let mut lines = vec![
         format!("{HELLO} has HTTP backends in Ohio (http://{}) and Tokyo (http://{}):", ohio.address, tokyo.address),
         format!("  dig {server}+short {HELLO} A{standby}"),
         "stop the backend in Ohio, wait 2 s and repeat the query; then start it again:".to_owned(),
@@ -99,8 +99,13 @@ fn next_steps(
         format!("  perl -pi -e 's/ready: true/ready: false/' {endpoints}"),
         "see why an answer changed:".to_owned(),
         format!("  {program} explain web.shop.galactic.svc.ap-northeast-1.example.com {source}"),
-        format!("Ctrl-C stops the demo and removes {}", directory.display()),
-    ]
+    ];
+    if let Some(admin) = admin {
+        lines.push(format!("watch it in the console at http://{admin}/, or in a terminal:"));
+        lines.push(format!("  {program} status {source}"));
+    }
+    lines.push(format!("Ctrl-C stops the demo and removes {}", directory.display()));
+    lines
 }
 
 /// Quotes a path for a POSIX shell.

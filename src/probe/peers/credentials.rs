@@ -5,26 +5,24 @@ use std::{fs::File, path::Path, sync::Arc};
 use http::HeaderValue;
 use mcdns_config::ProbeSettings;
 use mcdns_core::bounded;
+use mcdns_sources::listener::Tokens;
 use rustls::{
     ClientConfig, ServerConfig,
     crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
-use sha2::{Digest as _, Sha256};
 
 use crate::{
     Error,
     tls::{self, Trust},
 };
 
-/// Fewest characters of a token.
-const MIN_TOKEN: usize = 16;
 const NO_CERTIFICATE: &str = "contains no valid certificate; name a PEM file with `-----BEGIN CERTIFICATE-----`";
 
 /// The contents of the files that the settings name.
 pub(super) struct Credentials {
-    /// Values of the Authorization header. The first is sent, and all are accepted.
-    pub(super) tokens: Vec<HeaderValue>,
+    /// The first is sent, and all are accepted.
+    pub(super) tokens: Tokens,
     /// Present if there is a listener.
     pub(super) server: Option<Arc<ServerConfig>>,
     /// Present if there are peers.
@@ -42,34 +40,13 @@ impl Credentials {
         })
     }
 
-    /// Compares digests without an early exit, so that the time reveals neither a token's prefix nor its length.
     pub(super) fn accepts(&self, authorization: &HeaderValue) -> bool {
-        let offered = Sha256::digest(authorization);
-        let difference = |token| Sha256::digest(token).iter().zip(&offered).fold(0, |bits, (a, b)| bits | (a ^ b));
-        self.tokens.iter().fold(false, |found, token| found | (difference(token) == 0))
+        self.tokens.holder(authorization).is_some()
     }
 }
 
-/// No error quotes the file.
-fn read_tokens(path: &Path) -> Result<Vec<HeaderValue>, Error> {
-    let error = |problem| unusable("tokenFile", path, problem);
-    let text = File::open(path).and_then(|file| bounded::text(file, bounded::SECRET_LIMIT));
-    let text = text.map_err(|cause| error(format!("cannot be read: {cause}")))?;
-    let help = format!(
-        "write one token per line, of at least {MIN_TOKEN} ASCII characters without spaces; `openssl rand -hex 32` makes one"
-    );
-    let mut tokens = Vec::new();
-    for (line, number) in text.lines().map(str::trim).zip(1..) {
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        let is_valid = line.len() >= MIN_TOKEN && line.bytes().all(|byte| byte.is_ascii_graphic());
-        let token = HeaderValue::try_from(format!("Bearer {line}")).ok().filter(|_| is_valid);
-        let mut token = token.ok_or_else(|| error(format!("has an invalid token in line {number}; {help}")))?;
-        token.set_sensitive(true);
-        tokens.push(token);
-    }
-    if tokens.is_empty() { Err(error(format!("has no token; {help}"))) } else { Ok(tokens) }
+fn read_tokens(path: &Path) -> Result<Tokens, Error> {
+    Tokens::read(path).map_err(|problem| unusable("tokenFile", path, problem))
 }
 
 fn read_server(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, Error> {

@@ -131,6 +131,20 @@ impl ResolvesServerCert for LiveCertificate {
     }
 }
 
+#[derive(Debug)]
+struct Reloading(Arc<LiveCertificate>);
+
+impl ResolvesServerCert for Reloading {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        if self.0.is_changed()
+            && let Err(error) = self.0.reload()
+        {
+            tracing::warn!(%error, "the new certificate is invalid; the previous one stays in use");
+        }
+        self.0.resolve(hello)
+    }
+}
+
 /// The cryptography provider of all listeners.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
@@ -144,6 +158,12 @@ impl CertificateFiles {
     /// [`CertificateError`] if a listener would refuse them.
     pub fn check(&self) -> Result<(), CertificateError> {
         read(self).map(drop)
+    }
+
+    /// Returns the certificate for a listener with few connections, which checks the files at each handshake. If new
+    /// files are invalid, the old certificate stays.
+    pub fn resolver(&self) -> Result<Arc<dyn ResolvesServerCert>, CertificateError> {
+        Ok(Arc::new(Reloading(LiveCertificate::open(self)?)))
     }
 }
 

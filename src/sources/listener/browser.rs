@@ -7,16 +7,42 @@ use http::{HeaderMap, Method, StatusCode, header, uri::Authority};
 /// What a page may send to another origin without asking first (CORS-safelisted).
 const SIMPLE_TYPES: [&str; 3] = ["text/plain", "application/x-www-form-urlencoded", "multipart/form-data"];
 /// Endings that nobody can register in the public DNS. Local proxies forward such names to loopback.
-const LOCAL_ENDINGS: [&str; 4] = [".localhost", ".internal", ".svc", ".cluster.local"];
+const LOCAL_ENDINGS: [&str; 3] = [".internal", ".svc", ".cluster.local"];
 
-/// Why a request is refused. `is_loopback` says whether it arrived at a loopback address.
-pub(super) fn check(method: &Method, headers: &HeaderMap, is_loopback: bool) -> Result<(), (StatusCode, &'static str)> {
-    let values =
-        |name| headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase());
-    // No page is served here, so every origin is foreign.
+/// Why a request is refused.
+pub type Refusal = (StatusCode, &'static str);
+
+/// Checks a request to a port that serves no page, so that every origin is foreign. `is_loopback` says whether it arrived
+/// at a loopback address, without TLS.
+pub fn check(method: &Method, headers: &HeaderMap, is_loopback: bool) -> Result<(), Refusal> {
     if headers.contains_key(header::ORIGIN) {
         return Err((StatusCode::FORBIDDEN, "requests from a page in a browser are refused; send no Origin header"));
     }
+    check_host_and_type(method, headers, is_loopback)
+}
+
+/// Like [`check`], but accepts requests from the port's own pages, and links to them.
+pub fn check_same_origin(method: &Method, headers: &HeaderMap, is_loopback: bool) -> Result<(), Refusal> {
+    let value = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase());
+    let host = value("host").unwrap_or_default();
+    let origin = value("origin");
+    let is_own =
+        |origin: &String| ["http://", "https://"].iter().any(|scheme| origin.strip_prefix(scheme) == Some(&host));
+    let is_link = method.is_safe() && value("sec-fetch-dest").is_some_and(|target| target == "document");
+    let is_foreign = value("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none");
+    if !origin.iter().all(is_own) || is_foreign && !is_link {
+        return Err((StatusCode::FORBIDDEN, "cross-origin requests are refused; send no Origin header"));
+    }
+    // A neighbour on the local network can make any other name resolve to loopback, and so get the same origin.
+    if is_loopback && origin.is_some() && !host.parse().is_ok_and(|host| is_fixed(&host)) {
+        return Err((StatusCode::FORBIDDEN, "open the console at localhost or at an IP address, or use TLS"));
+    }
+    check_host_and_type(method, headers, is_loopback)
+}
+
+fn check_host_and_type(method: &Method, headers: &HeaderMap, is_loopback: bool) -> Result<(), Refusal> {
+    let values =
+        |name| headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase());
     // A page whose own name resolves to loopback (DNS rebinding) reads without an Origin header.
     if is_loopback && !values(header::HOST).all(|host| is_local(&host)) {
         let why = "the Host header names another machine; use localhost or an IP address in the URL";
@@ -35,10 +61,12 @@ pub(super) fn check(method: &Method, headers: &HeaderMap, is_loopback: bool) -> 
 fn is_local(host: &str) -> bool {
     let Ok(authority) = host.parse::<Authority>() else { return host.is_empty() };
     let name = authority.host();
-    let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let relative = name.strip_suffix('.').unwrap_or(name);
-    is_address
-        || !name.contains('.')
-        || relative == "localhost"
-        || LOCAL_ENDINGS.iter().any(|end| relative.ends_with(end))
+    is_fixed(&authority) || !name.contains('.') || LOCAL_ENDINGS.iter().any(|end| relative.ends_with(end))
+}
+
+/// True for a host that a browser does not look up.
+fn is_fixed(authority: &Authority) -> bool {
+    let name = authority.host().trim_end_matches('.');
+    name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() || name == "localhost" || name.ends_with(".localhost")
 }

@@ -1,25 +1,35 @@
 //! The HTTP listener of the webhook, the admin port and the peer exchange.
 //!
-//! The first two have no authentication, so it refuses what a web page could make a browser send (`browser.rs`). All
+//! The first two trust loopback, so it refuses what a web page could make a browser send ([`browser`]). All
 //! share the process's file descriptors with DNS, so connections are few and do not last. At the limit, a new connection
 //! displaces an old one: waiting for a free slot would let idle clients lock out probes.
 
-mod browser;
+pub mod browser;
 #[cfg(test)]
 mod tests;
+mod tokens;
 
 use std::{
-    convert::Infallible,
     future::pending,
     net::{IpAddr, SocketAddr},
+    pin::Pin,
+    sync::Arc,
     time::Duration,
 };
 
-use axum::{Router, body::Body, extract::ConnectInfo, response::IntoResponse as _};
-use http::Request;
+use axum::{
+    Extension, Router,
+    body::Body,
+    extract::{ConnectInfo, Request},
+    middleware::{self, Next},
+    response::{IntoResponse as _, Response},
+};
+use futures::{StreamExt as _, stream};
+use http::header;
 use http_body_util::BodyExt as _;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use rustls::{ServerConfig, crypto::ring, server::ResolvesServerCert};
 use tokio::{
     io::{self, AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
@@ -27,9 +37,12 @@ use tokio::{
     task::{AbortHandle, JoinSet},
     time::{Instant, sleep, sleep_until, timeout},
 };
+use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
-/// Most connections of one listener.
+pub use tokens::Tokens;
+
+/// Most connections of one listener. Event streams do not count; their handler must limit them.
 pub const MAX_CONNECTIONS: usize = 32;
 /// Time limit for a header, and so for an idle connection, as in external-dns' own server.
 const HEADER_LIMIT: Duration = Duration::from_secs(5);
@@ -39,45 +52,109 @@ const TRANSFER_LIMIT: Duration = Duration::from_secs(30);
 const LINGER: Duration = Duration::from_secs(2);
 /// Pause after a connection could not be accepted (for lack of file descriptors).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The first octet of a TLS connection (RFC 8446 section 5.1), which no HTTP request starts with.
+const TLS_HANDSHAKE: u8 = 22;
 
 /// Since when a connection has been waiting for its client; `None` while a complete request is being handled.
 type WaitingSince = Option<Instant>;
 
+#[derive(Clone, Copy)]
+struct Activity {
+    waiting: WaitingSince,
+    is_event_stream: bool,
+}
+
 struct Connection {
     peer: IpAddr,
-    waiting: watch::Receiver<WaitingSince>,
+    activity: watch::Receiver<Activity>,
     task: AbortHandle,
 }
 
-/// Serves `router` until the future is dropped. Handlers can extract [`ConnectInfo<SocketAddr>`].
-pub async fn serve(listener: TcpListener, router: Router) {
-    let plain = |stream: TcpStream| async {
-        // A dual-stack socket reports IPv4 addresses as IPv6.
-        let is_loopback = stream.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback());
-        Some((stream, is_loopback))
-    };
-    accept(listener, router, plain).await;
+/// How a request has arrived; an extension of each request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Arrival {
+    /// Without TLS at a loopback address, which is open to DNS rebinding.
+    Loopback,
+    /// Without TLS at another address.
+    Plain,
+    /// Over TLS. A certificate rules out DNS rebinding.
+    Tls,
 }
 
-/// Like [`serve`], over the TLS streams that `handshake` makes. A certificate rules out DNS rebinding, so any Host header
-/// is accepted.
+/// A connection of any transport.
+pub trait Stream: AsyncRead + AsyncWrite + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Send> Stream for S {}
+
+/// Serves `router` until the future is dropped. Handlers can extract [`ConnectInfo<SocketAddr>`].
+pub async fn serve(listener: TcpListener, router: Router) {
+    accept(listener, router.layer(middleware::from_fn(refuse_browsers)), |stream| async { Some(plain(stream)) }).await;
+}
+
+/// Like [`serve`], over the TLS streams that `handshake` makes.
 pub async fn serve_wrapped<S, F>(listener: TcpListener, router: Router, handshake: impl Fn(TcpStream) -> F)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     F: Future<Output = io::Result<S>> + Send + 'static,
 {
-    accept(listener, router, move |stream| {
-        let handshake = timeout(HEADER_LIMIT, handshake(stream));
-        async { Some((handshake.await.ok()?.ok()?, false)) }
+    accept(listener, router.layer(middleware::from_fn(refuse_browsers)), move |stream| {
+        let handshake = handshake(stream);
+        async { Some((Box::pin(handshake.await.ok()?) as Pin<Box<dyn Stream>>, Arrival::Tls)) }
     })
     .await;
 }
 
-/// `open` returns the stream to speak HTTP on, and whether it is open to DNS rebinding.
-async fn accept<S, F>(listener: TcpListener, router: Router, open: impl Fn(TcpStream) -> F)
+/// Like [`serve`], for a router that has pages and therefore makes the checks of [`browser`] itself. With a certificate,
+/// the port accepts TLS as well as plain HTTP.
+pub async fn serve_site(
+    listener: TcpListener,
+    router: Router,
+    certificate: Option<Arc<dyn ResolvesServerCert>>,
+) -> io::Result<()> {
+    let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?.with_no_client_auth();
+    let acceptor = certificate.map(|certificate| TlsAcceptor::from(Arc::new(builder.with_cert_resolver(certificate))));
+    accept(listener, router, |stream| {
+        let acceptor = acceptor.clone();
+        async move {
+            let mut first = [0];
+            match acceptor {
+                Some(acceptor) if stream.peek(&mut first).await.is_ok() && first == [TLS_HANDSHAKE] => {
+                    Some((Box::pin(acceptor.accept(stream).await.ok()?) as Pin<Box<dyn Stream>>, Arrival::Tls))
+                }
+                _ => Some(plain(stream)),
+            }
+        }
+    })
+    .await;
+    Ok(())
+}
+
+fn plain(stream: TcpStream) -> (Pin<Box<dyn Stream>>, Arrival) {
+    // A dual-stack socket reports IPv4 addresses as IPv6.
+    let is_loopback = stream.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback());
+    (Box::pin(stream), if is_loopback { Arrival::Loopback } else { Arrival::Plain })
+}
+
+async fn refuse_browsers(
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Extension(arrival): Extension<Arrival>,
+    request: Request,
+    next: Next,
+) -> Response {
+    match browser::check(request.method(), request.headers(), arrival == Arrival::Loopback) {
+        Ok(()) => next.run(request).await,
+        Err((status, why)) => {
+            tracing::warn!(%peer, status = status.as_u16(), why, "an HTTP request was refused");
+            (status, format!("{why}\n")).into_response()
+        }
+    }
+}
+
+/// `open` returns the stream to speak HTTP on.
+async fn accept<F>(listener: TcpListener, router: Router, open: impl Fn(TcpStream) -> F)
 where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    F: Future<Output = Option<(S, bool)>> + Send + 'static,
+    F: Future<Output = Option<(Pin<Box<dyn Stream>>, Arrival)>> + Send + 'static,
 {
     let (mut tasks, mut connections, mut is_failing) = (JoinSet::new(), Vec::<Connection>::new(), false);
     loop {
@@ -94,13 +171,16 @@ where
         is_failing = false;
         while tasks.try_join_next().is_some() {}
         connections.retain(|connection| !connection.task.is_finished());
-        if connections.len() >= MAX_CONNECTIONS {
-            let states: Vec<_> = connections.iter().map(|one| (one.peer, *one.waiting.borrow())).collect();
-            connections.remove(displaced(&states)).task.abort();
+        let is_counted = |index: &usize| !connections[*index].activity.borrow().is_event_stream;
+        let counted: Vec<usize> = (0..connections.len()).filter(is_counted).collect();
+        if counted.len() >= MAX_CONNECTIONS {
+            let state = |index: &usize| (connections[*index].peer, connections[*index].activity.borrow().waiting);
+            let states: Vec<_> = counted.iter().map(state).collect();
+            connections.remove(counted[displaced(&states)]).task.abort();
         }
-        let (sender, waiting) = watch::channel(Some(Instant::now()));
+        let (sender, activity) = watch::channel(Activity { waiting: Some(Instant::now()), is_event_stream: false });
         let task = tasks.spawn(serve_connection(open(stream), peer, router.clone(), sender));
-        connections.push(Connection { peer: peer.ip(), waiting, task });
+        connections.push(Connection { peer: peer.ip(), activity, task });
         // During a flood, each connection gets to read its request before others displace it.
         tokio::task::yield_now().await;
     }
@@ -115,23 +195,20 @@ fn displaced(connections: &[(IpAddr, WaitingSince)]) -> usize {
     (0..connections.len()).min_by_key(rank).unwrap_or_default()
 }
 
-async fn serve_connection<S: AsyncRead + AsyncWrite + Unpin>(
-    opening: impl Future<Output = Option<(S, bool)>>,
+async fn serve_connection(
+    opening: impl Future<Output = Option<(Pin<Box<dyn Stream>>, Arrival)>>,
     peer: SocketAddr,
     router: Router,
-    waiting: watch::Sender<WaitingSince>,
+    activity: watch::Sender<Activity>,
 ) {
-    let Some((mut stream, is_loopback)) = opening.await else { return };
+    let Ok(Some((mut stream, arrival))) = timeout(HEADER_LIMIT, opening).await else { return };
     let service = service_fn(|mut request: Request<Incoming>| {
-        let (router, waiting) = (router.clone(), waiting.clone());
+        let (router, activity) = (router.clone(), activity.clone());
+        request.extensions_mut().insert(ConnectInfo(peer));
+        request.extensions_mut().insert(arrival);
         async move {
-            if let Err((status, why)) = browser::check(request.method(), request.headers(), is_loopback) {
-                tracing::warn!(%peer, status = status.as_u16(), why, "an HTTP request was refused");
-                return Ok::<_, Infallible>((status, format!("{why}\n")).into_response());
-            }
-            request.extensions_mut().insert(ConnectInfo(peer));
-            waiting.send_replace(Some(Instant::now()));
-            let receiving = Receiving(waiting.clone());
+            set_waiting(&activity, true);
+            let receiving = Receiving(activity.clone());
             let request = request.map(|body| {
                 Body::new(body.map_frame(move |frame| {
                     let _owned_by_the_body = &receiving;
@@ -139,34 +216,67 @@ async fn serve_connection<S: AsyncRead + AsyncWrite + Unpin>(
                 }))
             });
             let response = router.oneshot(request).await;
-            waiting.send_replace(Some(Instant::now()));
-            response
+            set_waiting(&activity, true);
+            response.map(|response| track_event_stream(response, activity))
         }
     });
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADER_LIMIT);
     let is_complete = tokio::select! {
         served = builder.serve_connection(TokioIo::new(&mut stream), service) => served.is_ok(),
-        () = overdue(waiting.subscribe()) => false,
+        () = overdue(activity.subscribe()) => false,
     };
     if is_complete {
         let _ = timeout(LINGER, io::copy(&mut stream, &mut io::sink())).await;
     }
 }
 
+fn set_waiting(activity: &watch::Sender<Activity>, is_waiting: bool) {
+    // Waking the connection for no change would have it poll an idle event stream for ever.
+    let since = is_waiting.then(Instant::now);
+    activity.send_if_modified(|activity| std::mem::replace(&mut activity.waiting, since) != since);
+}
+
+/// An event stream has no end, so the time limit applies to each event that the client does not read.
+fn track_event_stream(response: Response, activity: watch::Sender<Activity>) -> Response {
+    if response.headers().get(header::CONTENT_TYPE).is_none_or(|value| value != "text/event-stream") {
+        return response;
+    }
+    activity.send_modify(|activity| activity.is_event_stream = true);
+    let streaming = Streaming(activity);
+    response.map(|body| {
+        let mut events = body.into_data_stream();
+        Body::from_stream(stream::poll_fn(move |context| {
+            let Streaming(activity) = &streaming;
+            let event = events.poll_next_unpin(context);
+            set_waiting(activity, event.is_ready());
+            event
+        }))
+    })
+}
+
+/// Makes a connection count again when its event stream has ended.
+struct Streaming(watch::Sender<Activity>);
+
+impl Drop for Streaming {
+    fn drop(&mut self) {
+        self.0.send_replace(Activity { waiting: Some(Instant::now()), is_event_stream: false });
+    }
+}
+
 /// Ends the wait for the client when the handler has read or discarded the body.
-struct Receiving(watch::Sender<WaitingSince>);
+struct Receiving(watch::Sender<Activity>);
 
 impl Drop for Receiving {
     fn drop(&mut self) {
-        self.0.send_replace(None);
+        set_waiting(&self.0, false);
     }
 }
 
 /// Completes when the client has been waited for too long.
-async fn overdue(mut waiting: watch::Receiver<WaitingSince>) {
+async fn overdue(mut activity: watch::Receiver<Activity>) {
     loop {
-        let since = *waiting.borrow_and_update();
+        let since = activity.borrow_and_update().waiting;
         let limit = async {
             match since {
                 Some(since) => sleep_until(since + TRANSFER_LIMIT).await,
@@ -175,7 +285,7 @@ async fn overdue(mut waiting: watch::Receiver<WaitingSince>) {
         };
         tokio::select! {
             biased;
-            Ok(()) = waiting.changed() => {}
+            Ok(()) = activity.changed() => {}
             () = limit => return,
         }
     }

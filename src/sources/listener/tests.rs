@@ -21,11 +21,21 @@ async fn start() -> (SocketAddr, Arc<Barrier>) {
     let router = Router::new()
         .route("/", get(|| async {}).post(|_: String| async {}))
         .route("/slow", post(slow))
+        .route("/events/{size}", get(events))
         .route("/large", get(|| async { vec![0_u8; LARGE] }));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(listener, router));
     (address, barrier)
+}
+
+/// One event of `size` octets a second.
+async fn events(axum::extract::Path(size): axum::extract::Path<usize>) -> Response {
+    let events = stream::repeat(()).then(move |()| async move {
+        sleep(Duration::from_secs(1)).await;
+        io::Result::Ok(vec![b'\n'; size])
+    });
+    ([(header::CONTENT_TYPE, "text/event-stream")], Body::from_stream(events)).into_response()
 }
 
 /// More than the buffers of a socket hold.
@@ -122,6 +132,7 @@ fn the_peer_with_most_connections_loses_one() {
 #[case::idle_after_a_request("GET / HTTP/1.1\r\n\r\n", 200)]
 #[case::slow_header("GET / HTTP/1.1\r\n\r\nGET / HT", 200)]
 #[case::slow_body(UNFINISHED_BODY, 100)]
+#[case::stalled_event_stream("GET /events/8000000 HTTP/1.1\r\n\r\n", 200)]
 #[case::slow_reader("GET /large HTTP/1.1\r\n\r\n", 200)]
 #[tokio::test]
 async fn clients_are_not_waited_for_without_end(#[case] text: &str, #[case] first: u16) {
@@ -144,4 +155,37 @@ async fn a_slow_handler_is_not_cut_off() {
     tokio::time::resume();
     barrier.wait().await;
     assert_eq!(status(&mut stream).await, 200);
+}
+
+#[tokio::test]
+async fn an_event_stream_outlasts_the_time_limit_and_a_flood() {
+    let (address, _) = start().await;
+    let mut stream = send(address, "GET /events/1 HTTP/1.1\r\n\r\n").await;
+    assert_eq!(status(&mut stream).await, 200);
+    let mut flood = Vec::new();
+    for _ in 0..3 * MAX_CONNECTIONS {
+        flood.push(send(address, "").await);
+    }
+    tokio::time::pause();
+    sleep(2 * TRANSFER_LIMIT).await;
+    tokio::time::resume();
+    assert!(timeout(Duration::from_millis(100), rest(&mut stream)).await.is_err(), "it is still open");
+}
+
+#[rstest]
+#[case::own_page("POST", "host: 127.0.0.1:8080, origin: http://127.0.0.1:8080, sec-fetch-site: same-origin", true)]
+#[case::own_page_by_name("POST", "host: localhost:8080, origin: http://localhost:8080", true)]
+#[case::link("GET", "host: localhost, sec-fetch-site: cross-site, sec-fetch-dest: document", true)]
+#[case::program("POST", "host: ns1:8080", true)]
+#[case::other_port("POST", "host: 127.0.0.1:8080, origin: http://127.0.0.1:3000", false)]
+#[case::opaque("POST", "host: localhost, origin: null", false)]
+#[case::image("GET", "host: localhost, sec-fetch-site: cross-site, sec-fetch-dest: image", false)]
+#[case::frame("GET", "host: localhost, sec-fetch-site: same-site, sec-fetch-dest: iframe", false)]
+#[case::form("POST", "host: localhost, sec-fetch-site: cross-site, sec-fetch-dest: document", false)]
+#[case::rebinding("GET", "host: page.example", false)]
+#[case::rebinding_by_a_neighbour("POST", "host: laptop:8080, origin: http://laptop:8080", false)]
+fn a_site_accepts_only_its_own_origin(#[case] method: &str, #[case] headers: &'static str, #[case] is_accepted: bool) {
+    let headers = headers.split(", ").map(|line| line.split_once(": ").unwrap());
+    let headers = headers.map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap())).collect();
+    assert_eq!(browser::check_same_origin(&method.parse().unwrap(), &headers, true).is_ok(), is_accepted);
 }

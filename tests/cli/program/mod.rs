@@ -167,6 +167,16 @@ pub(crate) fn tool(name: &str) -> Command {
     command
 }
 
+/// Status code and body of an HTTP request.
+#[track_caller]
+pub(crate) fn curl(arguments: &[&str]) -> (u16, String) {
+    let mut curl = tool("curl");
+    curl.args(["--silent", "--show-error", "--globoff", "--noproxy", "*", "--write-out", "%{http_code}"]);
+    let mut body = finish(curl.args(arguments)).expect_code(0).stdout;
+    let code = body.split_off(body.len() - 3);
+    (code.parse().expect("a status code"), body)
+}
+
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a folder that can be made");
     for entry in fs::read_dir(from).expect("a folder that can be read") {

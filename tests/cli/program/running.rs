@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use super::{Finished, Killed, PATIENCE, dig::Dig, eventually, mcdns, text, until_equal};
+use super::{Finished, Killed, PATIENCE, curl, dig::Dig, eventually, mcdns, text, until_equal};
 
 /// A program that serves, on ports that it chose itself.
 #[derive(Debug)]
@@ -117,6 +117,23 @@ impl Program {
         let (head, body) = answer.split_once("\r\n\r\n").expect("head and body");
         let code = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status code");
         (code, body.to_owned())
+    }
+
+    /// Status code and JSON body of `METHOD route` below `/api/v1/`, with more arguments for curl.
+    #[track_caller]
+    pub(crate) fn api_with(&self, request: &str, more: &[&str]) -> (u16, serde_json::Value) {
+        let (method, route) = request.split_once(' ').expect("a method and a route");
+        let (code, body) =
+            curl(&[&["--request", method, &format!("http://{}/api/v1/{route}", self.admin)], more].concat());
+        (code, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{request}: {code} {body}")))
+    }
+
+    /// The body of a request to the API that must succeed.
+    #[track_caller]
+    pub(crate) fn api(&self, request: &str) -> serde_json::Value {
+        let (code, body) = self.api_with(request, &[]);
+        assert_eq!(code, 200, "{request}: {body}");
+        body
     }
 
     /// Where the webhook listens, as the log says.

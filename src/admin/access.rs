@@ -1,0 +1,246 @@
+//! Who may read and who may act.
+
+use std::{
+    collections::HashMap,
+    net::SocketAddr,
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+use axum::{
+    extract::{ConnectInfo, FromRequestParts, Request, State},
+    http::{HeaderValue, StatusCode, header, request::Parts},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use mcdns_config::AdminSettings;
+use mcdns_control::delegate::{Permission, Review};
+use mcdns_core::check::{OneLine, causes};
+use mcdns_serve::CertificateFiles;
+use mcdns_sources::listener::{Arrival, Tokens, browser};
+use percent_encoding::percent_decode_str;
+use sha2::{Digest as _, Sha256};
+use tokio::sync::Semaphore;
+
+use crate::{
+    Admin, console,
+    error::{ApiError, Result},
+};
+
+/// How long the host's verdict on a reader is reused. Actions are always reviewed.
+const CACHE_TIME: Duration = Duration::from_secs(10);
+const CACHE_SIZE: usize = 1024;
+/// Most reviews in progress, so that invalid tokens cannot flood the host.
+const REVIEWS: usize = 4;
+/// The paths for the kubelet and Prometheus, which need neither a token nor TLS.
+const OPEN: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
+
+/// The access rules of the admin port.
+#[derive(Debug)]
+pub struct Access {
+    protects_reads: bool,
+    trusts_loopback: bool,
+    token_file: Option<PathBuf>,
+    pub(crate) tls: Option<CertificateFiles>,
+    /// By the digest of the token.
+    readers: Mutex<HashMap<[u8; 32], (Instant, Review)>>,
+    reviews: Semaphore,
+}
+
+/// The sender of a request.
+#[derive(Clone)]
+pub(crate) struct Caller {
+    peer: SocketAddr,
+    token: Option<String>,
+    /// Method and decoded URI, so that a search of the log finds every spelling of a name.
+    request: String,
+}
+
+impl Default for Access {
+    fn default() -> Self {
+        Self {
+            protects_reads: false,
+            trusts_loopback: true,
+            token_file: None,
+            tls: None,
+            readers: Mutex::default(),
+            reviews: Semaphore::new(REVIEWS),
+        }
+    }
+}
+
+impl Access {
+    /// Applies the settings; fails if one of their files is unusable.
+    pub fn new(settings: &AdminSettings) -> std::result::Result<Self, String> {
+        let access = Self {
+            protects_reads: settings.protects_reads.value,
+            trusts_loopback: settings.trust_loopback.value,
+            token_file: settings.token_file.value.clone(),
+            tls: settings.tls(),
+            ..Self::default()
+        };
+        access.tokens()?;
+        let checked = access.tls.as_ref().map(CertificateFiles::check).transpose();
+        checked.map_err(|error| format!("admin.certificate and admin.key: {}", causes(&error)))?;
+        Ok(access)
+    }
+
+    /// Reads the file anew, so that a token is revoked as soon as its line is removed.
+    fn tokens(&self) -> std::result::Result<Tokens, String> {
+        let Some(path) = &self.token_file else { return Ok(Tokens::default()) };
+        Tokens::read_named(path).map_err(|problem| format!("admin.tokenFile {} {problem}", path.display()))
+    }
+}
+
+impl Caller {
+    fn of(parts: &Parts) -> Result<Self> {
+        let ConnectInfo(peer) = *parts.extensions.get::<ConnectInfo<SocketAddr>>().ok_or_else(ApiError::internal)?;
+        let credentials =
+            parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+        let token = credentials.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+        Ok(Self {
+            peer,
+            token: token.map(|(_, token)| token.trim().to_owned()),
+            request: format!("{} {}", parts.method, percent_decode_str(&parts.uri.to_string()).decode_utf8_lossy()),
+        })
+    }
+
+    fn is_loopback(&self) -> bool {
+        // A dual-stack socket reports IPv4 addresses as IPv6.
+        self.peer.ip().to_canonical().is_loopback()
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Caller {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
+        parts.extensions.remove().ok_or_else(ApiError::internal)
+    }
+}
+
+impl Admin {
+    /// Runs an action if the caller may, and logs it. It runs to its end even if the caller disconnects.
+    pub(crate) async fn act<T: Send + 'static>(
+        &self,
+        caller: &Caller,
+        permission: Permission,
+        action: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        let Caller { peer, request, .. } = caller;
+        let name = match self.identify(caller, &permission).await {
+            Ok(name) => name,
+            Err(_) if self.is_trusted(caller) => "loopback".to_owned(),
+            Err(error) => {
+                tracing::warn!(%peer, request, reason = error.error, "admin action refused");
+                return Err(error);
+            }
+        };
+        tracing::warn!(caller = name, %peer, request, "admin action");
+        let result = tokio::spawn(action).await.unwrap_or_else(|_| Err(ApiError::internal()));
+        result.inspect_err(|error| tracing::warn!(caller = name, request, error = error.error, "admin action failed"))
+    }
+
+    fn is_trusted(&self, caller: &Caller) -> bool {
+        self.access.trusts_loopback && caller.is_loopback()
+    }
+
+    /// Returns the name of the token's holder, who has the permission.
+    async fn identify(&self, caller: &Caller, permission: &Permission) -> Result<String> {
+        let unauthorized = |why| {
+            let token = match (&self.host, &self.access.token_file) {
+                (Some(_), _) => "send a Kubernetes token as `Authorization: Bearer TOKEN`",
+                (None, Some(_)) => "send a token of admin.tokenFile as `Authorization: Bearer TOKEN`",
+                (None, None) => "set admin.tokenFile to accept tokens",
+            };
+            let error = ApiError::new(StatusCode::UNAUTHORIZED, why).help(token);
+            let loopback = "or connect through loopback, with `mcdns dashboard` or kubectl port-forward";
+            if self.access.trusts_loopback { error.help(loopback) } else { error }
+        };
+        let Some(token) = &caller.token else { return Err(unauthorized("this request needs a token")) };
+        let tokens = self.access.tokens();
+        if let Some(holder) = tokens.as_ref().ok().and_then(|tokens| tokens.holder(format!("Bearer {token}"))) {
+            return Ok(holder.to_owned());
+        }
+        match (self.review(token, permission).await?, tokens) {
+            (Review::Allowed(user), _) => Ok(user),
+            (Review::Denied { user, right }, _) => {
+                let error = ApiError::new(StatusCode::FORBIDDEN, format!("{} may not {right}", OneLine(&user)));
+                Err(error.help("grant that right with RBAC"))
+            }
+            (Review::Unauthenticated, Ok(_)) => Err(unauthorized("the token is invalid or has expired")),
+            (Review::Unauthenticated, Err(problem)) => Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, problem)),
+        }
+    }
+
+    async fn review(&self, token: &str, permission: &Permission) -> Result<Review> {
+        let Some(host) = self.host.as_ref().filter(|_| !token.is_empty()) else { return Ok(Review::Unauthenticated) };
+        let readers = || self.access.readers.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (*permission == Permission::Read).then(|| <[u8; 32]>::from(Sha256::digest(token)));
+        let cached = key.and_then(|key| readers().get(&key).cloned());
+        if let Some((_, review)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TIME) {
+            return Ok(review);
+        }
+        let _slot = self.access.reviews.acquire().await;
+        let review = host.review(token, permission).await.map_err(|error| {
+            let why = format!("the host cluster cannot check the token: {}", causes(&error));
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, why).help("meanwhile, use loopback or admin.tokenFile")
+        })?;
+        let mut readers = readers();
+        readers.retain(|_, (at, _)| at.elapsed() < CACHE_TIME);
+        let key = key.filter(|_| readers.len() < CACHE_SIZE);
+        readers.extend(key.map(|key| (key, (Instant::now(), review.clone()))));
+        Ok(review)
+    }
+
+    /// The checks of every request. Actions check their own permission.
+    async fn admit(&self, parts: &Parts) -> Result<Caller> {
+        let (caller, path) = (Caller::of(parts)?, parts.uri.path());
+        let arrival = *parts.extensions.get::<Arrival>().ok_or_else(ApiError::internal)?;
+        let check = if is_api(path) || console::owns(path) { browser::check_same_origin } else { browser::check };
+        check(&parts.method, &parts.headers, arrival == Arrival::Loopback).map_err(|(status, why)| {
+            tracing::warn!(peer = %caller.peer, status = status.as_u16(), why, "an HTTP request was refused");
+            ApiError::new(status, why)
+        })?;
+        if OPEN.contains(&path) || console::is_asset(path) {
+            return Ok(caller);
+        }
+        if self.access.tls.is_some() && arrival != Arrival::Tls && !caller.is_loopback() {
+            return Err(
+                ApiError::new(StatusCode::FORBIDDEN, "this request needs TLS").help("use https:// on this port")
+            );
+        }
+        if parts.method.is_safe() && self.access.protects_reads && !self.is_trusted(&caller) {
+            self.identify(&caller, &Permission::Read).await?;
+        }
+        Ok(caller)
+    }
+}
+
+fn is_api(path: &str) -> bool {
+    path.starts_with("/api/")
+}
+
+/// Refuses what the rules do not allow, in the format of the path, and adds the headers that confine a browser.
+pub(crate) async fn guard(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
+    let (mut parts, body) = request.into_parts();
+    let mut response = match admin.admit(&parts).await {
+        Ok(caller) => {
+            parts.extensions.insert(caller);
+            next.run(Request::from_parts(parts, body)).await
+        }
+        Err(error) if is_api(parts.uri.path()) => error.into_response(),
+        Err(error) if console::owns(parts.uri.path()) => console::refusal(&error),
+        Err(error) => error.into_text(),
+    };
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, console::POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "same-origin"),
+        (header::CACHE_CONTROL, "no-store"),
+    ] {
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    response
+}

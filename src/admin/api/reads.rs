@@ -1,0 +1,209 @@
+//! The routes that change nothing. Their comments are the summaries in the OpenAPI document.
+
+use std::{net::IpAddr, sync::Arc};
+
+use axum::{Json, extract::State, response::IntoResponse};
+use mcdns_core::{
+    check::{Finding, Severity},
+    dns::RecordType,
+    records::Simulation,
+};
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::Segment;
+use crate::{
+    Admin,
+    drain::{self, DrainSummary},
+    error::{NoParams, Params, Result},
+    events,
+    explain::{self, Changed, Explained},
+    names::{self, NameDetail, NameSummary, NamesQuery},
+    overview::{self, ClusterSummary, Overview},
+    paging::{Limit, Page},
+    plan::{self, PlanAnswer, PlanFormat, PlanQuery},
+    publishers::{self, PublisherSummary},
+    release::{self, Hold},
+    simulate::{self, SimulateQuery},
+    traffic::{self, PoliciesQuery, PolicySummary, ProbeSummary, ProbesQuery},
+};
+
+type Shared = State<Arc<Admin>>;
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ClientQuery {
+    /// The address of the client to answer for.
+    #[param(value_type = Option<String>)]
+    client: Option<IpAddr>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ExplainQuery {
+    /// A DNS name.
+    name: String,
+    /// An RR type; A and AAAA by default.
+    #[serde(rename = "type")]
+    #[param(value_type = Option<String>)]
+    record_type: Option<RecordType>,
+    /// The address of the client to answer for.
+    #[param(value_type = Option<String>)]
+    client: Option<IpAddr>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct HistoryQuery {
+    /// Only changes of this DNS name.
+    name: Option<String>,
+    /// Most changes; by default all of a name, otherwise 100.
+    #[param(value_type = Option<usize>, minimum = 1, maximum = 1000)]
+    limit: Option<Limit>,
+}
+
+#[derive(Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct FindingsQuery {
+    /// Only findings of this severity.
+    #[param(inline)]
+    severity: Option<Severity>,
+    /// Items to skip.
+    offset: usize,
+    /// Most items.
+    #[param(value_type = usize, minimum = 1, maximum = 1000, default = 100)]
+    limit: Limit,
+}
+
+#[derive(Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct PreviewQuery {
+    /// The format of `text`.
+    #[param(inline)]
+    output: PlanFormat,
+    /// Only this publisher.
+    to: Option<String>,
+}
+
+/// What needs attention, and where traffic goes.
+#[utoipa::path(get, path = "/overview", responses((status = OK, description = "The overview.", body = Overview)))]
+pub(super) async fn overview(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Overview>> {
+    overview::overview(&admin).await.map(Json)
+}
+
+/// All clusters.
+#[utoipa::path(get, path = "/clusters", responses((status = OK, description = "By name.", body = Vec<ClusterSummary>)))]
+pub(super) async fn clusters(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Vec<ClusterSummary>>> {
+    Ok(Json(overview::overview(&admin).await?.clusters))
+}
+
+/// Searches the names.
+#[utoipa::path(get, path = "/names", params(NamesQuery),
+    responses((status = OK, description = "By name.", body = Page<NameSummary>)))]
+pub(super) async fn names(State(admin): Shared, Params(query): Params<NamesQuery>) -> Result<Json<Page<NameSummary>>> {
+    names::search(&admin, &query).await.map(Json)
+}
+
+/// Everything about one name, whether or not it exists.
+#[utoipa::path(get, path = "/names/{name}", params(("name" = String, Path, description = "A DNS name."), ClientQuery),
+    responses((status = OK, description = "The name.", body = NameDetail)))]
+pub(super) async fn name(
+    State(admin): Shared,
+    Segment(name): Segment,
+    Params(query): Params<ClientQuery>,
+) -> Result<Json<NameDetail>> {
+    names::detail(&admin, explain::parse_name(&name)?, query.client).await.map(Json)
+}
+
+/// Why a name has its answer.
+#[utoipa::path(get, path = "/explain", params(ExplainQuery),
+    responses((status = OK, description = "As `mcdns explain -o json` prints it.", body = Explained)))]
+pub(super) async fn explain(State(admin): Shared, Params(query): Params<ExplainQuery>) -> Result<Json<Explained>> {
+    explain::explain(&admin, &query.name, query.record_type, query.client).await.map(Json)
+}
+
+/// Changes of names.
+#[utoipa::path(get, path = "/history", params(HistoryQuery),
+    responses((status = OK, description = "Newest first.", body = Vec<Changed>)))]
+pub(super) async fn history(State(admin): Shared, Params(query): Params<HistoryQuery>) -> Result<Json<Vec<Changed>>> {
+    explain::history(&admin, query.name.as_deref(), query.limit).await.map(Json)
+}
+
+/// The valid TrafficPolicies.
+#[utoipa::path(get, path = "/policies", params(PoliciesQuery),
+    responses((status = OK, description = "By namespace and name.", body = Page<PolicySummary>)))]
+pub(super) async fn policies(
+    State(admin): Shared,
+    Params(query): Params<PoliciesQuery>,
+) -> Result<Json<Page<PolicySummary>>> {
+    admin.view(move |state| Json(traffic::policies(state.engine(), &query))).await
+}
+
+/// The health checks and their results.
+#[utoipa::path(get, path = "/probes", params(ProbesQuery),
+    responses((status = OK, description = "By address.", body = Page<ProbeSummary>)))]
+pub(super) async fn probes(
+    State(admin): Shared,
+    Params(query): Params<ProbesQuery>,
+) -> Result<Json<Page<ProbeSummary>>> {
+    admin.view(move |state| Json(traffic::probes(state.engine(), &query))).await
+}
+
+/// All drains with their progress.
+#[utoipa::path(get, path = "/drains", responses((status = OK, description = "By name.", body = Vec<DrainSummary>)))]
+pub(super) async fn drains(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Vec<DrainSummary>>> {
+    drain::list(&admin).await.map(Json)
+}
+
+/// Held deletions.
+#[utoipa::path(get, path = "/holds", responses((status = OK, description = "All holds.", body = Vec<Hold>)))]
+pub(super) async fn holds(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Vec<Hold>>> {
+    release::list(&admin).await.map(Json)
+}
+
+/// The state of each zone at each publisher.
+#[utoipa::path(get, path = "/publishers",
+    responses((status = OK, description = "In the order of the settings.", body = Vec<PublisherSummary>)))]
+pub(super) async fn publishers(State(admin): Shared, _: Params<NoParams>) -> Json<Vec<PublisherSummary>> {
+    Json(publishers::list(&admin))
+}
+
+/// Reads the providers, and returns what the publishers would change.
+#[utoipa::path(get, path = "/plan", params(PreviewQuery),
+    responses((status = OK, description = "As `mcdns plan` prints it.", body = PlanAnswer)))]
+pub(super) async fn plan(State(admin): Shared, Params(query): Params<PreviewQuery>) -> Result<Json<PlanAnswer>> {
+    plan::answer(admin, PlanQuery { output: query.output, to: query.to, ..PlanQuery::default() }).await.map(Json)
+}
+
+/// The findings, up to two seconds behind.
+#[utoipa::path(get, path = "/findings", params(FindingsQuery),
+    responses((status = OK, description = "Errors first.", body = Page<Finding>)))]
+pub(super) async fn findings(
+    State(admin): Shared,
+    Params(query): Params<FindingsQuery>,
+) -> Result<Json<Page<Finding>>> {
+    Ok(Json(admin.index().await?.findings_page(query.severity, query.offset, query.limit)))
+}
+
+/// Which names a failure or an action would move. Nothing is changed or probed.
+#[utoipa::path(get, path = "/simulate", params(SimulateQuery),
+    responses((status = OK, description = "As `mcdns simulate -o json` prints it.", body = Simulation)))]
+pub(super) async fn simulate(State(admin): Shared, Params(query): Params<SimulateQuery>) -> Result<Json<Simulation>> {
+    simulate::simulate(&admin, query).await.map(Json)
+}
+
+/// Server-sent events about changes.
+///
+/// `ready` comes first, then a `change` at most five times a second; the data of both is a `ChangeEvent`. `lagged` means
+/// that events were dropped. The stream ends after ten minutes and has no replay, so read the state again after `ready`
+/// and `lagged`.
+#[utoipa::path(get, path = "/events",
+    responses((status = OK, description = "The stream.", content_type = "text/event-stream", body = String)))]
+pub(super) async fn events(State(admin): Shared, _: Params<NoParams>) -> Result<impl IntoResponse> {
+    events::subscribe(&admin)
+}

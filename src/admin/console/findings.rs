@@ -1,0 +1,106 @@
+//! Findings and holds.
+
+use std::sync::Arc;
+
+use maud::html;
+use mcdns_core::check::Severity;
+use mcdns_runtime::plural;
+use serde::Deserialize;
+
+use super::{
+    Query, View, link, publishers,
+    widgets::{self, Tone, card},
+};
+use crate::{Admin, Page, error::Result, paging::Limit, readiness, release};
+
+const PAGE: usize = 100;
+
+#[derive(Deserialize)]
+struct FindingsQuery {
+    severity: Option<Severity>,
+}
+
+pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
+    let (FindingsQuery { severity }, offset) = (query.parse(&[])?, query.offset()?);
+    let page = admin.index().await?.findings_page(severity, offset, Limit(PAGE));
+    let (readiness, holds) = (readiness::of(&admin), release::summaries(&admin, &admin.runtime.status()));
+    let controls = html! {
+        nav.tabs aria-label="Severity" {
+            @for (value, label) in [("", "All"), ("error", "Errors"), ("warning", "Warnings"), ("info", "Notes")] {
+                a href=(link("/ui/findings", &[("severity", value)]))
+                    aria-current=[(query.get("severity") == value).then_some("page")] { (label) }
+            }
+        }
+    };
+    let live = html! {
+        @for problem in (!readiness.is_ready).then_some(&readiness.summary).into_iter().chain(&readiness.problems) {
+            p.banner.bad { (Tone::Bad.icon()) (problem) }
+        }
+        (card("Held deletions", &html! {
+            @if holds.is_empty() { p.calm { (Tone::Good.icon()) "Nothing is held." } }
+            ul.findings {
+                @for hold in &holds {
+                    li {
+                        (Tone::Bad.badge("Held"))
+                        div {
+                            p { (hold.message) }
+                            p.fix {
+                                b { "Fix: " } "restore what was deleted or, if the deletion is intended, "
+                                a href=(link("/ui/hold", &[("checksum", &hold.checksum)])) { "review and release it" } "."
+                            }
+                        }
+                    }
+                }
+            }
+        }))
+        (card(&plural(page.total, "finding"), &html! {
+            @if page.total == 0 { p.calm { (Tone::Good.icon()) "Nothing to fix here." } }
+            ul.findings {
+                @for finding in &page.items {
+                    li {
+                        (widgets::severity(finding.severity))
+                        div {
+                            p {
+                                @for part in [&finding.object, &finding.field].into_iter().flatten() { b { (part) } ": " }
+                                (finding.message)
+                            }
+                            @if let Some(help) = &finding.help { p.fix { b { "Fix: " } (help) } }
+                            @else { p.fix { (finding.code.explanation()) } }
+                            p.note {
+                                code { (finding.code.as_str()) }
+                                @if let Some(place) = &finding.place { " in " (place.file) @if place.line > 0 { ":" (place.line) } }
+                            }
+                        }
+                    }
+                }
+            }
+            (widgets::pager(&page, offset, PAGE, "/ui/findings", &query))
+        }))
+    };
+    Ok(View::new("Findings and holds", controls).live(live))
+}
+
+/// What a release deletes, and its confirmation.
+pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
+    let (checksum, offset) = (query.get("checksum"), query.offset()?);
+    let hold = release::list(&admin).await?.into_iter().find(|hold| hold.checksum == checksum);
+    let hold = hold.ok_or_else(|| release::no_match(checksum))?;
+    let page = Page::of(&hold.objects, offset, Limit(PAGE), |object| object);
+    let route = format!("/api/v1/holds/{}/release", hold.checksum);
+    let content = html! {
+        p.banner.bad { (Tone::Bad.icon()) (hold.message) }
+        @if let Some(diff) = publishers::held_diff(&admin, checksum) {
+            (card("A release applies these changes", &diff))
+        } @else if page.total > 0 {
+            (card(&format!("A release stops serving {}", plural(page.total, "object")), &html! {
+                ul.plain.tall tabindex="0" { @for object in &page.items { li { (object) } } }
+                (widgets::pager(&page, offset, PAGE, "/ui/hold", &query))
+            }))
+        }
+        (card("Confirm", &html! {
+            p { "What was deleted leaves the answers at once. If the hold has changed meanwhile, nothing is released." }
+            (widgets::confirmation("POST", &route, "Release", &html! {}))
+        }))
+    };
+    Ok(View::new("Release a hold", html! {}).fixed(content))
+}

@@ -1,0 +1,303 @@
+//! The page of one name.
+
+use std::{net::IpAddr, sync::Arc};
+
+use maud::{Markup, html};
+use mcdns_core::{
+    records::{ClusterExplanation, Explanation, LevelRouting, PoolSplit, TrafficExplanation},
+    traffic::AddressVerdict,
+};
+use mcdns_runtime::plural;
+use serde::Deserialize;
+
+use super::{
+    Query, View, link, publishers,
+    widgets::{self, Tone, abridged, card, percent, table},
+};
+use crate::{
+    Admin,
+    error::Result,
+    explain::{self, Answered, Changed, RrsetText},
+    names,
+};
+
+/// Most records, addresses or pools in one cell.
+const SHOWN: usize = 8;
+/// Most records of one answer, and most probed addresses.
+const MAX_ROWS: usize = 200;
+
+#[derive(Deserialize)]
+struct NameQuery {
+    name: String,
+    client: Option<IpAddr>,
+}
+
+pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
+    let NameQuery { name, client } = query.parse(&[])?;
+    let name = explain::parse_name(&name)?;
+    let (title, detail) = (name.to_string(), names::detail(&admin, name, client).await?);
+    let controls = html! {
+        form.controls action="/ui/name" {
+            input type="hidden" name="name" value=(title);
+            label { "Client address" input name="client" value=(query.get("client")) placeholder="Any"; }
+            button { "Show for this client" }
+        }
+    };
+    let routing = detail.routing.unwrap_or_default();
+    let live = html! {
+        @if let Some(explanation) = &detail.explanation { (verdict(explanation)) }
+        div.columns {
+            (card("Answer", &answers(&detail.answers, &title)))
+            @if !routing.shares.is_empty() { (card("Wanted and actual shares", &shares(&routing.shares))) }
+        }
+        @if !routing.levels.is_empty() { (card("Levels", &levels(&routing.levels, &title, query.get("client")))) }
+        @if let Some(traffic) = &detail.traffic { (steps(traffic)) (probes(traffic)) }
+        @if let Some(record) = detail.explanation.as_ref().and_then(|explanation| explanation.record.as_ref()) {
+            (card("Clusters", &clusters(&record.clusters, &routing.shares)))
+        }
+        @if admin.has_federation {
+            div.columns {
+                (card("Changes", &timeline(&detail.history)))
+                (card("Publishers", &html! {
+                    @if detail.publishers.is_empty() {
+                        (widgets::empty("Not published", "No publisher has the zone of this name."))
+                    } @else {
+                        (table(&["Publisher", "State", "Detail"], &html! {
+                            @for one in &detail.publishers {
+                                tr { td { (one.publisher) } td { (publishers::badge(&one.state)) } td { (one.message) } }
+                            }
+                        }))
+                    }
+                }))
+            }
+        }
+    };
+    Ok(View::new(&title, controls).live(live))
+}
+
+fn verdict(explanation: &Explanation) -> Markup {
+    html! {
+        section.card {
+            p.verdict { (explanation.verdict) }
+            @if let Some(record) = &explanation.record {
+                p.faint { "It has " (record.holds) "." @if let Some(origin) = &record.origin { " Defined in " (origin) "." } }
+                details #conditions { summary { "Conditions" } ul { @for line in &record.conditions { li { (line) } } } }
+            }
+            @for loser in &explanation.losers { p.hint { (Tone::Warn.icon()) (loser) " also claims this name" } }
+            @for hint in &explanation.hints { p.hint { (Tone::Neutral.icon()) (hint) } }
+        }
+    }
+}
+
+/// The records of the name itself are shown without their owner.
+fn answers(answers: &[Answered], name: &str) -> Markup {
+    let owner = format!("{name}. ");
+    let rows = html! {
+        @for answer in answers {
+            tr {
+                td { (answer.asked) }
+                td {
+                    @if answer.rcode != "NOERROR" { (Tone::Bad.badge(&answer.rcode)) }
+                    @else if answer.records.is_empty() { span.faint { "No data" } }
+                    @let records = answer.records.iter().map(|record| record.strip_prefix(&owner).unwrap_or(record));
+                    @if !answer.records.is_empty() { pre { (abridged(records, MAX_ROWS, "\n")) } }
+                }
+            }
+        }
+    };
+    table(&["Type", "Records"], &rows)
+}
+
+fn shares(shares: &[PoolSplit]) -> Markup {
+    let rows = html! {
+        @for share in shares {
+            tr data-pool=(share.pool) {
+                td { (share.pool) }
+                td { div.meter.wanted { (widgets::bar(share.wanted)) (percent(share.wanted)) } }
+                td { div.meter { (widgets::bar(share.actual)) (percent(share.actual)) } }
+            }
+        }
+    };
+    html! {
+        (table(&["Pool", "Wanted", "Actual"], &rows))
+        p.note { "Wanted: if every pool were healthy, and none cordoned or drained. Actual: in this server's answers." }
+    }
+}
+
+fn levels(levels: &[LevelRouting], current: &str, client: &str) -> Markup {
+    let is_shown =
+        |level: &&LevelRouting| level.has_pools || level.region.is_none() || level.name.to_string() == current;
+    let rows = html! {
+        @for level in levels.iter().filter(is_shown) {
+            @let name = level.name.to_string();
+            @let (depth, label) = match (&level.region, &level.availability_zone) {
+                (_, Some(label)) => ("depth-2", &**label),
+                (Some(label), _) => ("depth-1", &**label),
+                _ => ("depth-0", "Global"),
+            };
+            tr aria-current=[(name == current).then_some("true")] {
+                td.(depth) { (label) }
+                td { a.name href=(link("/ui/name", &[("name", &name), ("client", client)])) { (name) } }
+                td {
+                    @if !level.answering.is_empty() { (Tone::Good.icon()) (abridged(&level.answering, SHOWN, ", ")) }
+                    @else if level.falls_back_to.is_none() { (Tone::Bad.icon()) "No answer" }
+                    @else if level.availability_zone.is_some() { (Tone::Warn.icon()) "Falls back to its region" }
+                    @else { (Tone::Warn.icon()) "Falls back to the global name" }
+                }
+            }
+        }
+    };
+    let mut others = levels.iter().filter(|level| !is_shown(level)).peekable();
+    let falls_back = others.peek().is_some_and(|level| level.falls_back_to.is_some());
+    let others = others.count();
+    html! {
+        (table(&["Level", "Name", "Answered by"], &rows))
+        @if others > 0 {
+            p.note {
+                "The record has no pool at " (plural(others, "other level")) ", "
+                @if falls_back { "where a CNAME leads to the level above." } @else { "where there is no answer." }
+            }
+        }
+    }
+}
+
+fn steps(traffic: &TrafficExplanation) -> Markup {
+    let title = traffic.policy.as_ref().map_or("Traffic steps".to_owned(), |name| format!("TrafficPolicy {name}"));
+    card(
+        &title,
+        &html! {
+            ol.steps {
+                @for step in &traffic.steps {
+                    li.idle[step.summary == "not configured" || step.summary == "none"] {
+                        b { (step.step) }
+                        div {
+                            (step.summary)
+                            @for (pool, why) in &step.removed { p.hint { (Tone::Warn.icon()) "Removes " (pool) ": " (why) } }
+                        }
+                    }
+                }
+            }
+            @for difference in &traffic.differences { p.note { "Differs from the published zone: " (difference) } }
+        },
+    )
+}
+
+/// One row for each address, and one column for each vantage point.
+fn probes(traffic: &TrafficExplanation) -> Markup {
+    let addresses = traffic.pools.iter().flat_map(|pool| pool.addresses.iter().map(move |address| (pool, address)));
+    let mut probed: Vec<_> = addresses.filter_map(|(pool, one)| Some((pool, one, one.verdict?))).collect();
+    probed.sort_by_key(|(.., verdict)| *verdict == AddressVerdict::Passing);
+    let mut points: Vec<&str> =
+        probed.iter().flat_map(|(_, one, _)| &one.votes).map(|vote| &*vote.vantage_point).collect();
+    points.sort_unstable();
+    points.dedup();
+    let heads = [&["Pool", "Address", "Verdict"][..], &points, &["Reason"]].concat();
+    let rows = html! {
+        @for (pool, address, verdict) in probed.iter().take(MAX_ROWS) {
+            tr {
+                td { (pool.name) }
+                td.name { (address.address) }
+                td {
+                    (match verdict {
+                        AddressVerdict::Passing => Tone::Good.badge("Passing"),
+                        AddressVerdict::Failing => Tone::Bad.badge("Failing"),
+                        AddressVerdict::Pending => Tone::Warn.badge("Pending"),
+                        AddressVerdict::Unknown => Tone::Neutral.badge("Unknown"),
+                    })
+                }
+                @for point in &points {
+                    td {
+                        @match address.votes.iter().find(|vote| *vote.vantage_point == **point).map(|vote| vote.healthy) {
+                            Some(true) => { (Tone::Good.icon()) "passes" }
+                            Some(false) => { (Tone::Bad.icon()) "fails" }
+                            None => { span.faint { "no vote" } }
+                        }
+                    }
+                }
+                td { (address.reason) }
+            }
+        }
+    };
+    html! {
+        @if !probed.is_empty() {
+            (card("Probes", &html! {
+                (table(&heads, &rows))
+                @if probed.len() > MAX_ROWS { p.note { "/api/v1/probes lists the other addresses." } }
+                @if points.is_empty() { p.note { "This server is the only vantage point." } }
+            }))
+        }
+    }
+}
+
+fn clusters(clusters: &[ClusterExplanation], shares: &[PoolSplit]) -> Markup {
+    let is_pool = |one: &&ClusterExplanation| one.used || shares.iter().any(|share| share.pool == one.cluster);
+    let (pools, others): (Vec<_>, Vec<_>) = clusters.iter().partition(is_pool);
+    let rows = |clusters: &[&ClusterExplanation]| {
+        let rows = html! {
+            @for one in clusters {
+                tr {
+                    td { a href=(link("/ui/cluster", &[("name", &one.cluster)])) { (one.cluster) } }
+                    td { @if one.used { (Tone::Good.badge("Used")) } @else { span.faint { "Not used" } } }
+                    td.name { (abridged(&one.targets, SHOWN, " ")) }
+                    td { (one.reason) }
+                }
+            }
+        };
+        table(&["Cluster", "In the answer", "Targets", "Why"], &rows)
+    };
+    html! {
+        @if !pools.is_empty() { (rows(&pools)) }
+        @if !others.is_empty() {
+            details #other-clusters open[pools.is_empty()] { summary { (plural(others.len(), "other cluster")) } (rows(&others)) }
+        }
+    }
+}
+
+fn timeline(changes: &[Changed]) -> Markup {
+    let side = |rrsets: &[RrsetText], sign: &str, class: &str| {
+        html! {
+            @for (record_type, ttl, data) in rrsets {
+                span.(class) { (sign) " " (ttl) " " (record_type) " " (abridged(data, SHOWN, " ")) }
+            }
+        }
+    };
+    html! {
+        @if changes.is_empty() { (widgets::empty("No changes", "None is recorded for this name.")) }
+        ol.timeline {
+            @for change in changes {
+                @let at = jiff::Timestamp::from_millisecond(change.at.0).unwrap_or_default();
+                li {
+                    time datetime=(at) { (at.strftime("%Y-%m-%d %H:%M:%S UTC")) }
+                    p { (change.reason) }
+                    pre.diff { (side(&change.before, "-", "removed")) (side(&change.after, "+", "added")) }
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_vantage_point_has_a_column() {
+        let vote = |point, healthy| json!({"vantagePoint": point, "healthy": healthy});
+        let address =
+            |address, verdict, votes| json!({"address": address, "verdict": verdict, "reason": "", "votes": votes});
+        let addresses = [
+            address("192.0.2.1", "Passing", vec![vote("tokyo", true)]),
+            address("192.0.2.2", "Failing", vec![vote("tokyo", true), vote("ohio", false)]),
+        ];
+        let pool = json!({"name": "c1", "shares": {}, "addresses": addresses});
+        let traffic = serde_json::from_value(json!({"steps": [], "pools": [pool], "differences": []})).unwrap();
+        let markup = probes(&traffic).into_string();
+        let texts: Vec<_> = markup.split('<').filter_map(|tag| tag.split_once('>')).map(|(_, text)| text).collect();
+        assert_eq!(
+            texts.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join("|"),
+            "Probes|Pool|Address|Verdict|ohio|tokyo|Reason|c1|192.0.2.2|Failing|fails|passes|c1|192.0.2.1|Passing|no vote|passes"
+        );
+    }
+}

@@ -1,0 +1,189 @@
+//! The overview, and the page of one cluster.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use axum::http::StatusCode;
+use maud::{Markup, html};
+use mcdns_core::check::OneLine;
+
+use super::{
+    Query, View, link,
+    widgets::{self, Tone, card, percent},
+};
+use crate::{
+    Admin,
+    error::{ApiError, Result},
+    overview::{self, ClusterStatus, ClusterSummary, Overview},
+};
+
+/// With more clusters, the picture uses small tiles.
+const FEW_CLUSTERS: usize = 24;
+/// The width of a branch that carries all answers, in pixels.
+const TRUNK: f64 = 26.0;
+
+pub(super) async fn overview(admin: Arc<Admin>, _: Query) -> Result<View> {
+    let overview = overview::overview(&admin).await?;
+    let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
+    let live = html! {
+        section.card #attention {
+            h2 { "Needs attention" }
+            @if overview.attention.is_empty() {
+                p.calm { (Tone::Good.icon()) "Nothing needs attention." }
+            } @else {
+                ul.attention {
+                    @for item in &overview.attention {
+                        li { (widgets::severity(item.severity)) a href=(item.link) { (item.message) } }
+                    }
+                }
+            }
+        }
+        dl.figures {
+            @if admin.has_federation {
+                div { dt { "Clusters ready" } dd { (ready) small { " of " (overview.clusters.len()) } } }
+                div { dt { "Names healthy" } dd { (overview.healthy_names) small { " of " (overview.names) } } }
+            }
+            div { dt { "Zones" } dd { (overview.zones) } }
+            div {
+                dt { "This server" }
+                dd {
+                    @if overview.ready { "Ready" } @else { "Not ready" }
+                    @if admin.host.is_some() { small { @if overview.leader { " leader" } @else { " follower" } } }
+                }
+            }
+        }
+        section.card #traffic {
+            h2 { "Where traffic goes" }
+            @if !admin.has_federation {
+                (widgets::empty("No federation", "This server has only master files. Names lists their records."))
+            } @else if overview.clusters.is_empty() && overview.external_targets.is_empty() {
+                (widgets::empty("No clusters yet", "Add one with mcdns join NAME."))
+            } @else {
+                (picture(&overview))
+                p.note { "Shares of the answers at global names and hosts, with every record counted equally." }
+            }
+        }
+    };
+    Ok(View::new("Overview", html! {}).live(live))
+}
+
+/// A tree from the answers to the regions and their clusters. A branch is as wide as its share.
+fn picture(overview: &Overview) -> Markup {
+    let mut regions = BTreeMap::<Option<&str>, Vec<&ClusterSummary>>::new();
+    for cluster in &overview.clusters {
+        regions.entry(cluster.region.as_deref()).or_default().push(cluster);
+    }
+    let is_dense = overview.clusters.len() > FEW_CLUSTERS;
+    // Among many clusters, bars are relative to the largest share, or none would be visible.
+    let largest = overview.clusters.iter().map(|cluster| cluster.share).fold(f64::EPSILON, f64::max);
+    let scale = if is_dense { 100.0 / largest } else { 1.0 };
+    let tile = |href: String, tone: Tone, name: &str, status: &str, share: f64| {
+        html! {
+            a.tile.(tone.class()) href=(href) data-pool=(name) {
+                b { (name) }
+                span.share { (percent(share)) }
+                span.state { (tone.icon()) (status) }
+                (widgets::bar(share * scale))
+            }
+        }
+    };
+    let mut left = 100.0;
+    html! {
+        div.tree.dense[is_dense] {
+            div.root { "All answers" }
+            @for (region, clusters) in &regions {
+                @let share: f64 = clusters.iter().map(|cluster| cluster.share).sum();
+                div.region {
+                    (branch(share, &mut left))
+                    div.label {
+                        h3 { (region.unwrap_or("No region")) }
+                        span.share { (percent(share)) }
+                        @if let Some(region) = region {
+                            a href=(link("/ui/what-if", &[("region", region)])) aria-label={ "What if " (region) " fails?" } {
+                                "What if it fails?"
+                            }
+                        }
+                    }
+                    div.tiles {
+                        @for ClusterSummary { name, status, share, .. } in clusters {
+                            (tile(link("/ui/cluster", &[("name", name)]), Tone::of_cluster(*status), name, status.label(), *share))
+                        }
+                    }
+                }
+            }
+            @if !overview.external_targets.is_empty() {
+                @let share: f64 = overview.external_targets.values().sum();
+                div.region {
+                    (branch(share, &mut left))
+                    div.label { h3 { "External targets" } span.share { (percent(share)) } }
+                    div.tiles {
+                        @for (name, share) in &overview.external_targets {
+                            (tile(link("/ui/names", &[("cluster", name)]), Tone::Neutral, name, "External", *share))
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Draws a branch off the trunk, and takes its share from what the trunk has `left`.
+fn branch(share: f64, left: &mut f64) -> Markup {
+    *left = (*left - share).max(0.0);
+    let (trunk, width) = (TRUNK * *left / 100.0, TRUNK * share / 100.0);
+    html! {
+        svg.branch.idle[share <= 0.0] aria-hidden="true" {
+            rect x="8" width=(format!("{:.1}", trunk.max(1.0))) height="100%" {}
+            path d=(format!("M{:.1} 0v12q0 24 24 24H80", 8.0 + trunk + width / 2.0))
+                stroke-width=(format!("{:.1}", (width + 0.5).max(1.5))) {}
+        }
+    }
+}
+
+pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
+    let name = query.get("name");
+    let found = overview::overview(&admin).await?.clusters.into_iter().find(|cluster| cluster.name == name);
+    let missing = || ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));
+    let cluster = found.ok_or_else(|| missing().help("the overview lists all clusters"))?;
+    let preview = |action, label| {
+        html! { a.button href=(link("/ui/what-if", &[("action", action), ("cluster", name)])) { (label) } }
+    };
+    let names = link("/ui/names", &[("cluster", name)]);
+    let drains = html! {
+        @for drain in &cluster.drains {
+            tr {
+                td { (drain) }
+                td { (if drain.is_stuck() { Tone::Warn } else { Tone::Paused }.badge(&drain.phase)) }
+                td { div.meter { (widgets::bar(drain.percent.into())) (drain.percent) "%" } }
+                td { (drain.message) }
+            }
+        }
+    };
+    let live = html! {
+        dl.figures {
+            div { dt { "State" } dd { (Tone::of_cluster(cluster.status).badge(cluster.status.label())) } }
+            div { dt { "Share of answers" } dd { (percent(cluster.share)) } }
+            div { dt { "Records" } dd { a href=(names) { (cluster.records) } } }
+            div { dt { "Down for" } dd { (cluster.records_down) small { " of them" } } }
+        }
+        (card("Details", &html! {
+            dl.facts {
+                dt { "Health" } dd { (cluster.health) @if let Some(reason) = &cluster.reason { " (" (reason) ")" } }
+                dt { "Region" } dd { (cluster.region.as_deref().unwrap_or("None")) }
+                dt { "Availability zones" }
+                dd { @if cluster.availability_zones.is_empty() { "None" } @else { (cluster.availability_zones.join(", ")) } }
+            }
+            @if cluster.status == ClusterStatus::InGrace { p.note { "It keeps its targets until its grace period ends." } }
+        }))
+        @if !cluster.drains.is_empty() { (card("Drains", &widgets::table(&["Drain", "Phase", "Moved", "Message"], &drains))) }
+        (card("Actions", &html! {
+            div.buttons {
+                (preview("fail", "What if it fails?"))
+                (preview("drain", "Drain…"))
+                @if !cluster.drains.is_empty() { (preview("undrain", "Undrain…")) }
+                @if cluster.cordoned { (preview("uncordon", "Uncordon…")) } @else { (preview("cordon", "Cordon…")) }
+            }
+            p.note { "Each action first shows which names it moves." }
+        }))
+    };
+    Ok(View::new(&format!("Cluster {name}"), html! {}).live(live))
+}

@@ -1,0 +1,176 @@
+//! The preview of a failure or an action, below which the action can be confirmed.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use maud::{Markup, html};
+use mcdns_core::{
+    model::ClusterName,
+    records::{SimulatedOutcome, Simulation},
+};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::{
+    Query, View, link,
+    widgets::{self, Tone, abridged, card},
+};
+use crate::{
+    Admin, Page,
+    error::Result,
+    overview,
+    paging::Limit,
+    simulate::{self, Action, SimulateQuery},
+};
+
+const PAGE: usize = 100;
+/// Most pools in a cell.
+const POOLS: usize = 6;
+const PATH: &str = "/ui/what-if";
+
+/// Each action with its parameter value and its label in the form.
+const ACTIONS: [(Action, &str, &str); 5] = [
+    (Action::Fail, "fail", "It fails"),
+    (Action::Drain, "drain", "Drain it"),
+    (Action::Undrain, "undrain", "Undrain it"),
+    (Action::Cordon, "cordon", "Cordon it"),
+    (Action::Uncordon, "uncordon", "Uncordon it"),
+];
+
+pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
+    admin.require_federation("federation to simulate")?;
+    let (request, offset): (SimulateQuery, _) = (query.parse(&["offset"])?, query.offset()?);
+    let overview = overview::overview(&admin).await?;
+    let mut regions: Vec<&str> = overview.clusters.iter().filter_map(|cluster| cluster.region.as_deref()).collect();
+    regions.sort_unstable();
+    regions.dedup();
+    let pools = overview.clusters.iter().map(|cluster| &cluster.name).chain(overview.external_targets.keys());
+    let pools: Vec<&str> = pools.map(String::as_str).collect();
+    let select = |label: &str, key: &str, none: &str, choices: &[&str], actions: Option<&str>| {
+        let chosen = query.get(key);
+        html! {
+            label data-actions=[actions] {
+                (label)
+                select name=(key) {
+                    option value="" { (none) }
+                    @if !chosen.is_empty() && !choices.contains(&chosen) { option selected { (chosen) } }
+                    @for choice in choices { option selected[*choice == chosen] { (choice) } }
+                }
+            }
+        }
+    };
+    let text = |label: &str, key: &str| {
+        html! { label data-actions="drain undrain" { (label) input name=(key) value=(query.get(key)) placeholder="All" size="12"; } }
+    };
+    let form = html! {
+        form.card.controls #scenario action=(PATH) {
+            (select("Cluster", "cluster", "Choose…", &pools, None))
+            (select("Or region", "region", "Choose…", &regions, Some("fail")))
+            label {
+                "What happens"
+                select name="action" {
+                    @for (action, value, label) in ACTIONS { option value=(value) selected[action == request.action] { (label) } }
+                }
+            }
+            (select("Send traffic to", "to", "The other pools", &pools, Some("drain")))
+            (text("Namespaces", "namespaces"))
+            (text("Records", "records"))
+            button.primary { "Preview" }
+        }
+    };
+    let result = if request.cluster.is_empty() && request.region.is_empty() {
+        html! { div.card { (widgets::empty("Choose a cluster or a region", "A preview changes nothing and sends no probes.")) } }
+    } else {
+        match simulate::simulate(&admin, request.clone()).await {
+            Ok(simulation) => html! {
+                p #outdated .banner.warn hidden {
+                    (Tone::Warn.icon())
+                    span { "Answers have changed since this preview. " a href=(query.with(PATH, "offset", "")) { "Compute it again" } }
+                }
+                (preview(&simulation, offset, &query))
+                (confirmation(&admin, &request))
+            },
+            Err(error) => widgets::error(&error),
+        }
+    };
+    Ok(View::new("What if", html! {}).fixed(html! { (form) (result) }))
+}
+
+fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
+    let outcomes = [
+        (SimulatedOutcome::NoHealthyTarget, Tone::Bad, "Nowhere to go"),
+        (SimulatedOutcome::Kept, Tone::Warn, "Stays"),
+        (SimulatedOutcome::Moved, Tone::Good, "Moves"),
+    ];
+    let worst_first = outcomes.iter().flat_map(|(outcome, tone, label)| {
+        simulation.names.iter().filter(move |name| name.outcome == *outcome).map(move |name| (name, tone, label))
+    });
+    let page = Page::of(worst_first, offset, Limit(PAGE), |item| item);
+    let pools = |pools: &BTreeSet<ClusterName>| {
+        if pools.is_empty() { "No answer".to_owned() } else { abridged(pools, POOLS, ", ") }
+    };
+    let rows = html! {
+        @for (name, tone, label) in &page.items {
+            tr {
+                td { (widgets::name_link(&name.name.to_string())) }
+                td { (tone.badge(label)) }
+                td { (pools(&name.before)) }
+                td { (pools(&name.after)) @if **tone == Tone::Bad && !name.after.is_empty() { " (down)" } }
+            }
+        }
+    };
+    html! {
+        dl.figures {
+            @for (outcome, tone, label) in outcomes {
+                @let count = simulation.count(outcome);
+                div { dt { (label) } dd { @if count > 0 { (tone.icon()) } (count) small { @if count == 1 { " name" } @else { " names" } } } }
+            }
+        }
+        @if !simulation.unresolved_hosts.is_empty() {
+            p.banner.warn {
+                (Tone::Warn.icon())
+                "The preview is incomplete, because these load balancers do not resolve: "
+                (abridged(&simulation.unresolved_hosts, POOLS, ", "))
+            }
+        }
+        (card(&format!("Names affected by {}", abridged(&simulation.pools, POOLS, ", ")), &html! {
+            @if page.total == 0 { (widgets::empty("No name changes", "Every name keeps the pools that it has now.")) }
+            @else { div.tall tabindex="0" { (widgets::table(&["Name", "Result", "Now", "Then"], &rows)) } }
+            (widgets::pager(&page, offset, PAGE, PATH, query))
+        }))
+    }
+}
+
+fn confirmation(admin: &Admin, request: &SimulateQuery) -> Markup {
+    let SimulateQuery { action, cluster, namespaces, records, to, over, ttl, .. } = request;
+    let (method, route, verb, effect) = match action {
+        Action::Fail => return html! {},
+        Action::Drain => ("POST", "drain", "Drain", "The traffic moves in steps, once the current TTL has expired."),
+        Action::Undrain => ("DELETE", "drain", "Undrain", "The traffic returns at once."),
+        Action::Cordon => {
+            ("POST", "cordon", "Cordon", "It leaves all answers at once, even where it is the last cluster.")
+        }
+        Action::Uncordon => ("DELETE", "cordon", "Uncordon", "It returns to the answers at once if it is healthy."),
+    };
+    let route = format!("/api/v1/clusters/{}/{route}", utf8_percent_encode(cluster, NON_ALPHANUMERIC));
+    let route =
+        link(&route, &[("namespaces", namespaces), ("records", records), ("to", to.as_deref().unwrap_or_default())]);
+    let fields = html! {
+        @if *action == Action::Drain {
+            label { "Duration" input name="over" value=[over] placeholder="10m" size="6"; }
+            label { "TTL in seconds" input name="ttl" value=[ttl] placeholder="5" size="6"; }
+        }
+        @if admin.host_for(None).is_ok_and(|host| host.is_some()) {
+            label {
+                "Applies to"
+                select name="scope" { option value="host" { "All replicas" } option value="replica" { "This replica only" } }
+            }
+        }
+    };
+    card(
+        "Confirm",
+        &html! {
+            p { (effect) @if admin.host.as_ref().is_some_and(|host| !host.may_write) { " This affects only this replica." } }
+            (widgets::confirmation(method, &route, &format!("{verb} {cluster}"), &fields))
+            p.note { a href=(link("/ui/names", &[("cluster", cluster)])) { "Follow its names" } " or " a href="/" { "the overview" } }
+        },
+    )
+}

@@ -1,0 +1,153 @@
+//! The pieces that pages share. A state always has a shape and a word beside its colour.
+
+use maud::{Markup, html};
+use mcdns_core::{check::Severity, records::NameState};
+
+use super::{Query, link};
+use crate::{ApiError, Page, overview::ClusterStatus};
+
+/// How good a state is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tone {
+    Good,
+    Warn,
+    Bad,
+    /// Taken out on purpose.
+    Paused,
+    Neutral,
+}
+
+/// The class of each tone, and the outline and the mark of its icon.
+const TONES: [(&str, &str, &str); 5] = [
+    ("good", "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1", "M4.8 8.2 7 10.4l4.2-4.6"),
+    ("warn", "M8 1l7.5 13.5H.5z", "M8 6v3.6M8 12v.1"),
+    ("bad", "M5 1h6l4 4v6l-4 4H5l-4-4V5z", "M5.5 5.5l5 5m0-5l-5 5"),
+    ("paused", "M2 2h12v12H2z", "M6.3 5.5v5m3.4-5v5"),
+    ("neutral", "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1", "M5 8h6"),
+];
+
+impl Tone {
+    pub(super) fn class(self) -> &'static str {
+        TONES[self as usize].0
+    }
+
+    pub(super) fn icon(self) -> Markup {
+        html! { svg.icon.(self.class()) aria-hidden="true" { use href={ "#i-" (self.class()) } {} } }
+    }
+
+    pub(super) fn badge(self, label: &str) -> Markup {
+        html! { span.badge.(self.class()) { (self.icon()) (label) } }
+    }
+
+    pub(super) fn of_cluster(status: ClusterStatus) -> Self {
+        match status {
+            ClusterStatus::Down => Self::Bad,
+            ClusterStatus::InGrace | ClusterStatus::Degraded => Self::Warn,
+            ClusterStatus::Cordoned | ClusterStatus::Draining | ClusterStatus::Drained => Self::Paused,
+            ClusterStatus::Ready => Self::Good,
+        }
+    }
+}
+
+/// Each state of a name with its tone and label.
+pub(super) const NAME_STATES: [(NameState, Tone, &str); 6] = [
+    (NameState::NoAddresses, Tone::Bad, "No addresses"),
+    (NameState::FailedOpen, Tone::Bad, "Failed open"),
+    (NameState::AllUnready, Tone::Bad, "All unready"),
+    (NameState::FailedOver, Tone::Warn, "Failed over"),
+    (NameState::Degraded, Tone::Warn, "Degraded"),
+    (NameState::Healthy, Tone::Good, "Healthy"),
+];
+
+pub(super) fn symbols() -> Markup {
+    html! {
+        svg.symbols aria-hidden="true" {
+            @for (class, outline, mark) in TONES {
+                symbol id={ "i-" (class) } viewBox="0 0 16 16" { path d=(outline) {} path.mark d=(mark) {} }
+            }
+        }
+    }
+}
+
+pub(super) fn severity(severity: Severity) -> Markup {
+    match severity {
+        Severity::Error => Tone::Bad.badge("Error"),
+        Severity::Warning => Tone::Warn.badge("Warning"),
+        Severity::Info => Tone::Neutral.badge("Note"),
+    }
+}
+
+/// `12%`, with decimals for small shares.
+pub(super) fn percent(share: f64) -> String {
+    match share {
+        ..=0.0 => "0%".to_owned(),
+        ..0.05 => "<0.1%".to_owned(),
+        ..9.95 => format!("{share:.1}%"),
+        _ => format!("{share:.0}%"),
+    }
+}
+
+/// A bar that is `filled` to this percentage. The number must stand beside it.
+pub(super) fn bar(filled: f64) -> Markup {
+    html! { svg.bar aria-hidden="true" { rect width=(format!("{filled:.1}%")) height="100%" {} } }
+}
+
+/// The first items, and the number of the others.
+pub(super) fn abridged<T: ToString>(items: impl IntoIterator<Item = T>, most: usize, separator: &str) -> String {
+    let mut items = items.into_iter();
+    let shown = items.by_ref().take(most).map(|item| item.to_string()).collect::<Vec<_>>().join(separator);
+    match items.count() {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+pub(super) fn name_link(name: &str) -> Markup {
+    html! { a.name href=(link("/ui/name", &[("name", name)])) { (name) } }
+}
+
+pub(super) fn card(title: &str, content: &Markup) -> Markup {
+    html! { section.card { h2 { (title) } (content) } }
+}
+
+/// The first cell of each row says what the row is about.
+pub(super) fn table(heads: &[&str], rows: &Markup) -> Markup {
+    html! { div.scroll { table { thead { tr { @for head in heads { th scope="col" { (head) } } } } tbody { (rows) } } } }
+}
+
+pub(super) fn empty(title: &str, text: &str) -> Markup {
+    html! { div.empty { strong { (title) } p { (text) } } }
+}
+
+pub(super) fn error(error: &ApiError) -> Markup {
+    html! {
+        div.banner.bad role="alert" {
+            (Tone::Bad.icon())
+            div { strong { (error.error) } @if let Some(help) = &error.help { p { (help) } } }
+        }
+    }
+}
+
+pub(super) fn pager<T>(page: &Page<T>, offset: usize, size: usize, path: &str, query: &Query) -> Markup {
+    let at = |offset: usize| query.with(path, "offset", &offset.to_string());
+    html! {
+        @if offset > 0 || page.next_offset.is_some() {
+            nav.pager aria-label="Pages of the list" {
+                @if !page.items.is_empty() { span { (offset + 1) "–" (offset + page.items.len()) " of " (page.total) } }
+                @if offset > 0 { a.button rel="prev" href=(at(offset.min(page.total).saturating_sub(size))) { "Previous" } }
+                @if let Some(next) = page.next_offset { a.button rel="next" href=(at(next)) { "Next" } }
+            }
+        }
+    }
+}
+
+/// A form that the script sends to a route of the API. Its fields become parameters.
+pub(super) fn confirmation(method: &str, route: &str, label: &str, fields: &Markup) -> Markup {
+    html! {
+        form.confirm data-method=(method) data-route=(route) {
+            (fields)
+            button.danger { (label) }
+            output role="status" {}
+        }
+    }
+}

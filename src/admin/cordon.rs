@@ -1,0 +1,125 @@
+//! Cordons through the admin port.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use mcdns_core::{check::OneLine, dns::OwnerName, records::Engine};
+use mcdns_runtime::{Input, plural};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{
+    Admin,
+    error::{ApiError, Result},
+    scope::{Scope, at_host},
+};
+
+/// The result of a cordon or an uncordon.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct CordonResponse {
+    /// Where it is in effect.
+    pub scope: Scope,
+    /// What was done, for people.
+    pub message: String,
+    /// With the scope `replica`: the names that have lost their last address.
+    #[schema(value_type = Vec<String>)]
+    pub emptied_names: Vec<OwnerName>,
+}
+
+impl CordonResponse {
+    /// The message, and a warning about the emptied names of this cluster.
+    pub fn text(&self, cluster: &str) -> String {
+        let warning = mcdns_control::cordon::warning(cluster, &self.emptied_names.iter().collect::<Vec<_>>());
+        warning.map_or_else(|| self.message.clone(), |warning| format!("{}\n{warning}", self.message))
+    }
+}
+
+pub(crate) fn require_cluster(engine: &Engine, cluster: &str) -> Result<()> {
+    let known: Vec<&str> = engine.clusters().map(|(name, _)| &**name).collect();
+    if known.contains(&cluster) {
+        return Ok(());
+    }
+    let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
+    let text = format!("there is no cluster {} in the host; known clusters: {known}", OneLine(cluster));
+    Err(ApiError::new(StatusCode::NOT_FOUND, text).about("cluster"))
+}
+
+/// Cordons a cluster with a reason, which may be empty, or uncordons it.
+pub(crate) async fn set(
+    admin: Arc<Admin>,
+    cluster: String,
+    reason: Option<String>,
+    scope: Option<Scope>,
+) -> Result<CordonResponse> {
+    admin.require_federation("cluster to cordon")?;
+    let (name, cordoned) = (cluster.clone(), reason.is_some());
+    let Some(host) = admin.host_for(scope)? else {
+        if reason.is_some_and(|reason| !reason.is_empty()) {
+            return Err(ApiError::invalid("reason", "is kept only in a host cluster").help("leave it out"));
+        }
+        return at_replica(&admin, cluster, cordoned).await;
+    };
+    if reason.as_deref() == Some("false") {
+        return Err(ApiError::invalid("reason", "`false` would mean that there is no cordon").help("write another"));
+    }
+    let local = admin.view(move |state| {
+        require_cluster(state.engine(), &name).map(|()| state.engine().asked_cordons().get(&*name).copied())
+    });
+    let local = local.await??;
+    at_host(host.cordon(&cluster, reason.as_deref())).await?;
+    // A local override would outlast a write that changes nothing in the host.
+    if local == Some(!cordoned) {
+        at_replica(&admin, cluster.clone(), cordoned).await?;
+    }
+    let message = format!("{cluster} {} in the host cluster, for all replicas", state_words(cordoned));
+    Ok(CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new() })
+}
+
+async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<CordonResponse> {
+    let (persistent, name) = (admin.runtime.status().state.is_some(), cluster.clone());
+    let reply = admin.runtime.command(Input::Cordon(cluster.as_str().into(), cordoned), move |commit, state| {
+        require_cluster(state.engine(), &name)?;
+        let update = commit.updates.first().filter(|_| !commit.failed).ok_or_else(ApiError::internal)?;
+        tracing::warn!(cluster = name, cordoned, names = update.changes.len(), "cordon changed at the admin port");
+        Ok(CordonResponse {
+            scope: Scope::Replica,
+            message: local_message(&name, cordoned, persistent, update.changes.len()),
+            emptied_names: state.engine().emptied_names(update).into_iter().cloned().collect(),
+        })
+    });
+    let response: CordonResponse = reply.await.unwrap_or_else(|| Err(ApiError::unavailable()))?;
+    admin.persist(&response.text(&cluster)).await?;
+    Ok(response)
+}
+
+/// A `persistent` cordon survives a restart.
+fn local_message(cluster: &str, cordoned: bool, persistent: bool, names: usize) -> String {
+    let restart = if persistent { "also after a restart" } else { "or until a restart" };
+    format!(
+        "{cluster} {} at this replica: {} changed; this overrides the annotation until the host reports its \
+         KubeFedCluster again, {restart}",
+        state_words(cordoned),
+        plural(names, "name")
+    )
+}
+
+fn state_words(cordoned: bool) -> &'static str {
+    if cordoned { "is cordoned" } else { "is not cordoned" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_message_says_when_a_local_cordon_ends() {
+        assert_eq!(
+            local_message("c1", false, false, 3),
+            "c1 is not cordoned at this replica: 3 names changed; this overrides the annotation until the host reports \
+             its KubeFedCluster again, or until a restart"
+        );
+        assert!(local_message("c1", true, true, 1).ends_with(" again, also after a restart"));
+    }
+}

@@ -1,0 +1,248 @@
+//! A copy of what lists and totals need, so that no request has the engine visit all records at once.
+//!
+//! A commit only notes what has changed. The next request fetches that in short views, between which the engine works.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use mcdns_core::{
+    check::{Finding, Severity},
+    model::{ClusterName, RecordKey},
+    records::{Engine, NameState, RecordSummary},
+};
+use mcdns_runtime::{Commit, SourceId, State};
+use tokio::sync::MutexGuard;
+
+use crate::{
+    Admin,
+    error::{ApiError, Result},
+    paging::{Limit, Page},
+};
+
+/// Records in one view.
+const SLICE: usize = 200;
+/// Beyond this many changed records, all are fetched.
+const MAX_CHANGED: usize = 1000;
+
+/// The index, and what it lacks.
+#[derive(Default)]
+pub(crate) struct SharedIndex {
+    changed: Mutex<Changed>,
+    index: tokio::sync::Mutex<Index>,
+}
+
+/// The default is that everything has changed.
+#[derive(Default)]
+struct Changed {
+    /// `None` stands for all.
+    records: Option<BTreeSet<RecordKey>>,
+    keeps_other_names: bool,
+    keeps_findings: bool,
+}
+
+/// Names, totals and findings.
+#[derive(Default)]
+pub(crate) struct Index {
+    records: BTreeMap<RecordKey, Arc<IndexedRecord>>,
+    /// By the text of the name.
+    pub(crate) names: BTreeMap<String, Arc<IndexedRecord>>,
+    /// Names that no record makes; some may be in `names` too.
+    pub(crate) other_names: BTreeSet<String>,
+    pub(crate) totals: Totals,
+    /// Errors first. Those of the engine are as of its last review.
+    findings: Vec<Finding>,
+    /// What remains to be fetched. It is kept here because a request can be cancelled at any view.
+    pending: Changed,
+    /// The generation that `other_names` is from, if only master files are served.
+    generation: Option<u64>,
+}
+
+pub(crate) struct IndexedRecord {
+    /// `Kind namespace/name`.
+    pub(crate) title: String,
+    /// The title in lower case.
+    pub(crate) searched: String,
+    pub(crate) summary: RecordSummary,
+}
+
+/// Sums over all records.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Totals {
+    pub(crate) pools: HashMap<ClusterName, PoolTotal>,
+    /// The number of names in each state.
+    pub(crate) states: BTreeMap<NameState, usize>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct PoolTotal {
+    pub(crate) parts: u64,
+    pub(crate) records: usize,
+    pub(crate) down: usize,
+}
+
+impl Changed {
+    const NOTHING: Self = Self { records: Some(BTreeSet::new()), keeps_other_names: true, keeps_findings: true };
+
+    fn add_records(&mut self, more: Option<&BTreeSet<RecordKey>>) {
+        match (&mut self.records, more) {
+            (Some(known), Some(more)) if known.len() + more.len() <= MAX_CHANGED => known.extend(more.iter().cloned()),
+            _ => self.records = None,
+        }
+    }
+}
+
+impl SharedIndex {
+    /// Runs on the engine's thread.
+    pub(crate) fn note(&self, commit: &Commit, state: &State) {
+        let mut changed = self.changed.lock().unwrap_or_else(PoisonError::into_inner);
+        changed.keeps_findings &= !commit.review && commit.new_findings.is_empty();
+        for update in &commit.updates {
+            changed.add_records(Some(&update.records).filter(|_| !update.all_records));
+            let mut come_or_gone = update.changes.iter().filter(|one| one.before.is_none() || one.after.is_none());
+            changed.keeps_other_names =
+                changed.keeps_other_names && come_or_gone.all(|one| state.engine().record_at(&one.owner).is_some());
+        }
+    }
+}
+
+impl Admin {
+    /// Returns the index, with every commit so far.
+    pub(crate) async fn index(&self) -> Result<MutexGuard<'_, Index>> {
+        let mut index = self.shared_index.index.lock().await;
+        let changed = {
+            let mut changed = self.shared_index.changed.lock().unwrap_or_else(PoisonError::into_inner);
+            std::mem::replace(&mut *changed, Changed::NOTHING)
+        };
+        index.pending.add_records(changed.records.as_ref());
+        index.pending.keeps_other_names &= changed.keeps_other_names;
+        index.pending.keeps_findings &= changed.keeps_findings;
+        if index.pending.records.is_none() {
+            self.fetch_all(&mut index).await?;
+        }
+        let keys: Vec<RecordKey> = index.pending.records.iter().flatten().cloned().collect();
+        for keys in keys.chunks(SLICE).map(<[_]>::to_vec) {
+            for (key, summary) in self.view(move |state| summaries(state.engine(), keys.iter())).await? {
+                index.set(key, summary);
+            }
+        }
+        self.fetch_other_names(&mut index).await?;
+        if !index.pending.keeps_findings {
+            let all = |state: &State| {
+                let all = state.source_findings().chain(state.findings_of(SourceId::ENGINE));
+                all.map(|diagnostic| diagnostic.finding.clone()).collect::<Vec<_>>()
+            };
+            let mut findings = self.view(all).await?;
+            findings.sort_by(|one, other| (one.severity, one).cmp(&(other.severity, other)));
+            index.findings = findings;
+        }
+        index.pending = Changed::NOTHING;
+        Ok(index)
+    }
+
+    async fn fetch_all(&self, index: &mut Index) -> Result<()> {
+        let mut after: Option<RecordKey> = None;
+        let mut gone: BTreeSet<RecordKey> = index.records.keys().cloned().collect();
+        loop {
+            let slice = move |state: &State| {
+                summaries(state.engine(), state.engine().record_keys_after(after.as_ref()).take(SLICE))
+            };
+            let slice = self.view(slice).await?;
+            let Some((last, _)) = slice.last() else { break };
+            after = Some(last.clone());
+            for (key, summary) in slice {
+                gone.remove(&key);
+                index.set(key, summary);
+            }
+        }
+        for key in gone {
+            index.set(key, None);
+        }
+        Ok(())
+    }
+
+    async fn fetch_other_names(&self, index: &mut Index) -> Result<()> {
+        if self.has_federation {
+            if !index.pending.keeps_other_names {
+                let names =
+                    self.view(|state| state.engine().names_without_record().cloned().collect::<Vec<_>>()).await?;
+                index.other_names = names.iter().map(ToString::to_string).collect();
+            }
+            return Ok(());
+        }
+        let snapshot = Arc::clone(&self.runtime.store().load());
+        let generation = Some(snapshot.generation().0);
+        if index.generation != generation {
+            let list =
+                move || snapshot.zones().flat_map(|zone| zone.entries().map(|(name, _)| name.to_string())).collect();
+            index.other_names = tokio::task::spawn_blocking(list).await.map_err(|_| ApiError::internal())?;
+            index.generation = generation;
+        }
+        Ok(())
+    }
+}
+
+impl Index {
+    pub(crate) fn count_findings(&self, severity: Severity) -> usize {
+        self.findings.iter().filter(|finding| finding.severity == severity).count()
+    }
+
+    pub(crate) fn findings_page(&self, severity: Option<Severity>, offset: usize, limit: Limit) -> Page<Finding> {
+        let matching = self.findings.iter().filter(|finding| severity.is_none_or(|wanted| wanted == finding.severity));
+        Page::of(matching, offset, limit, Finding::clone)
+    }
+
+    fn set(&mut self, key: RecordKey, summary: Option<RecordSummary>) {
+        if self.records.get(&key).map(|record| &record.summary) == summary.as_ref() {
+            return;
+        }
+        if let Some(old) = self.records.remove(&key) {
+            self.totals.remove(&old.summary);
+            for name in old.summary.names.iter().map(ToString::to_string) {
+                // Another record may have taken the name already.
+                if self.names.get(&name).is_some_and(|holder| Arc::ptr_eq(holder, &old)) {
+                    self.names.remove(&name);
+                }
+            }
+        }
+        let Some(summary) = summary else { return };
+        self.totals.add(&summary);
+        let title = key.to_string();
+        let record = Arc::new(IndexedRecord { searched: title.to_lowercase(), title, summary });
+        self.names.extend(record.summary.names.iter().map(|name| (name.to_string(), record.clone())));
+        self.records.insert(key, record);
+    }
+}
+
+impl Totals {
+    fn add(&mut self, record: &RecordSummary) {
+        *self.states.entry(record.usage.state).or_default() += record.names.len();
+        for pool in &record.usage.pools {
+            let total = self.pools.entry(pool.name.clone()).or_default();
+            total.parts += u64::from(pool.parts);
+            total.records += 1;
+            total.down += usize::from(pool.is_down);
+        }
+    }
+
+    fn remove(&mut self, record: &RecordSummary) {
+        *self.states.entry(record.usage.state).or_default() -= record.names.len();
+        for pool in &record.usage.pools {
+            let Some(total) = self.pools.get_mut(&pool.name) else { continue };
+            total.parts -= u64::from(pool.parts);
+            total.records -= 1;
+            total.down -= usize::from(pool.is_down);
+            if total.records == 0 {
+                self.pools.remove(&pool.name);
+            }
+        }
+    }
+}
+
+fn summaries<'k>(
+    engine: &Engine,
+    keys: impl Iterator<Item = &'k RecordKey>,
+) -> Vec<(RecordKey, Option<RecordSummary>)> {
+    keys.map(|key| (key.clone(), engine.record_summary(key))).collect()
+}

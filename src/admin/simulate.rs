@@ -1,0 +1,113 @@
+//! Previews of failures and actions.
+
+use axum::http::StatusCode;
+use mcdns_core::{
+    dns::Ttl,
+    records::{Engine, Scenario, Simulation},
+    units::TimeSpan,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::{
+    Admin, cordon,
+    drain::{DrainRequest, DrainSource, DrainSummary},
+    error::{ApiError, Result},
+};
+
+/// What is simulated.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Action {
+    #[default]
+    Fail,
+    Drain,
+    Undrain,
+    Cordon,
+    Uncordon,
+}
+
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct SimulateQuery {
+    /// What happens; `fail` by default.
+    #[param(inline)]
+    pub(crate) action: Action,
+    /// The cluster or external target. With `fail`, several can be separated by commas.
+    pub(crate) cluster: String,
+    /// With `fail`: regions, separated by commas.
+    pub(crate) region: String,
+    /// With `drain` and `undrain`: only these namespaces, separated by commas.
+    pub(crate) namespaces: String,
+    /// With `drain` and `undrain`: only these records, separated by commas.
+    pub(crate) records: String,
+    /// With `drain`: the pool that takes the traffic.
+    pub(crate) to: Option<String>,
+    /// With `drain`: its duration, which is only checked.
+    #[param(value_type = Option<String>)]
+    pub(crate) over: Option<TimeSpan>,
+    /// With `drain`: its TTL in seconds, which is only checked.
+    #[param(value_type = Option<u32>)]
+    pub(crate) ttl: Option<Ttl>,
+}
+
+impl SimulateQuery {
+    fn scenario(self, engine: &Engine) -> Result<Scenario> {
+        let Self { action, cluster, region, namespaces, records, to, over, ttl } = self;
+        let (is_drain, has_scope) = (action == Action::Drain, matches!(action, Action::Drain | Action::Undrain));
+        for (parameter, is_set, applies) in [
+            ("region", !region.is_empty(), action == Action::Fail),
+            ("namespaces", !namespaces.is_empty(), has_scope),
+            ("records", !records.is_empty(), has_scope),
+            ("to", to.is_some(), is_drain),
+            ("over", over.is_some(), is_drain),
+            ("ttl", ttl.is_some(), is_drain),
+        ] {
+            if is_set && !applies {
+                return Err(ApiError::invalid(parameter, "does not apply to this action").help("leave it out"));
+            }
+        }
+        if cluster.is_empty() && region.is_empty() {
+            return Err(ApiError::invalid("cluster", "is missing").help("name a cluster, or a region to fail"));
+        }
+        let list = |text: &str| text.split(',').filter(|_| !text.is_empty()).map(str::to_owned).collect();
+        let drain = DrainRequest { namespaces, records, to: to.map(Into::into), over, ttl, dry_run: true };
+        Ok(match action {
+            Action::Fail => Scenario::Fail { clusters: list(&cluster), regions: list(&region) },
+            Action::Drain => {
+                let plan = drain.check(&cluster, engine, &DrainSource::Admin)?;
+                Scenario::Drain(plan.name, plan.spec)
+            }
+            Action::Undrain => {
+                let selected = drain.select(&cluster, DrainSummary::all(engine, None), &DrainSource::Admin);
+                let names: Vec<_> = selected.removed.into_iter().chain(selected.refused).map(|one| one.name).collect();
+                if names.is_empty() {
+                    return Err(ApiError::invalid("cluster", "has no such drain"));
+                }
+                Scenario::Undrain(cluster.into(), names)
+            }
+            Action::Cordon | Action::Uncordon => {
+                cordon::require_cluster(engine, &cluster)?;
+                Scenario::Cordon(cluster.into(), action == Action::Cordon)
+            }
+        })
+    }
+}
+
+/// Runs one simulation at a time, on a thread of its own.
+pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simulation> {
+    admin.require_federation("federation to simulate")?;
+    let slot = admin.simulations.clone().acquire_owned().await;
+    let prepared = admin.view(|state| {
+        let scenario = query.scenario(state.engine())?;
+        Ok::<_, ApiError>((state.engine().simulator_for(&scenario), scenario))
+    });
+    let (simulator, scenario) = prepared.await??;
+    let simulation = tokio::task::spawn_blocking(move || {
+        let _slot = slot;
+        simulator.run(&scenario)
+    });
+    let simulation = simulation.await.map_err(|_| ApiError::internal())?;
+    simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))
+}

@@ -1,0 +1,62 @@
+//! Arguments of `mcdns status` and `mcdns dashboard`.
+
+use std::net::SocketAddr;
+
+use clap::Args;
+
+use super::{Host, Output, socket_address};
+
+/// Show what needs attention, and each cluster's state and share of the answers.
+///
+/// Asks a replica in the host cluster, through its API server. With --admin, or without Kubernetes, it asks the running
+/// server directly. Exit code 1 means that something needs attention as an error.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = STATUS_EXAMPLES)]
+#[non_exhaustive]
+pub struct Status {
+    /// Output format
+    #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
+    pub output: Output,
+    /// Ask the server at this admin address: ADDR:PORT or a URL
+    #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
+    pub admin: Option<String>,
+    /// Where the host is.
+    #[command(flatten)]
+    pub host: Host,
+}
+
+/// Open the web console in a browser.
+///
+/// Forwards a local port to a replica in the host cluster until it is interrupted. With --admin, or without Kubernetes,
+/// it opens the console of the running server directly.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = DASHBOARD_EXAMPLES)]
+#[non_exhaustive]
+pub struct Dashboard {
+    /// Local address of the port forward [default: 127.0.0.1:8484, if free]
+    #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address, conflicts_with = "admin")]
+    pub listen: Option<SocketAddr>,
+    /// Only print the address
+    #[arg(long)]
+    pub no_browser: bool,
+    /// Open the server at this admin address: ADDR:PORT or a URL
+    #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
+    pub admin: Option<String>,
+    /// Where the host is.
+    #[command(flatten)]
+    pub host: Host,
+}
+
+const STATUS_EXAMPLES: &str = "\
+Examples:
+  mcdns status --context host
+      Show the federation as its leader sees it
+  mcdns status --admin 127.0.0.1:8080 -o json
+      Ask one server, and print JSON";
+
+const DASHBOARD_EXAMPLES: &str = "\
+Examples:
+  mcdns dashboard --context host
+      Open the console of the federation
+  mcdns dashboard --listen 127.0.0.1:9000 --no-browser
+      Forward this port to the current context, and print the address";

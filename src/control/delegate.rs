@@ -1,0 +1,129 @@
+//! Checks the callers of the admin API with the host cluster, and writes their actions there.
+
+use std::time::Duration;
+
+use kube::Client;
+use mcdns_core::traffic::Drain;
+use serde_json::{Value, json};
+
+use crate::{
+    ApiError, cordon,
+    drain::{self, DrainError, StoredDrain},
+    host::{CLUSTERS, DOMAINS, DRAINS, Host, Place, Resource, SERVICE_RECORDS},
+    join::ControlError,
+};
+
+/// Time limit of one review.
+const LIMIT: Duration = Duration::from_secs(4);
+const TOKEN_REVIEWS: Resource = Resource { group: "authentication.k8s.io", version: "v1", plural: "tokenreviews" };
+const ACCESS_REVIEWS: Resource =
+    Resource { group: "authorization.k8s.io", version: "v1", plural: "subjectaccessreviews" };
+
+/// The host cluster, used with the credentials of this replica on behalf of a caller.
+#[derive(Clone)]
+pub struct Delegate {
+    client: Client,
+    namespace: String,
+    /// False for a host-only replica.
+    pub may_write: bool,
+}
+
+/// What a caller wants to do. Each needs the rights that the same change with kubectl needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Permission {
+    /// Read anything.
+    Read,
+    /// Cordon or uncordon this cluster.
+    Cordon(String),
+    /// Start or change a drain.
+    Drain,
+    /// Remove a drain.
+    Undrain,
+    /// Release a hold, or apply a plan.
+    Release,
+}
+
+/// The host's verdict on a caller.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Review {
+    /// The token is invalid or expired.
+    Unauthenticated,
+    /// The user lacks a right.
+    Denied {
+        /// The user's name.
+        user: String,
+        /// The right, such as `patch domains.multiclusterdns.kubefed.io in namespace fed`.
+        right: String,
+    },
+    /// This user has the permission.
+    Allowed(String),
+}
+
+impl Delegate {
+    /// `namespace` is the system namespace.
+    pub fn new(client: Client, namespace: String, may_write: bool) -> Self {
+        Self { client, namespace, may_write }
+    }
+
+    /// Authenticates a token by TokenReview, and authorizes its user by SubjectAccessReview.
+    pub async fn review(&self, token: &str, permission: &Permission) -> Result<Review, ApiError> {
+        let status = self.create(TOKEN_REVIEWS, "TokenReview", json!({"token": token})).await?;
+        let user = &status["user"];
+        let Some(name) = user["username"].as_str().filter(|_| status["authenticated"] == true) else {
+            return Ok(Review::Unauthenticated);
+        };
+        let system = &*self.namespace;
+        let (verbs, Resource { group, plural, .. }, namespace, object): (&[&str], _, _, _) = match permission {
+            Permission::Read => (&["list"], SERVICE_RECORDS, "", ""),
+            Permission::Cordon(cluster) => (&["patch"], CLUSTERS, system, &**cluster),
+            Permission::Drain => (&["create", "update"], DRAINS, system, ""),
+            Permission::Undrain => (&["delete"], DRAINS, system, ""),
+            Permission::Release => (&["patch"], DOMAINS, system, ""),
+        };
+        for verb in verbs {
+            let spec = json!({
+                "user": name, "uid": user["uid"], "groups": user["groups"], "extra": user["extra"],
+                "resourceAttributes":
+                    {"verb": verb, "group": group, "resource": plural, "namespace": namespace, "name": object},
+            });
+            if self.create(ACCESS_REVIEWS, "SubjectAccessReview", spec).await?["allowed"] != true {
+                let place =
+                    if namespace.is_empty() { "all namespaces".to_owned() } else { format!("namespace {system}") };
+                return Ok(Review::Denied {
+                    user: name.to_owned(),
+                    right: format!("{verb} {plural}.{group} in {place}"),
+                });
+            }
+        }
+        Ok(Review::Allowed(name.to_owned()))
+    }
+
+    /// Sets the cordon annotation with a reason, which may be empty, or removes it.
+    pub async fn cordon(&self, cluster: &str, reason: Option<&str>) -> Result<(), ControlError> {
+        cordon::set(&self.client, &self.namespace, cluster, reason).await.map(drop)
+    }
+
+    /// Creates or changes a Drain.
+    pub async fn drain(&self, name: &str, spec: &Drain) -> Result<StoredDrain, DrainError> {
+        drain::apply(&self.client, &self.namespace, name, spec).await
+    }
+
+    /// Lists the Drains, which the replica's watch may not have yet.
+    pub async fn drains(&self) -> Result<Vec<StoredDrain>, DrainError> {
+        drain::list(&self.client, &self.namespace).await
+    }
+
+    /// Deletes a Drain.
+    pub async fn undrain(&self, name: &str) -> Result<(), DrainError> {
+        drain::delete(&self.client, &self.namespace, name).await.map(drop)
+    }
+
+    /// Creates a review, and returns its status.
+    async fn create(&self, resource: Resource, kind: &str, spec: Value) -> Result<Value, ApiError> {
+        let review =
+            json!({"apiVersion": format!("{}/{}", resource.group, resource.version), "kind": kind, "spec": spec});
+        Ok(Host::new(self.client.clone()).create(Place::object(resource, "", ""), &review, LIMIT).await?["status"]
+            .take())
+    }
+}

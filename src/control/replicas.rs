@@ -1,0 +1,127 @@
+//! Finds the replicas of mcdns in a cluster, and reaches their admin ports through its API server.
+
+use std::{pin::pin, time::Duration};
+
+use futures::future::{Either, select};
+use k8s_openapi::api::{coordination::v1::Lease, core::v1::Pod};
+use kube::{Api, Client, api::ListParams};
+use mcdns_core::check::{OneLine, causes};
+use tokio::{io::DuplexStream, time::timeout};
+
+/// Selects the Pods of the chart, whatever the release is called.
+const SELECTOR: &str = "app.kubernetes.io/part-of=mcdns";
+/// The name of the container port.
+const PORT: &str = "admin";
+/// Time limit of each request to the API server.
+const LIMIT: Duration = Duration::from_secs(10);
+const BUFFER: usize = 64 << 10;
+
+/// A running Pod of mcdns.
+#[derive(Clone)]
+pub struct Replica {
+    pods: Api<Pod>,
+    /// The name of the Pod.
+    pub name: String,
+    port: u16,
+}
+
+/// Why no replica can be reached.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReplicaError {
+    /// The API server refuses or does not answer.
+    #[error(
+        "cannot {action}: {cause}\n  help: this needs list on pods, and get and create on pods/portforward, in the \
+         namespace of mcdns"
+    )]
+    Api {
+        /// What was tried.
+        action: String,
+        /// Why it failed.
+        cause: String,
+    },
+    /// No Pod matches.
+    #[error(
+        "no running Pod has the label {SELECTOR} and a port named {PORT}\n  help: choose the host cluster with --context, \
+         or name a server with --admin ADDR:PORT"
+    )]
+    NotFound,
+}
+
+/// Lists the replicas in the system namespace, or else in any: the holder of `lease` first, then those that are ready.
+pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<Replica>, ReplicaError> {
+    let params = ListParams::default().labels(SELECTOR);
+    let is_replica = |pod: &Pod| {
+        pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Running"))
+            && admin_port(pod).is_some()
+    };
+    let mut pods = Vec::new();
+    for (api, place) in [
+        (Api::<Pod>::namespaced(client.clone(), namespace), format!("namespace {}", OneLine(namespace))),
+        (Api::all(client.clone()), "other namespaces".to_owned()),
+    ] {
+        pods = request(format!("list the Pods of mcdns in {place}"), api.list(&params)).await?.items;
+        pods.retain(is_replica);
+        if !pods.is_empty() {
+            break;
+        }
+    }
+    if pods.is_empty() {
+        return Err(ReplicaError::NotFound);
+    }
+    // Any replica will do for a caller who may not read the Lease.
+    let lease = timeout(LIMIT, Api::<Lease>::namespaced(client.clone(), namespace).get(lease)).await;
+    let holder = lease.ok().and_then(|lease| lease.ok()?.spec?.holder_identity).unwrap_or_default();
+    let leader = holder.rsplit_once('_').map(|(name, _)| name);
+    pods.sort_by_key(|pod| {
+        let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+        (pod.metadata.name.as_deref() != leader, !conditions.any(|one| one.type_ == "Ready" && one.status == "True"))
+    });
+    let replica = |pod: Pod| {
+        let port = admin_port(&pod)?;
+        Some(Replica {
+            pods: Api::namespaced(client.clone(), &pod.metadata.namespace?),
+            name: pod.metadata.name?,
+            port,
+        })
+    };
+    Ok(pods.into_iter().filter_map(replica).collect())
+}
+
+impl Replica {
+    /// Opens one connection to the admin port. It arrives there from loopback.
+    pub async fn connect(&self) -> Result<DuplexStream, ReplicaError> {
+        let action = format!("forward a port of Pod {}", OneLine(&self.name));
+        let mut forwarder = request(action.clone(), self.pods.portforward(&self.name, &[self.port])).await?;
+        let channels = forwarder.take_stream(self.port).zip(forwarder.take_error(self.port));
+        let (mut forwarded, error) = channels.ok_or(ReplicaError::Api { action, cause: "no stream".to_owned() })?;
+        let (near, mut far) = tokio::io::duplex(BUFFER);
+        let pod = self.name.clone();
+        // The kubelet reports a refused connection on a channel of its own, and leaves the stream open.
+        tokio::spawn(async move {
+            let copy = pin!(tokio::io::copy_bidirectional(&mut far, &mut forwarded));
+            match select(copy, pin!(error)).await {
+                Either::Right((Some(error), _)) => tracing::warn!(pod, error, "the port forward has failed"),
+                Either::Right((None, copy)) => drop(copy.await),
+                Either::Left(_) => {}
+            }
+            forwarder.abort();
+        });
+        Ok(near)
+    }
+}
+
+fn admin_port(pod: &Pod) -> Option<u16> {
+    let mut ports = pod.spec.iter().flat_map(|spec| &spec.containers).flat_map(|one| one.ports.iter().flatten());
+    ports.find(|port| port.name.as_deref() == Some(PORT))?.container_port.try_into().ok()
+}
+
+async fn request<T>(action: String, request: impl Future<Output = kube::Result<T>>) -> Result<T, ReplicaError> {
+    let cause = match timeout(LIMIT, request).await {
+        Ok(Ok(result)) => return Ok(result),
+        Ok(Err(kube::Error::Api(status))) => OneLine(&status.message).to_string(),
+        Ok(Err(error)) => causes(&error),
+        Err(_) => format!("no answer within {LIMIT:?}"),
+    };
+    Err(ReplicaError::Api { action, cause })
+}

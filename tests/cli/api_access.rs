@@ -1,0 +1,122 @@
+//! Who may use the admin port: tokens, TLS and browsers.
+
+use std::fs;
+
+use rstest::rstest;
+
+use crate::program::{
+    Program, Scratch,
+    certificate::{SERVER, certify},
+    curl, finish, mcdns, replace, run, text,
+};
+
+const DEMO: &str = "deploy/demo/two-regions";
+const TOKEN: &str = "0123456789abcdef0123";
+const BEARER: [&str; 2] = ["--header", "Authorization: bearer 0123456789abcdef0123"];
+const CORDON: &str = "POST clusters/ohio-1/cordon";
+
+fn start(scratch: &Scratch, admin: &str) -> Program {
+    fs::write(scratch.path("tokens"), format!("# comment\nanother-token-of-this-file\n{TOKEN} on call\n")).unwrap();
+    let settings = format!("version: 1\nadmin: {{tokenFile: {}, {admin}}}\n", text(&scratch.path("tokens")));
+    fs::write(scratch.path("settings.yaml"), settings).unwrap();
+    Program::run_with(&[DEMO, "--settings", text(&scratch.path("settings.yaml"))])
+}
+
+#[test]
+fn an_action_needs_a_token_of_the_file_and_is_logged_with_its_holder() {
+    let scratch = Scratch::new();
+    let program = start(&scratch, "trustLoopback: false");
+    for more in
+        [&[][..], &["--header", "Authorization: Bearer 0123456789abcdef0124"], &["--user", "me:0123456789abcdef0123"]]
+    {
+        assert_eq!(program.api_with(CORDON, more).0, 401, "{more:?}");
+    }
+    assert_eq!(curl(&["--request", "POST", &format!("http://{}/cordon/ohio-1", program.admin)]).0, 403);
+    assert_eq!(program.api("GET clusters")[0]["cordoned"], false);
+    assert_eq!(program.api_with(CORDON, &BEARER).0, 200);
+    assert_eq!(program.api("GET clusters")[0]["cordoned"], true);
+    program.until_log_has("admin action caller=\"on call\"");
+    assert!(program.log().contains("admin action refused") && !program.log().contains("0123456789abcdef"));
+
+    let uncordon = ["uncordon", "ohio-1", "--admin", &program.admin.to_string()];
+    assert!(run(&uncordon).expect_code(2).stderr.contains("MCDNS_ADMIN_CLIENT_TOKEN_FILE"));
+    finish(mcdns(&uncordon).env("MCDNS_ADMIN_CLIENT_TOKEN_FILE", scratch.path("tokens"))).expect_code(0);
+    program.until_log_has("admin action caller=\"token in line 2\"");
+
+    replace(&scratch.path("tokens"), "another-token-of-this-file\n");
+    assert_eq!(program.api_with(CORDON, &BEARER).0, 401, "a removed token is revoked");
+    fs::remove_file(scratch.path("tokens")).unwrap();
+    assert_eq!(program.api_with(CORDON, &BEARER).0, 503, "an unreadable file admits nobody");
+}
+
+#[test]
+fn a_setting_protects_all_reads_except_probes_and_metrics() {
+    let scratch = Scratch::new();
+    let program = start(&scratch, "trustLoopback: false, authenticate: all");
+    for path in
+        ["/", "/ui/names", "/api/v1/names", "/api/v1/events", "/api/v1/openapi.json", "/findings", "/explain?name=a"]
+    {
+        let (code, body) = program.page(path);
+        assert!(code == 401 && !body.contains("example.com") && !body.contains("ohio"), "{path}: {code} {body}");
+    }
+    for path in ["/healthz", "/readyz", "/metrics", "/ui/console.js"] {
+        assert_eq!(program.page(path).0, 200, "{path}");
+    }
+    assert_eq!(program.api_with("GET names", &BEARER).0, 200);
+}
+
+#[test]
+fn cross_origin_requests_are_refused_even_with_a_token() {
+    let scratch = Scratch::new();
+    let program = start(&scratch, "");
+    for (request, header) in [
+        (CORDON, "Origin: http://page.example"),
+        (CORDON, "Origin: http://127.0.0.1:1"),
+        ("OPTIONS clusters/ohio-1/cordon", "Origin: http://page.example"),
+        ("GET clusters", "Sec-Fetch-Site: cross-site"),
+        ("GET clusters", "Host: page.example"),
+    ] {
+        assert_eq!(
+            program.api_with(request, &[&BEARER[..], &["--header", header]].concat()).0,
+            403,
+            "{request}, {header}"
+        );
+    }
+    assert_eq!(program.api("GET clusters")[0]["cordoned"], false);
+    assert_eq!(program.api_with(CORDON, &["--header", &format!("Origin: http://{}", program.admin)]).0, 200);
+    program.until_log_has("admin action caller=\"loopback\"");
+}
+
+#[test]
+fn the_port_speaks_tls_and_follows_a_renewed_certificate() {
+    let scratch = Scratch::new();
+    let (certificate, key) = certify(&scratch.path(""));
+    let program = start(&scratch, &format!("certificate: {}, key: {}", text(&certificate), text(&key)));
+    let port = program.admin.port();
+    let (resolve, url) = (format!("{SERVER}:{port}:127.0.0.1"), format!("https://{SERVER}:{port}/api/v1/clusters"));
+    assert_eq!(curl(&["--cacert", text(&certificate), "--resolve", &resolve, &url]).0, 200);
+    assert_eq!(program.page("/readyz").0, 200);
+
+    let status = || {
+        let mut status = mcdns(&["status", "--admin", &format!("https://127.0.0.1:{port}")]);
+        finish(status.env("MCDNS_ADMIN_CLIENT_CA", &certificate))
+    };
+    assert!(status().expect_code(2).stderr.contains("certificate"), "it is for another name");
+    let renewed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    replace(&key, &renewed.signing_key.serialize_pem());
+    replace(&certificate, &renewed.cert.pem());
+    assert!(status().expect_code(0).stdout.contains("3 of 3 clusters ready"));
+}
+
+#[rstest]
+#[case("MCDNS_ADMIN_TOKEN_FILE", "hush\n", "has an invalid token in line 1")]
+#[case("MCDNS_ADMIN_TOKEN_FILE", "# none\n", "has no token")]
+#[case("MCDNS_ADMIN_CERTIFICATE MCDNS_ADMIN_KEY", "hush\n", "has no certificate")]
+fn an_unusable_file_prevents_the_start(#[case] variables: &str, #[case] content: &str, #[case] expected: &str) {
+    let scratch = Scratch::new();
+    fs::write(scratch.path("file"), content).unwrap();
+    let mut command = mcdns(&["run", DEMO, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]);
+    let error =
+        finish(command.envs(variables.split(' ').map(|name| (name, scratch.path("file"))))).expect_code(2).stderr;
+    assert!(error.contains(expected) && !error.contains("hush"), "{error}");
+}

@@ -1,0 +1,314 @@
+//! The console in a real browser. The screenshots are left in `target/tmp/screenshots`.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+
+use std::{fs, path::Path};
+
+use serde_json::{Value, json};
+use support::{
+    federation::{Federation, Shape},
+    free_address,
+};
+
+use crate::{
+    browser::{Browser, ENTER},
+    program::{Program, Scratch, curl, edit, eventually, replace, text, until_equal},
+};
+
+const DEMO: &str = "deploy/demo/two-regions";
+const WEB: &str = "web.shop.galactic.svc.example.com";
+const PUBLISH: &str = "publish: {manager: prod, to: [{name: route53, zones: [example.com], memory: {}}]}";
+const NONE: [String; 0] = [];
+const MARKUP: &str = "</pre><img src=x onerror=window.injected=1><script>window.injected=1</script>";
+
+fn open(browser: &Browser, program: &Program, path: &str) {
+    browser.open(&format!("http://{}{path}", program.admin));
+}
+
+fn with_settings(scratch: &Scratch, federation: &Path, settings: &str) -> Program {
+    fs::write(scratch.path("settings.yaml"), format!("version: 1\n{settings}\n")).unwrap();
+    Program::run_with(&[text(federation), "--settings", text(&scratch.path("settings.yaml"))])
+}
+
+fn list(items: impl IntoIterator<Item = Value>) -> String {
+    json!({"apiVersion": "v1", "kind": "List", "items": items.into_iter().collect::<Vec<_>>()}).to_string()
+}
+
+fn endpoint(name: &str, host: &str, record_type: &str, target: &str) -> Value {
+    json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "DNSEndpoint",
+        "metadata": {"name": name, "namespace": "shop"},
+        "spec": {"endpoints": [{"dnsName": host, "recordType": record_type, "targets": [target]}]}})
+}
+
+/// Opens each page, checks what holds for all, and saves its picture.
+fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &str, &str)]) {
+    for (name, path, expected) in pages {
+        open(browser, program, path);
+        browser.until_text("#connection", "Live");
+        browser.until_text("main", expected);
+        browser.screenshot(&format!("{series}-{name}"));
+        assert_eq!(browser.evaluate("document.documentElement.scrollWidth <= innerWidth"), true, "{path} is too wide");
+        let unnamed = "[...document.querySelectorAll('a, button, select, input:not([type=hidden])')]
+            .filter(one => !one.labels?.length && !one.ariaLabel && !one.textContent.trim()).length";
+        assert_eq!(browser.evaluate(unnamed), 0, "{path} has controls without a name");
+        let foreign =
+            "performance.getEntriesByType('resource').filter(one => !one.name.startsWith(location.origin)).length";
+        assert_eq!(browser.evaluate(foreign), 0, "{path}");
+        assert!(program.page(path).1.len() < 300_000, "{path}");
+        assert_eq!(browser.complaints(), NONE, "{path}");
+    }
+}
+
+#[test]
+fn stopping_a_backend_changes_the_pages_without_a_reload() {
+    let (demo, browser) =
+        (Program::start(&["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]), Browser::start());
+    let printed = eventually("the demo prints its hints", || {
+        Some(demo.stdout()).filter(|all| all.contains("Ctrl-C")).ok_or("not yet")
+    });
+    let marker = printed.split_once("  rm '").unwrap().1.split_once('\'').unwrap().0;
+    browser.open(printed.split_once("console ").unwrap().1.lines().next().unwrap());
+    browser.until_text("#attention", "Nothing needs attention");
+    browser.until_text("#connection", "Live");
+    browser.evaluate("window.isSameDocument = true, document.querySelector('[data-pool=ohio-2]').focus()");
+
+    fs::remove_file(marker).unwrap();
+    browser.until_text("#attention", "2 names failed over");
+    browser.until_text("[data-pool=ohio-1]", "Degraded");
+    assert_eq!(
+        browser.evaluate("[window.isSameDocument, document.activeElement.dataset.pool]"),
+        json!([true, "ohio-2"])
+    );
+    visit(
+        &browser,
+        &demo,
+        "3",
+        &[
+            ("overview", "/", "failed over"),
+            ("cluster", "/ui/cluster?name=ohio-1", "Degraded"),
+            ("names", "/ui/names", "Failed over"),
+            ("what-if", "/ui/what-if?region=us-east-2", "Nowhere to go"),
+            ("what-if-empty", "/ui/what-if", "Choose a cluster"),
+            ("findings", "/ui/findings", "Nothing is held"),
+            ("publishers-empty", "/ui/publishers", "Nothing is published"),
+            ("name", "/ui/name?name=hello.shop.galactic.svc.example.com&client=192.0.2.7", "connection refused"),
+        ],
+    );
+    browser.until_text(".steps", "Removes ohio-1: it fails its health check");
+    browser.until_text(".timeline", "fails its health check");
+    let shares =
+        || browser.evaluate("[...document.querySelectorAll('[data-pool=ohio-1] .meter')].map(one => one.innerText)");
+    assert_eq!(shares(), json!(["100%", "0%"]));
+    fs::write(marker, "").unwrap();
+    until_equal("the traffic returns", &json!(["100%", "100%"]), shares);
+
+    let background = || browser.evaluate("getComputedStyle(document.body).backgroundColor");
+    let light = background();
+    browser.click("#theme");
+    visit(&browser, &demo, "3", &[("overview-dark", "/", "ohio-1")]);
+    assert_ne!(background(), light);
+}
+
+#[test]
+fn a_name_is_found_with_the_keyboard_alone() {
+    let (program, browser) = (Program::run(DEMO.as_ref()), Browser::start());
+    open(&browser, &program, "/");
+    browser.press(&format!("/web{ENTER}"));
+    browser.until_text("#live h2", "2 names");
+    browser.press("/");
+    browser.evaluate("document.activeElement.select()");
+    browser.press("checkout");
+    browser.until_text("#live h2", "1 name");
+    assert_eq!(browser.evaluate("location.search"), "?q=checkout");
+    browser.type_into("tbody a", ENTER);
+    browser.until_text("h1", "checkout.shop.galactic.svc.example.com");
+    browser.until_text("main", "where a CNAME leads to the level above");
+    open(&browser, &program, "/ui/names?q=wbe.shop.galactic.svc.example.com");
+    browser.until_text("#live", "No name matches");
+    browser.click("#live a");
+    browser.until_text("#live", "NXDOMAIN");
+    assert_eq!(browser.complaints(), NONE);
+}
+
+#[test]
+fn a_cluster_is_drained_and_restored_through_the_previews() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    edit(&federation.join("host/shop.yaml"), "recordTTL: 60", "recordTTL: 1");
+    let (program, browser) = (Program::run(&federation), Browser::start());
+    open(&browser, &program, "/");
+    browser.click("[data-pool=ohio-2]");
+    browser.click("a[href*='action=drain']");
+    browser.until_text("tbody", &format!("{WEB}\t\nMoves\tohio-1, ohio-2, tokyo-1\tohio-1, tokyo-1"));
+    browser.screenshot("3-drain");
+    assert_eq!(program.api("GET drains"), json!([]), "a preview changes nothing");
+    browser.type_into("[name=over]", "1s");
+    browser.type_into("[name=ttl]", "1");
+    browser.click(".confirm button");
+    browser.until_text("output", "Done: Drain ohio-2 is created");
+    program.until_log_has("request=\"POST /api/v1/clusters/ohio-2/drain?over=1s&ttl=1\"");
+
+    open(&browser, &program, "/");
+    browser.until_text("[data-pool=ohio-2]", "Drained");
+    assert!(!program.data(WEB).contains(&"192.0.2.21".to_owned()));
+    browser.click("[data-pool=ohio-2]");
+    browser.click("a[href*='action=undrain']");
+    browser.until_text("tbody", "Moves\tohio-1, tokyo-1\tohio-1, ohio-2, tokyo-1");
+    browser.until_text("#connection", "Live");
+    edit(&federation.join("members/tokyo-1/web.yaml"), "ready: true", "ready: false");
+    browser.until_text("#outdated", "Answers have changed since this preview");
+    browser.click(".confirm button");
+    browser.until_text("output", "Done: Drain ohio-2 is removed");
+    assert!(program.data(WEB).contains(&"192.0.2.21".to_owned()));
+    assert_eq!(browser.complaints(), NONE);
+}
+
+#[test]
+fn markup_in_objects_stays_text_under_a_strict_policy() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    edit(&federation.join("host/clusters.yaml"), "reason: ClusterReady", &format!("reason: {}", json!(MARKUP)));
+    let (program, browser) = (with_settings(&scratch, &federation, PUBLISH), Browser::start());
+    let objects =
+        [endpoint("note", "note.example.com", "TXT", MARKUP), endpoint(MARKUP, "other.example.com", "A", MARKUP)];
+    replace(&federation.join("host/<b>bold.json"), &list(objects));
+    let escaped = serde_urlencoded::to_string([("q", format!("\">{MARKUP}"))]).unwrap();
+    for (path, selector, expected) in [
+        ("/ui/name?name=note.example.com", "td pre", MARKUP),
+        ("/ui/name?name=note.example.com", ".timeline", MARKUP),
+        ("/ui/findings", ".findings", MARKUP),
+        ("/ui/findings", ".findings", "<b>bold.json"),
+        ("/ui/cluster?name=ohio-1", ".facts", MARKUP),
+        (&format!("/ui/names?{escaped}"), "#live", "No name matches"),
+        (&format!("/ui/what-if?cluster{}", &escaped[1..]), "[role=alert]", MARKUP),
+    ] {
+        open(&browser, &program, path);
+        browser.until_text(selector, expected);
+        assert_eq!(
+            browser.evaluate("[window.injected, document.querySelectorAll('main img, main script').length]"),
+            json!([null, 0])
+        );
+        assert_eq!(browser.complaints(), NONE, "{path}");
+    }
+    let (_, head) = curl(&["--head", &format!("http://{}/", program.admin)]);
+    assert!(
+        head.contains("content-security-policy: default-src 'none'; script-src 'self';") && !head.contains("unsafe"),
+        "{head}"
+    );
+    browser.evaluate(
+        "document.body.append(Object.assign(document.createElement('script'), {text: 'window.injected = 1'}))",
+    );
+    assert_eq!(browser.evaluate("window.injected"), Value::Null);
+    assert!(browser.complaints().concat().contains("Content Security Policy"));
+}
+
+#[test]
+fn a_held_plan_is_shown_as_a_diff_and_released() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let (program, browser) = (with_settings(&scratch, &federation, PUBLISH), Browser::start());
+    open(&browser, &program, &format!("/ui/name?name={WEB}"));
+    browser.until_text("main", "In sync");
+    replace(&federation.join("host/shop.yaml"), &list([]));
+    browser.until_text("main", "Held");
+    visit(
+        &browser,
+        &program,
+        "3",
+        &[
+            ("publishers", "/ui/publishers", "- 60 A 192.0.2.21"),
+            ("findings-held", "/ui/findings", "review and release it"),
+        ],
+    );
+    browser.click("a[href^='/ui/hold']");
+    browser.until_text(".removed", "192.0.2.21");
+    browser.screenshot("3-hold");
+    browser.click(".confirm button");
+    browser.until_text("output", "changes applied");
+    open(&browser, &program, "/ui/publishers");
+    browser.until_text("#plan", "Nothing to change");
+    assert_eq!(browser.complaints(), NONE);
+}
+
+#[test]
+fn stale_data_and_a_lost_server_are_announced() {
+    let scratch = Scratch::new();
+    let (federation, admin) = (scratch.copy_of(DEMO), free_address().to_string());
+    let start = || Program::start(&["run", text(&federation), "--listen", "127.0.0.1:0", "--admin", &admin]);
+    let (program, browser) = (start(), Browser::start());
+    open(&browser, &program, "/");
+    browser.until_text("#connection", "Live");
+    fs::rename(&federation, scratch.path("away")).unwrap();
+    browser.until_text("#stale", "Stale data");
+    program.kill();
+    browser.until_text("#disconnected", "The server does not answer");
+    browser.screenshot("3-disconnected");
+    fs::rename(scratch.path("away"), &federation).unwrap();
+    let _program = start();
+    browser.until_text("#attention", "Nothing needs attention");
+    assert_eq!(
+        browser
+            .evaluate("[document.querySelector('#disconnected').hidden, document.querySelector('#stale').innerText]"),
+        json!([true, ""])
+    );
+}
+
+#[test]
+fn a_protected_console_asks_for_a_token_once() {
+    let scratch = Scratch::new();
+    fs::write(scratch.path("tokens"), "0123456789abcdef operator\n").unwrap();
+    let settings =
+        format!("admin: {{authenticate: all, trustLoopback: false, tokenFile: {}}}", text(&scratch.path("tokens")));
+    let (program, browser) = (with_settings(&scratch, DEMO.as_ref(), &settings), Browser::start());
+    open(&browser, &program, "/");
+    for (token, expected) in [("wrong", "the token is invalid"), ("0123456789abcdef", "ohio-1")] {
+        browser.click("[data-sign-in]");
+        browser.type_into("[name=token]", &format!("{token}{ENTER}"));
+        browser.until_text("main", expected);
+    }
+    browser.until_text("#connection", "Live");
+    open(&browser, &program, "/ui/what-if?action=cordon&cluster=ohio-2");
+    browser.click(".confirm button");
+    browser.until_text("output", "Done: ohio-2 is cordoned");
+    program.until_log_has("admin action caller=\"operator\"");
+}
+
+#[test]
+fn every_page_works_with_200_clusters() {
+    let scratch = Scratch::new();
+    let directory = scratch.path("federation");
+    let federation = Federation::new(Shape { records: 600, endpoints: 2400, ..Shape::LARGE }).unwrap();
+    federation.write(&directory).unwrap();
+    let many = |count| {
+        list((0..count).map(|index| endpoint(&format!("n{index}"), &format!("n{index}.example.com"), "A", "192.0.2.1")))
+    };
+    replace(&directory.join("host/endpoints.json"), &many(300));
+    let (program, browser) = (
+        with_settings(&scratch, &directory, &PUBLISH.replace("memory", "emptyLevels: omit, memory")),
+        Browser::start(),
+    );
+    replace(&directory.join("host/endpoints.json"), &many(1));
+    let clusters = program.api("GET clusters");
+    let field = |index: usize, field: &str| clusters[index][field].as_str().unwrap().to_owned();
+    program.api(&format!("POST clusters/{}/cordon", field(7, "name")));
+    program.api(&format!("POST clusters/{}/drain", field(90, "name")));
+    let checksum =
+        eventually("a hold", || program.api("GET holds")[0]["checksum"].as_str().map(str::to_owned).ok_or("none"));
+    visit(
+        &browser,
+        &program,
+        "200",
+        &[
+            ("overview", "/", "Draining"),
+            ("cluster", &format!("/ui/cluster?name={}", field(90, "name")), "LoweringTTL"),
+            ("names", "/ui/names?q=galactic&offset=50", "51–100 of 600"),
+            ("name", &format!("/ui/name?name={}", federation.global_name(0)), "196 other clusters"),
+            ("what-if", &format!("/ui/what-if?region={}", field(0, "region")), "Moves"),
+            ("findings", "/ui/findings", "review and release it"),
+            ("hold", &format!("/ui/hold?checksum={checksum}"), "299 objects"),
+            ("publishers", "/ui/publishers", "Read from the providers"),
+        ],
+    );
+    open(&browser, &program, "/");
+    assert_eq!(browser.evaluate("document.querySelectorAll('.tile').length"), 200);
+}
