@@ -8,6 +8,7 @@
 
 mod cluster_set;
 mod compute;
+mod console;
 mod control;
 mod directory;
 mod dns;
@@ -49,7 +50,7 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic` and `discovery` with few records, to check that they work.
+    /// Run `traffic`, `discovery` and `console` with few records, to check that they work.
     #[arg(long)]
     small: bool,
     /// Also build from nothing, and say how long that took.
@@ -98,6 +99,8 @@ enum Benchmark {
     Directory,
     /// From a written file to the changed answer.
     Follow,
+    /// Time and size of the console's pages, and whether open consoles delay answers.
+    Console,
     /// How CPU time and memory grow with each dimension of the input.
     Scale,
     /// From API servers to answers, and what that costs.
@@ -172,6 +175,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             Benchmark::Compute => compute::measure(&setup, &mut report),
             Benchmark::Directory => directory::measure(&setup, &mut report),
             Benchmark::Follow => follow::measure(&setup, &mut report),
+            Benchmark::Console => console::measure(&setup, &mut report),
             Benchmark::Scale => scale::measure(&setup, &mut report),
             Benchmark::Control => {
                 control::measure(&setup, &mut report);

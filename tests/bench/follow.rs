@@ -94,7 +94,7 @@ fn add_record(directory: &Path) -> anyhow::Result<PathBuf> {
 }
 
 /// What the member holds for the record.
-fn member(load_balancer: Ipv4Addr) -> String {
+pub(crate) fn member(load_balancer: Ipv4Addr) -> String {
     format!(
         "\
 apiVersion: v1
@@ -116,7 +116,7 @@ endpoints:
 }
 
 /// The address after so many changes; from a block for documentation (RFC 5737).
-fn load_balancer(number: u8) -> Ipv4Addr {
+pub(crate) fn load_balancer(number: u8) -> Ipv4Addr {
     Ipv4Addr::new(198, 51, 100, number)
 }
 
