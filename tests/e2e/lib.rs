@@ -27,6 +27,7 @@ pub mod collector;
 pub mod controllers;
 pub mod dns;
 pub mod keeper;
+pub mod kubelet;
 pub mod manifests;
 pub mod mcdns;
 pub mod mcs;

@@ -215,18 +215,7 @@ impl Mcdns {
 
     /// Status and body of a page of the admin port.
     pub fn page(&self, path: &str) -> Result<(u16, String), String> {
-        let page = || -> std::io::Result<String> {
-            let mut stream = TcpStream::connect(self.admin)?;
-            stream.set_read_timeout(Some(PATIENCE))?;
-            write!(stream, "GET {path} HTTP/1.1\r\nHost: mcdns\r\nConnection: close\r\n\r\n")?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer)?;
-            Ok(answer)
-        };
-        let answer = page().map_err(|error| format!("the admin port: {error}"))?;
-        let (head, body) = answer.split_once("\r\n\r\n").ok_or("no head")?;
-        let code = head.split(' ').nth(1).and_then(|code| code.parse().ok()).ok_or("no status")?;
-        Ok((code, body.to_owned()))
+        exchange(self.admin, &format!("GET {path} HTTP/1.1\r\nHost: mcdns\r\n"))
     }
 
     /// Sum of a metric over all label sets that have `labels` in them; none where there is none.
@@ -289,12 +278,40 @@ impl Drop for Mcdns {
     }
 }
 
+/// Sends a request to an admin port, with a bearer token if one is given. Returns the status and the body.
+pub fn request(admin: SocketAddr, method: &str, path: &str, token: Option<&str>) -> Result<(u16, String), String> {
+    let authorization = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
+    exchange(admin, &format!("{method} {path} HTTP/1.1\r\nHost: {admin}\r\n{authorization}"))
+}
+
+fn exchange(admin: SocketAddr, head: &str) -> Result<(u16, String), String> {
+    let page = || -> std::io::Result<String> {
+        let mut stream = TcpStream::connect(admin)?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        write!(stream, "{head}Connection: close\r\n\r\n")?;
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer)?;
+        Ok(answer)
+    };
+    let answer = page().map_err(|error| format!("the admin port: {error}"))?;
+    let (head, body) = answer.split_once("\r\n\r\n").ok_or("no head")?;
+    let code = head.split(' ').nth(1).and_then(|code| code.parse().ok()).ok_or("no status")?;
+    Ok((code, body.to_owned()))
+}
+
 /// A command of the program, run to its end: whether it succeeded, and what it wrote to both streams.
 #[track_caller]
 pub fn command<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> (bool, String, String) {
+    let (code, stdout, stderr) = command_with_code(arguments);
+    (code == Some(0), stdout, stderr)
+}
+
+/// Like [`command`], with the exit code.
+#[track_caller]
+pub fn command_with_code<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> (Option<i32>, String, String) {
     let mut command = Command::new(programs::mcdns());
     command.args(arguments).env_clear().stdin(Stdio::null());
     let output = command.output().expect("a program that starts");
     let text = |octets: Vec<u8>| String::from_utf8_lossy(&octets).into_owned();
-    (output.status.success(), text(output.stdout), text(output.stderr))
+    (output.status.code(), text(output.stdout), text(output.stderr))
 }

@@ -16,10 +16,10 @@ use crate::{
 };
 
 const ADDRESS: &str = "192.0.2.50";
-const HELD: &str = "many-0.test.galactic.svc.example.com";
+pub(crate) const HELD: &str = "many-0.test.galactic.svc.example.com";
 
 /// The usual federation with twelve more records, and its leader.
-fn thirteen_records() -> (World, Mcdns) {
+pub(crate) fn thirteen_records() -> (World, Mcdns) {
     let world = galactic();
     for number in 0..12 {
         let name = format!("test/many-{number}");
@@ -34,7 +34,7 @@ fn thirteen_records() -> (World, Mcdns) {
 }
 
 /// Waits until the `ConfigMap` lists a hold with this text, and returns its checksum.
-fn until_shared(world: &World, text: &str) -> String {
+pub(crate) fn until_shared(world: &World, text: &str) -> String {
     wait_for("the hold is shared", || {
         let map =
             world.host().read(kinds::CONFIG_MAP, &format!("{SYSTEM}/mcdns-holds")).map_err(|why| why.to_string())?;

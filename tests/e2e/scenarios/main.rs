@@ -2,6 +2,7 @@
 
 #![allow(clippy::panic, reason = "a test fails by a panic")]
 
+mod admin;
 mod admission;
 mod changes;
 mod cluster_set;
