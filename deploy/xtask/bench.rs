@@ -43,6 +43,8 @@ pub(crate) enum Benchmark {
     Directory,
     /// From a written file to the changed answer.
     Follow,
+    /// The pages of the web console, and whether open consoles delay answers.
+    Console,
     /// How CPU time and memory grow with each dimension of the input.
     Scale,
     /// From API servers to answers, and what that costs.

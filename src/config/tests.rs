@@ -172,6 +172,13 @@ deletionGuard.window                        10s                         default
 dnsEndpoints.groups                         multiclusterdns.kubefed.io  default
 dnsEndpoints.read                           -                           default
 admin.listen                                127.0.0.1:8080              default
+admin.authenticate                          actions                     default
+admin.trustLoopback                         true                        default
+admin.tokenFile                             -                           default
+admin.certificate                           -                           default
+admin.key                                   -                           default
+admin.clientTokenFile                       -                           default
+admin.clientCa                              -                           default
 history.changes                             10000                       default
 history.memory                              8MiB                        default
 history.disk                                16MiB                       default
@@ -287,7 +294,8 @@ fn each_fault_names_its_place_and_what_would_be_right() {
         ),
         (
             "version: 1\nadmin: {xyz: 1}\n",
-            "settings.yaml:2:9: error[refused-setting]: admin.xyz: is not a known setting\n  help: known settings: listen",
+            "settings.yaml:2:9: error[refused-setting]: admin.xyz: is not a known setting\n  help: known settings: listen, \
+             authenticate, trustLoopback, tokenFile, certificate, key, clientTokenFile, clientCa",
         ),
         (
             "version: 1\nwebhook:\n  listen: 127.0.0.1:8889\n",

@@ -325,7 +325,7 @@ fn explain_without_a_running_program_ends_with_2_and_says_what_to_do() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let client = TcpStream::connect(listener.local_addr().expect("an address")).expect("a connection");
     let closed = client.local_addr().expect("an address").to_string();
-    refused(&["explain", NAME, "--admin", &closed], "is `mcdns run` running?");
+    refused(&["explain", NAME, "--admin", &closed], "is `mcdns run` running there?");
     refused(&["explain", NAME, "--history", "--admin", &closed], &closed);
 }
 

@@ -187,7 +187,7 @@ fn who_reaches_an_open_admin_port_over_the_network_looks_and_changes_nothing() {
         let admin = std::net::SocketAddr::new(here.ip(), port);
         for change in ["POST /cordon/ohio-1", "DELETE /cordon/ohio-1", "POST /plan?checksum=0&force=true"] {
             let refused = asked(admin, change, "Content-Length: 0\r\n");
-            assert!(refused.starts_with("HTTP/1.1 403 ") && refused.contains("kubectl exec"), "{refused}");
+            assert!(refused.starts_with("HTTP/1.1 403 ") && refused.contains("through loopback"), "{refused}");
         }
         assert_eq!(addresses(&program), everything);
         let ready = asked(admin, "GET /readyz", "");
