@@ -24,6 +24,7 @@ use crate::{
 };
 
 mod console;
+mod dnssec;
 mod examples;
 mod members;
 mod release;
@@ -31,6 +32,7 @@ mod skydns;
 mod traffic;
 
 pub use console::{Dashboard, Status};
+pub use dnssec::{Dnssec, DnssecAction};
 use examples::{
     CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, EXPLAIN_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES,
     RUN_EXAMPLES, SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
@@ -142,6 +144,7 @@ pub enum Command {
     Drain(Drain),
     Undrain(Undrain),
     Release(Release),
+    Dnssec(Dnssec),
     Settings(Settings),
     Completions(Completions),
 }

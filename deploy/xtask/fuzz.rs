@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Packages that have targets.
-const PACKAGES: [&str; 3] = ["mcdns-core", "mcdns-serve", "mcdns-state"];
+const PACKAGES: [&str; 4] = ["mcdns-authority", "mcdns-core", "mcdns-serve", "mcdns-state"];
 /// The test binary whose module `fuzz` has the targets.
 const PROGRAM: &str = "integration";
 /// How they are built; see the workspace's manifest.

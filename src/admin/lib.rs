@@ -12,6 +12,7 @@
 mod access;
 pub mod answer;
 mod api;
+pub mod authority_metrics;
 mod console;
 pub mod cordon;
 pub mod drain;
@@ -48,6 +49,7 @@ use std::{
 };
 
 use axum::http::StatusCode;
+use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
 use mcdns_runtime::{Commit, RuntimeHandle, State, Subscriber, faults};
 use mcdns_serve::{CertificateFiles, Server};
@@ -75,6 +77,8 @@ pub struct Admin {
     pub access: Access,
     /// Checks tokens and stores actions, if there is a host cluster.
     pub host: Option<Delegate>,
+    /// The zones that accept updates or are signed online.
+    pub authority: Arc<Authority>,
     shared_index: index::SharedIndex,
     events: events::Events,
     /// Lets one simulation run at a time.
@@ -98,6 +102,7 @@ impl Admin {
             releases: None,
             access: Access::default(),
             host: None,
+            authority: Arc::default(),
             shared_index: index::SharedIndex::default(),
             events: events::Events::default(),
             simulations: Arc::new(Semaphore::new(1)),

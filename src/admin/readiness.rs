@@ -21,7 +21,10 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
     // The first zones are served before the step that computes them has ended and left its status.
     let zones = if status.condition == Condition::NotReady { 0 } else { snapshot.zones().count() };
     let generation = snapshot.generation().0;
+    // Such a replica must not replace one that signs.
+    let keyless = snapshot.signers().iter().find(|(_, signer)| signer.apex_rrsets().is_empty()).map(|(apex, _)| apex);
     let summary = match (zones, status.knows_zones) {
+        _ if let Some(apex) = keyless => format!("not ready: the DNSSEC keys of {apex} have not been read"),
         _ if status.waits_for_addresses => "not ready: no resolver has answered for any load balancer yet".to_owned(),
         (0, false) => "not ready: no zones to serve".to_owned(),
         (0, true) => "ready: there is no Domain yet, so every query is refused".to_owned(),
@@ -34,7 +37,7 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
             format!("fault: {fault}; data may be stale until a restart; see the log and please report it")
         }),
     );
-    let is_ready = (zones > 0 || status.knows_zones) && !status.waits_for_addresses;
+    let is_ready = (zones > 0 || status.knows_zones) && !status.waits_for_addresses && keyless.is_none();
     Readiness { is_ready, zones, generation, summary, problems }
 }
 

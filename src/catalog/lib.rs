@@ -19,7 +19,7 @@ use std::{
 };
 
 use mcdns_core::{
-    answer::{OtherZone, PatchError, Snapshot, Zone, ZoneDifference},
+    answer::{OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner},
     clients::ClientMap,
     dns::OwnerName,
     model::Timestamp,
@@ -48,6 +48,7 @@ pub struct Catalog {
     master: master_zones::MasterZones,
     /// Zones that compute their own answers.
     external: Vec<Arc<dyn OtherZone>>,
+    signers: Arc<Signers>,
     serials: Arc<Serials>,
     digests: ZoneDigests,
     state: Option<Arc<StateDirectory>>,
@@ -71,6 +72,7 @@ impl Catalog {
             computed: Snapshot::default(),
             master: master_zones::MasterZones::default(),
             external: Vec::new(),
+            signers: Arc::default(),
             serials: Arc::new(Serials::in_memory()),
             digests: ZoneDigests::default(),
             state: None,
@@ -152,6 +154,11 @@ impl Catalog {
         self.serve(engine);
     }
 
+    /// Signs a zone with these keys, from the next [`Catalog::serve`] on.
+    pub fn set_signer(&mut self, apex: OwnerName, signer: Arc<dyn ZoneSigner>) {
+        Arc::make_mut(&mut self.signers).insert(apex, signer);
+    }
+
     /// Where clients are.
     pub fn clients(&self) -> &Arc<ClientMap> {
         &self.clients
@@ -197,7 +204,7 @@ impl Catalog {
         let snapshot = unread
             .into_iter()
             .chain(self.external.iter().cloned())
-            .fold(self.master.with(&self.computed), Snapshot::with_other);
+            .fold(self.master.with(&self.computed).with_signers(&self.signers), Snapshot::with_other);
         self.publish(unread::guard(snapshot, self.is_incomplete, &engine.waiting_names()));
     }
 

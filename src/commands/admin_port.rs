@@ -71,6 +71,15 @@ impl AdminPort {
         }
     }
 
+    /// Like [`AdminPort::open`], but also a replica in the cluster that the environment points to.
+    pub(super) fn preferred(admin: Option<&str>, host: &Host, settings: &Settings) -> Result<Self> {
+        if admin.is_none() && super::live::is_preferred(host, settings) {
+            Self::in_cluster(host, settings)
+        } else {
+            Self::at(admin, settings)
+        }
+    }
+
     /// Asks a replica in the cluster, for a command that can do with the objects of the host. Returns `None` if none
     /// can be reached or it has no such API, and says so.
     pub(super) fn ask_replica<T>(

@@ -46,8 +46,19 @@ pub(super) async fn ask_for(
     if let (Some(client), Some(edns)) = (client, &mut request.edns) {
         edns.options_mut().insert(EdnsOption::Subnet(ClientSubnet::new(client.into(), 24, 0)));
     }
-    let answer = over_udp(server, &request).await?;
-    if answer.metadata.truncation { exchange_tcp(server, &request).await } else { Ok(answer) }
+    exchange(server, &request).await
+}
+
+/// Like [`ask`], with signatures (RFC 3225).
+pub(super) async fn ask_signed(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+    let mut request = request(name, record_type, false);
+    request.edns.get_or_insert_with(Edns::new).set_dnssec_ok(true);
+    exchange(server, &request).await
+}
+
+async fn exchange(server: SocketAddr, request: &Message) -> Result<Message> {
+    let answer = over_udp(server, request).await?;
+    if answer.metadata.truncation { exchange_tcp(server, request).await } else { Ok(answer) }
 }
 
 /// Asks one server without recursion, over TCP only.
@@ -57,11 +68,7 @@ pub(super) async fn ask_tcp(server: SocketAddr, name: &Name, record_type: Record
 
 /// The records of this type that a resolver finds.
 pub(super) async fn recurse(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
-    let request = request(name, record_type, true);
-    let mut answer = over_udp(resolver, &request).await?;
-    if answer.metadata.truncation {
-        answer = exchange_tcp(resolver, &request).await?;
-    }
+    let answer = exchange(resolver, &request(name, record_type, true)).await?;
     let records = answer.answers.into_iter().filter(|record| record.record_type() == record_type);
     Ok(records.map(|record| record.data).collect())
 }

@@ -2,11 +2,13 @@
 
 use std::{
     net::{SocketAddr, TcpListener},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use anyhow::{Result, bail};
-use mcdns_admin::{Access, Admin};
+use mcdns_admin::{Access, Admin, authority_metrics::collect_authority};
+use mcdns_authority::Authority;
 use mcdns_core::check::Finding;
 use mcdns_runtime::{Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, SourceId, State, open_state};
 
@@ -24,6 +26,8 @@ pub(super) struct Builder {
     pub(super) runtime: RuntimeHandle,
     pub(super) components: Components,
     pub(super) admin: Admin,
+    /// The host cluster, if there is one.
+    pub(super) host: Option<kube::Client>,
     sockets: Sockets,
     inbox: Inbox,
 }
@@ -38,12 +42,20 @@ impl Builder {
         let components = Components { setup, ..Components::default() };
         let mut admin = Admin::new(runtime.clone())?;
         admin.access = access;
-        Ok(Self { runtime, components, admin, sockets, inbox })
+        Ok(Self { runtime, components, admin, host: None, sockets, inbox })
     }
 
     /// Starts to answer, and returns the address of the admin port too.
-    pub(super) async fn start(self, settings: &Settings) -> Result<(Runtime, Option<SocketAddr>)> {
+    pub(super) async fn start(mut self, settings: &Settings) -> Result<(Runtime, Option<SocketAddr>)> {
+        let (authority, tasks) =
+            Authority::open(settings, self.host.as_ref(), &self.runtime, &mut self.components.setup)?;
+        self.admin.authority = Arc::new(authority);
+        let (authority, store) = (self.admin.authority.clone(), self.runtime.store().clone());
+        self.admin.metrics.add(move |families| collect_authority(&authority, &store.load(), families));
         let mut runtime = Runtime::start(settings, self.sockets, self.components, self.inbox, telemetry::set_level)?;
+        for task in tasks {
+            tokio::spawn(task);
+        }
         let Some(listener) = bind_admin(settings, runtime.server().took_over()).await? else {
             return Ok((runtime, None));
         };

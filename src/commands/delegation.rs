@@ -26,7 +26,7 @@ use mcdns_core::{
 };
 use tokio::task::JoinSet;
 
-use super::ask;
+use super::{ask, chain_of_trust};
 use crate::{args, output::Output};
 
 /// Port on which the servers of a zone listen.
@@ -51,7 +51,8 @@ pub(super) async fn check(
         [] => servers_of_parent(resolver, apex).await?,
         named => named.iter().map(|address| (address.to_string(), *address)).collect(),
     };
-    let parents = each(ask::reachable(parents, output), |address| ask_parent(address, name.clone())).await;
+    let parent_servers = ask::reachable(parents, output);
+    let parents = each(parent_servers.clone(), |address| ask_parent(address, name.clone())).await;
     if parents.iter().all(|(_, says)| matches!(says, ParentSays::Silent(_))) {
         let reasons: Vec<String> = parents
             .iter()
@@ -81,12 +82,30 @@ pub(super) async fn check(
     };
     let servers = ask::reachable(servers, output);
     let addresses: Vec<SocketAddr> = servers.iter().map(|(_, address)| *address).collect();
-    let says = each(servers, |address| ask_server(address, name.clone())).await;
-    let zone = match ours {
+    let says = each(servers.clone(), |address| ask_server(address, name.clone())).await;
+    let mut zone = match ours {
         Some(zone) => zone,
         None => what_servers_say(apex, &addresses, &says).await,
     };
-    Ok(delegation::compare(apex, &parents, &zone, &says, &unaddressed))
+    // Servers that do not answer have their findings already.
+    let parent_servers = those(parent_servers, &parents, |says| matches!(says, ParentSays::Delegates { .. }));
+    let servers = those(servers, &says, |says| says.udp.as_ref().is_ok_and(|answer| answer.authoritative));
+    let anchors = each(parent_servers, |address| chain_of_trust::ask_parent(address, name.clone())).await;
+    let keys = each(servers, |address| chain_of_trust::ask_server(address, name.clone())).await;
+    zone.signed = keys.iter().any(|(_, says)| says.as_ref().is_ok_and(chain_of_trust::Apex::has_keys));
+    let mut findings = delegation::compare(apex, &parents, &zone, &says, &unaddressed);
+    findings.extend(zone.signed.then(|| chain_of_trust::verify(apex, &name, &anchors, &keys)).into_iter().flatten());
+    findings.sort();
+    Ok(findings)
+}
+
+/// The servers whose answer passes a test.
+fn those<T>(
+    servers: Vec<(String, SocketAddr)>,
+    says: &[(String, T)],
+    test: fn(&T) -> bool,
+) -> Vec<(String, SocketAddr)> {
+    servers.into_iter().zip(says).filter(|(_, (_, says))| test(says)).map(|(server, _)| server).collect()
 }
 
 /// The zone as a snapshot has it, if it does.
@@ -120,7 +139,7 @@ fn says(apex: &OwnerName, entry: impl Fn(&OwnerName) -> Option<Entry>) -> ZoneSa
     let name_servers = rrset(apex, dns::RecordType::NS);
     let targets = name_servers.iter().flat_map(Rrset::data);
     let targets = targets.filter_map(|data| rdata_target(dns::RecordType::NS, data));
-    // mcdns does not serve signed zones.
+    // Whether it is signed is seen at its servers.
     ZoneSays { name_servers: targets.map(|name| (name.clone(), addresses(&name))).collect(), signed: false }
 }
 
@@ -235,11 +254,6 @@ async fn what_servers_say(apex: &OwnerName, addresses: &[SocketAddr], says: &[(S
             }
         }
         zone.name_servers.insert(name.clone(), found);
-    }
-    if let Ok(name) = Name::from_labels(apex.labels()) {
-        let keys = ask::ask(server, &name, RecordType::DNSKEY).await;
-        let mut records = keys.iter().flat_map(|answer| &answer.answers);
-        zone.signed = records.any(|record| record.record_type() == RecordType::DNSKEY);
     }
     zone
 }

@@ -30,6 +30,7 @@ pub(super) async fn add(
 ) -> Result<(Arc<dyn Leadership>, WebhookStorage)> {
     let kubernetes = &settings.kubernetes;
     let client = host_client(kubernetes.kubeconfig.value.as_deref(), kubernetes.context.value.as_deref()).await?;
+    builder.host = Some(client.clone());
     let karmada = kube_clients::karmada(settings).await?;
     let (sender, events) = mpsc::unbounded_channel();
     let (source, first) = KubernetesSource::open(client.clone(), karmada, settings, recovered, move |batch, report| {

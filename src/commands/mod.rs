@@ -2,6 +2,7 @@
 
 mod admin_port;
 mod ask;
+mod chain_of_trust;
 mod check;
 mod clusters;
 mod cordon;
@@ -9,6 +10,7 @@ mod daemon;
 mod dashboard;
 mod delegation;
 mod demo;
+mod dnssec;
 mod drain;
 mod explain;
 mod host;
@@ -164,6 +166,7 @@ fn with_settings(arguments: &Arguments, settings: &Settings, output: Output) -> 
         Command::Drain(drain) => drain::drain(drain, settings, output),
         Command::Undrain(undrain) => drain::undrain(&undrain.target, settings, output),
         Command::Release(release) => release::release(release, settings, output),
+        Command::Dnssec(dnssec) => dnssec::dnssec(dnssec, settings, output),
         Command::Settings(_) => {
             output.print(&settings.describe())?;
             Ok(Outcome::Fine)

@@ -15,6 +15,12 @@ use crate::{output::Output, settings::Settings};
 
 /// Serves until a signal ends it.
 pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> Result<Outcome> {
+    if let Some(apex) = settings.updates.keys().next() {
+        bail!(
+            "{apex} has update in serve.zones, but `mcdns serve` answers from master files as they are\n  \
+             help: use `mcdns run`, with the file in serve.zones[].file"
+        );
+    }
     let mut builder = Builder::new(settings)?;
     let progress = output.progress("reading master files");
     let (files, first) = ZoneSource::open(paths, builder.components.setup.state.as_ref())?;

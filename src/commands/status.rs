@@ -8,7 +8,6 @@ use mcdns_core::check::{OneLine, Severity};
 use super::{
     Outcome,
     admin_port::{AdminPort, QUICK},
-    live,
 };
 use crate::{
     args,
@@ -21,11 +20,7 @@ const BAR: u8 = 20;
 
 /// Prints the overview of one replica.
 pub(super) fn status(arguments: &args::Status, settings: &Settings, output: Output) -> Result<Outcome> {
-    let port = if arguments.admin.is_none() && live::is_preferred(&arguments.host, settings) {
-        AdminPort::in_cluster(&arguments.host, settings)?
-    } else {
-        AdminPort::at(arguments.admin.as_deref(), settings)?
-    };
+    let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
     let overview: Overview = port.ask(Method::GET, "overview", &[], QUICK)?;
     output.print(&match arguments.output {
         args::Output::Json => serde_json::to_string_pretty(&overview)? + "\n",

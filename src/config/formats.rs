@@ -12,7 +12,7 @@ use std::{
 use ipnet::IpNet;
 use mcdns_core::{
     discovery::{KarmadaMembers, SourceKind},
-    dns::OwnerName,
+    dns::{OwnerName, RecordType},
     model::LabelOperator,
     plan::{ManagerId, Policy},
     records::{EmptyLevels, StatusEntries},
@@ -23,9 +23,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use crate::{
-    HealthMode, LOG_FORMATS, OWN_GROUP, SkyDnsZones, UserSettings, clients, keys, kubernetes, listeners,
+    HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, dnssec, keys,
+    kubernetes, listeners,
     parse::{self, Misfit},
-    probes, publish, server, skydns, traces, transfer,
+    probes, publish, server, skydns, traces, transfer, updates,
 };
 
 /// The syntax of a scalar setting.
@@ -124,6 +125,10 @@ formats! {
     HostName: OwnerName = text(), parse::host_name, display;
     Mailbox: OwnerName = text(), parse::mailbox, display;
     KeyName: OwnerName = text(), keys::key_name, display;
+    Pattern: NamePattern = text(), updates::pattern, display;
+    UpdatableType: RecordType = text(), updates::record_type, display;
+    SignedTtl: u32 = seconds(), dnssec::max_ttl, MaxTtl::show;
+    ParentServer: SocketAddr = text(), |text| Ok(transfer::secondary(text)?.address), display;
     SkyDnsZone: SkyDnsZones = text(), skydns::zones_of, display;
     Manager: ManagerId = text(), publish::manager, display;
     DestinationName: String = text(), publish::name, display;
@@ -149,6 +154,7 @@ choices! {
         ("proxy", KarmadaMembers::Proxy), ("none", KarmadaMembers::None),
     ];
     Authenticated: bool = [("actions", false), ("all", true)];
+    SigningAlgorithm: KeyType = [KeyType::EcdsaP256, KeyType::Ed25519].map(|algorithm| (algorithm.as_str(), algorithm));
     Emptying: bool = [("hold", false), ("allow", true)];
     LogFormat: LineFormat = LOG_FORMATS;
     LogLevel: &'static str = ["error", "warn", "info", "debug", "trace"].map(|level| (level, level));

@@ -12,6 +12,7 @@ mod admin;
 mod clients;
 mod deletion_guard;
 mod discovery;
+mod dnssec;
 mod field;
 mod formats;
 mod installed;
@@ -30,6 +31,7 @@ mod skydns;
 mod traces;
 mod transfer;
 mod tree;
+mod updates;
 mod webhook;
 mod zones;
 
@@ -49,8 +51,11 @@ mod tests_schema;
 mod tests_server;
 #[cfg(test)]
 mod tests_units;
+#[cfg(test)]
+mod tests_zones;
 
 use std::{
+    collections::BTreeMap,
     ffi::OsString,
     fmt::{self, Write as _},
     fs,
@@ -85,6 +90,7 @@ pub use admin::AdminSettings;
 pub use clients::ClientSettings;
 pub use deletion_guard::DeletionGuardSettings;
 pub use discovery::{DiscoverySettings, KarmadaSettings};
+pub use dnssec::{DnssecSettings, KeyType};
 pub use installed::discovery_options_in;
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
@@ -97,6 +103,7 @@ pub use skydns::zones_of as skydns_zones_of;
 pub use skydns::{SkyDnsSettings, SkyDnsZones};
 pub use traces::TracingSettings;
 pub use transfer::TransferSettings;
+pub use updates::{Grant, NamePattern};
 pub use webhook::WebhookSettings;
 pub use zones::ZoneSettings;
 
@@ -142,6 +149,10 @@ pub struct Settings {
     pub transfer_limits: TransferLimits,
     /// `serve.zones`, each apex once.
     pub zones: Vec<ZoneSettings>,
+    /// `serve.zones[].update`, for the zones that have any.
+    pub updates: BTreeMap<OwnerName, Vec<Grant>>,
+    /// `serve.zones[].dnssec`, for the zones that are signed online.
+    pub signing: BTreeMap<OwnerName, DnssecSettings>,
     /// `memberSelector`: which objects in member clusters count, by their labels.
     pub member_selector: Setting<LabelSelector>,
     /// `emptyLevels`.
@@ -296,7 +307,9 @@ impl Settings {
         }
         layers.parse(&document.version);
         layers.findings.extend(findings);
-        let settings = Self::read(&mut layers, &document, &source.flags);
+        let mut settings = Self::read(&mut layers, &document, &source.flags);
+        let warnings = dnssec::check(&mut layers, &document.serve, &settings);
+        settings.warnings.extend(warnings);
         discovery::check(&mut layers, &document.sources, &settings);
         layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
@@ -429,6 +442,8 @@ impl Settings {
         changed.extend(self.discovery.keep_fixed(&running.discovery, &self.rows));
         keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
         keep!(self, running, document.serve => listen);
+        changed.extend(keep_zones(&mut self.updates, &running.updates, "serve.zones[].update"));
+        changed.extend(keep_zones(&mut self.signing, &running.signing, "serve.zones[].dnssec"));
         keep!(self.server, running.server, document.serve => query_log, dnstap, user, handover, workers);
         keep!(self, running, document => member_selector, allow_loopback_targets);
         let (new, old) = (&mut self.probes, &running.probes);
@@ -463,7 +478,7 @@ impl Settings {
     /// Reads every setting, in the order in which [`Settings::describe`] lists them.
     fn read(layers: &mut Layers<'_>, document: &Document, flags: &Flags) -> Self {
         let Document { sources, serve, log, .. } = document;
-        let mut keys;
+        let (mut keys, zones);
         let mut warnings = Vec::new();
         Self {
             state_dir: layers.optional(&document.state_dir, flag("--state-dir", flags.state_dir.clone())),
@@ -488,7 +503,12 @@ impl Settings {
             transfer: transfer::read_default(layers, &serve.transfer, &keys.names),
             notify_sources: transfer::read_sources(layers, &serve.transfer),
             transfer_limits: transfer::read_limits(layers, &serve.transfer),
-            zones: zones::read(layers, &serve.zones, &keys.names),
+            zones: {
+                zones = zones::read(layers, &serve.zones, &keys.names);
+                zones.list
+            },
+            updates: zones.updates,
+            signing: zones.signing,
             publish: publish::read(layers, &document.publish),
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
             member_selector: selector::read_members(layers, &document.member_selector),
@@ -538,6 +558,12 @@ fn keep<T: Clone + PartialEq + fmt::Debug>(
     if value != running.value {
         changed.push(Fixed { path, origin, value: format!("{value:?}") });
     }
+}
+
+/// Like [`keep`], for a setting of each zone.
+fn keep_zones<T: Clone + PartialEq + fmt::Debug>(new: &mut T, running: &T, path: &'static str) -> Option<Fixed> {
+    let value = std::mem::replace(new, running.clone());
+    (value != *running).then(|| Fixed { path, origin: Origin::Default, value: format!("{value:?}") })
 }
 
 /// The words of `log.format` and `serve.queryLog.format`.

@@ -227,6 +227,19 @@ sections! {
         name_servers: List<NameServer>, "Overrides the master file and Domain.";
         soa: Soa, "Fields of the SOA record.";
         transfer: ZoneTransfer, "Overrides serve.transfer.";
+        update: List<Grant>, "Which keys may change which records by dynamic update.";
+        dnssec: Dnssec, "Online signing.";
+    }
+    Grant {
+        key: KeyName, "A key from serve.keys.";
+        names: Values<Pattern>, "Full names, in which * stands for one or more labels.";
+        types: Values<UpdatableType>, "Record types; ANY for all that updates can set.";
+    }
+    Dnssec {
+        enabled: Switch, "Whether answers are signed.";
+        algorithm: SigningAlgorithm, "Algorithm of new keys.";
+        max_ttl: SignedTtl, "Upper limit of TTLs in signed answers, 1s to 1d; a rollover waits for it.";
+        parent_servers: Values<ParentServer>, "Servers that a rollover asks for the DS; by default those of the parent zone.";
     }
     NameServer {
         name: HostName, "Host name.";

@@ -61,7 +61,7 @@ pub(super) fn resolve_beside(
         .map_err(|error| error.to_string().replace(&path.display().to_string(), "settings.yaml").replace(&folder, "@"))
 }
 
-fn plain(text: &str) -> Result<Settings, String> {
+pub(super) fn plain(text: &str) -> Result<Settings, String> {
     resolve(text, &[], &Flags::default())
 }
 

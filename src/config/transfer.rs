@@ -292,7 +292,7 @@ fn first_address(network: Network) -> IpAddr {
     }
 }
 
-fn key_reference(text: &str, known: &BTreeSet<OwnerName>) -> Result<OwnerName, Misfit> {
+pub(super) fn key_reference(text: &str, known: &BTreeSet<OwnerName>) -> Result<OwnerName, Misfit> {
     let name = OwnerName::parse(text).ok().filter(|name| known.contains(name));
     name.ok_or_else(|| {
         let names: Vec<String> = known.iter().map(ToString::to_string).collect();

@@ -1,6 +1,9 @@
 //! `serve.zones`: settings of single zones.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 use mcdns_core::{
     dns::OwnerName,
@@ -8,11 +11,13 @@ use mcdns_core::{
 };
 
 use super::{
+    dnssec::{self, DnssecSettings},
     field::Field,
     layers::{Layers, join},
     parse::{self, Misfit},
     schema,
     transfer::{self, TransferSettings},
+    updates::{self, Grant},
 };
 
 /// One zone.
@@ -48,18 +53,25 @@ impl ZoneSettings {
     }
 }
 
+/// All of `serve.zones`.
+#[derive(Default)]
+pub(super) struct Zones {
+    pub(super) list: Vec<ZoneSettings>,
+    pub(super) updates: BTreeMap<OwnerName, Vec<Grant>>,
+    pub(super) signing: BTreeMap<OwnerName, DnssecSettings>,
+}
+
 /// Reads all zones, which may refer to `keys`; zones with faults are reported and left out.
-pub(super) fn read(
-    layers: &mut Layers<'_>,
-    entries: &[Field<schema::Zone>],
-    keys: &BTreeSet<OwnerName>,
-) -> Vec<ZoneSettings> {
-    let mut zones: Vec<ZoneSettings> = Vec::new();
+pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::Zone>], keys: &BTreeSet<OwnerName>) -> Zones {
+    let mut zones = Zones::default();
     let mut apexes = BTreeSet::new();
     for entry in entries {
         let Some(zone) = read_zone(layers, entry, keys) else { continue };
         if apexes.insert(zone.apex.clone()) {
-            zones.push(zone);
+            let grants = Some(updates::read(layers, entry, &zone.apex, keys)).filter(|grants| !grants.is_empty());
+            zones.updates.extend(grants.map(|grants| (zone.apex.clone(), grants)));
+            zones.signing.extend(dnssec::read(layers, entry).map(|dnssec| (zone.apex.clone(), dnssec)));
+            zones.list.push(zone);
         } else {
             let misfit = Misfit::new(format!("`{}` is listed twice", zone.apex), "keep one of them");
             layers.refuse_at(&entry.apex, entry, misfit);

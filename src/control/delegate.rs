@@ -42,6 +42,8 @@ pub enum Permission {
     Undrain,
     /// Release a hold, or apply a plan.
     Release,
+    /// Roll the keys in this Secret.
+    Rollover(String),
 }
 
 /// The host's verdict on a caller.
@@ -80,6 +82,7 @@ impl Delegate {
             Permission::Drain => (&["create", "update"], DRAINS, system, ""),
             Permission::Undrain => (&["delete"], DRAINS, system, ""),
             Permission::Release => (&["patch"], DOMAINS, system, ""),
+            Permission::Rollover(secret) => (&["update"], crate::host::SECRETS, system, &**secret),
         };
         for verb in verbs {
             let spec = json!({
@@ -90,10 +93,9 @@ impl Delegate {
             if self.create(ACCESS_REVIEWS, "SubjectAccessReview", spec).await?["allowed"] != true {
                 let place =
                     if namespace.is_empty() { "all namespaces".to_owned() } else { format!("namespace {system}") };
-                return Ok(Review::Denied {
-                    user: name.to_owned(),
-                    right: format!("{verb} {plural}.{group} in {place}"),
-                });
+                let resource = format!("{plural}.{group}");
+                let right = format!("{verb} {} in {place}", resource.trim_end_matches('.'));
+                return Ok(Review::Denied { user: name.to_owned(), right });
             }
         }
         Ok(Review::Allowed(name.to_owned()))

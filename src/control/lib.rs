@@ -42,6 +42,7 @@ pub mod holds;
 mod host;
 pub mod join;
 pub mod lease;
+pub mod named;
 mod notice;
 pub mod replicas;
 mod time;

@@ -5,11 +5,12 @@ use std::{future::pending, sync::Arc, time::Instant};
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_core::{
-    answer::{AuthoritativeZone, OtherZone},
+    answer::{AuthoritativeZone, OtherZone, ZoneSigner},
     check::{Diagnostic, zone::ZoneContents},
     clients::{ClientOptions, GeoTable},
+    dns::OwnerName,
     model::{HostWord, Observation},
-    records::{HoldSummary, Options},
+    records::{DynamicRecords, HoldSummary, Options},
     traffic::{ProbeKey, ProbeResult},
 };
 use tokio::sync::{mpsc, watch};
@@ -84,6 +85,10 @@ pub enum Change {
     Holds(Vec<HoldSummary>),
     /// All zones that compute their own answers.
     ExternalZones(Vec<Arc<dyn OtherZone>>),
+    /// All dynamic records of a zone.
+    DynamicRecords(OwnerName, Arc<DynamicRecords>),
+    /// The keys that sign a zone.
+    Signer(OwnerName, Arc<dyn ZoneSigner>),
 }
 
 /// The health of a source.

@@ -11,8 +11,12 @@ use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode},
     clients::{ClientMap, ClientOptions, GeoTable},
     discovery::DiscoveryOptions,
+    dns::OwnerName,
     model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
-    records::{DeletionGuard, DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update},
+    records::{
+        DeletionGuard, DrainCheckpoint, DynamicRecords, Engine, HoldSummary, Options, SharedHolds, TrafficOptions,
+        Update,
+    },
     traffic::{Confirmation, Drain},
 };
 use mcdns_serve::{Condition, SnapshotStore};
@@ -69,6 +73,8 @@ pub struct Setup {
     pub traffic: TrafficOptions,
     /// Options of discovery.
     pub discovery: DiscoveryOptions,
+    /// The zones that accept updates, with their stored records.
+    pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
     /// Thresholds for holding deletions.
     pub deletion_guard: DeletionGuard,
     /// Limits of the history without a state directory.
@@ -136,6 +142,7 @@ impl State {
             options,
             traffic,
             discovery,
+            dynamic_records,
             deletion_guard,
             history,
             state,
@@ -152,7 +159,8 @@ impl State {
             deferred_options: defers.then(|| options.clone()),
             engine: Engine::new(withhold_zones(options, defers))
                 .with_traffic_options(traffic)
-                .with_discovery(discovery),
+                .with_discovery(discovery)
+                .with_dynamic_records(dynamic_records),
             catalog: Catalog::new(store, replicated),
             journal: Journal::new(history),
             sources: SourceStatuses::default(),
@@ -442,6 +450,14 @@ impl State {
             Change::Backup(contents, note) => self.catalog.back_up(contents, note),
             Change::Holds(holds) => drop(self.source_holds.insert(source, holds)),
             Change::ExternalZones(zones) => self.catalog.set_external_zones(&mut self.engine, zones),
+            Change::DynamicRecords(apex, records) => {
+                self.compute(now, commit, |engine| engine.set_dynamic_records(&apex, &records));
+                self.schedule_review(now);
+            }
+            Change::Signer(apex, signer) => {
+                self.catalog.set_signer(apex, signer);
+                self.catalog.serve(&mut self.engine);
+            }
         }
     }
 

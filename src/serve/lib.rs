@@ -15,7 +15,7 @@
 //! The server reports what it does through [`Counters`], which every thread keeps for itself, and through samples: a
 //! query log and dnstap ([`TapStore`]), written by threads of their own.
 //!
-//! Not supported for now: updates (RCODE NOTIMP).
+//! Dynamic updates are only admitted here, and applied by whoever reads the [`UpdateQueue`].
 
 mod access;
 mod client;
@@ -44,6 +44,7 @@ mod taps;
 mod transfer;
 mod tsig;
 mod udp;
+mod update;
 mod wire;
 
 pub use access::{AccessList, AccessRule, Network};
@@ -75,3 +76,4 @@ pub use tsig::{
     Algorithm, AnswerCheck, AnswerError, Key, KeyRing, MacLengthError, Refusal, Signer, TsigError, TsigFailures,
     TsigTotals, UnknownAlgorithm,
 };
+pub use update::{UpdateQueue, UpdateRequest};

@@ -3,6 +3,7 @@
 //! Owner names are always compressed, names in RDATA only in referrals and if the answer does not fit otherwise: see [`packed`].
 
 mod packed;
+mod written;
 
 use mcdns_core::{
     answer::{EncodedRrset, QueryName, RecordRef, Window},
@@ -12,8 +13,10 @@ use mcdns_core::{
 use crate::{
     edns::ReplyOptions,
     request::{CLASS_IN, Edns, HEADER, Question},
-    wire::{AA, CD, FARTHEST, OPCODE, OPT, QR, RD, RECORD_HEAD, TC},
+    wire::{AA, CD, CO, DO, FARTHEST, OPCODE, OPT, QR, RD, RECORD_HEAD, TC},
 };
+
+pub(crate) use written::Written;
 
 /// Longest character string in octets (RFC 1035 section 3.3).
 const LONGEST_STRING: usize = 255;
@@ -76,6 +79,8 @@ pub(crate) struct Message<'a> {
     /// The four counts of the header as one number, the additional section in the lowest bits.
     counts: u64,
     edns: Option<Edns>,
+    /// The EDNS flags of the request that the answer repeats.
+    echoed: u8,
     pub(crate) authoritative: bool,
     pub(crate) truncated: bool,
 }
@@ -93,7 +98,7 @@ impl<'a> Message<'a> {
         out[..question_end].copy_from_slice(&request[..question_end]);
         let limit = limit.min(out.len()) - if edns.is_some() { OPT } else { 0 };
         let (at, counts) = (question_end, ONE_QUESTION);
-        Self { out, at, limit, packed: 0, counts, edns, authoritative: false, truncated: false }
+        Self { out, at, limit, packed: 0, counts, edns, echoed: DO, authoritative: false, truncated: false }
     }
 
     /// Starts with the header and the question, if there is one; reserves room for an OPT record with `options` octets
@@ -112,12 +117,18 @@ impl<'a> Message<'a> {
         let kept = limit.reserve + if edns.is_some() { OPT + options } else { 0 };
         let limit = limit.octets.min(out.len()).saturating_sub(kept);
         let counts = if question.is_some() { ONE_QUESTION } else { 0 };
-        Self { out, at, limit, packed: 0, counts, edns, authoritative: false, truncated: false }
+        Self { out, at, limit, packed: 0, counts, edns, echoed: DO, authoritative: false, truncated: false }
     }
 
     /// True if the client accepts DNSSEC records that it did not ask for (RFC 3225).
     pub(crate) fn wants_dnssec(&self) -> bool {
-        self.edns.is_some_and(|edns| edns.dnssec_ok)
+        self.edns.is_some_and(|edns| edns.flags & DO != 0)
+    }
+
+    /// True, and confirmed in the answer, if the client accepts NXDOMAIN with a compact denial (RFC 9824 section 5.1).
+    pub(crate) fn confirm_compact_answer(&mut self) -> bool {
+        self.echoed |= CO;
+        self.edns.is_some_and(|edns| edns.flags & CO != 0)
     }
 
     /// Removes all records, leaving the header and the question, which end at `question_end`.
@@ -323,10 +334,9 @@ impl<'a> Message<'a> {
     #[inline]
     fn put_opt(&mut self, edns: Edns, rcode: u16, payload: u16) {
         let [high, low] = payload.to_be_bytes();
-        let dnssec_ok = if edns.dnssec_ok { 0x80 } else { 0 };
         // RFC 6891 section 6.1.3: the high 8 bits of a code of 12.
         let [_, extended] = (rcode >> 4).to_be_bytes();
-        let opt = [0, 0, 41, high, low, extended, 0, dnssec_ok, 0, 0, 0];
+        let opt = [0, 0, 41, high, low, extended, 0, edns.flags & self.echoed, 0, 0, 0];
         self.out[self.at..self.at + OPT].copy_from_slice(&opt);
         self.at += OPT;
         self.counts += Section::Additional.count(1);

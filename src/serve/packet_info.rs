@@ -27,7 +27,7 @@ use nix::{
 };
 use rustix::io::Errno;
 
-use crate::udp::Exchange;
+use crate::{udp::Exchange, update::SendAnswer};
 
 /// Room for the control messages of one datagram, in octets; packet information takes 40 at most.
 const CONTROL: usize = 64;
@@ -123,6 +123,11 @@ impl Exchange for Wildcard<'_> {
         };
         let from = received.cmsgs().ok().and_then(|mut messages| messages.find_map(Source::of));
         Ok(Some((received.bytes, address, Route { to, from: from.unwrap_or(Source::Kernel) })))
+    }
+
+    fn send_later(&self, route: Route) -> SendAnswer {
+        let socket = self.socket.try_clone();
+        Box::new(move |answer| socket.is_ok_and(|socket| route.send_portably(&socket, answer).is_ok()))
     }
 
     #[cfg(not(target_os = "linux"))]

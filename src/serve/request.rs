@@ -28,7 +28,8 @@ pub(crate) struct Edns {
     /// Largest UDP answer that the client accepts, in octets.
     pub(crate) payload: u16,
     pub(crate) version: u8,
-    pub(crate) dnssec_ok: bool,
+    /// The first octet of the flags.
+    pub(crate) flags: u8,
 }
 
 /// Why a message cannot be read.
@@ -92,7 +93,7 @@ pub(crate) fn read_plain_edns(request: &[u8], question_end: usize) -> Result<Opt
         if head & 0xffff_ff00_0000_ff00 != 0x0000_2900_0000_0000 || tail & 0xffff != 0 {
             return Err(NotPlain);
         }
-        return Ok(Some(Edns { payload: u16::from_be_bytes([o3, o4]), version: 0, dnssec_ok: o7 & 0x80 != 0 }));
+        return Ok(Some(Edns { payload: u16::from_be_bytes([o3, o4]), version: 0, flags: o7 }));
     }
     if behind.is_empty() && number(request, 10) == 0 { Ok(None) } else { Err(NotPlain) }
 }
@@ -146,7 +147,7 @@ fn read_into<'r>(parts: &mut Parts<'r>, request: &'r [u8], name: &mut QueryName)
                     parts.malformed = Some(Malformed::Opt);
                 }
                 let head = &request[record.data - RECORD_HEAD..];
-                let read = Edns { payload: number(head, 2), version: head[5], dnssec_ok: head[6] & 0x80 != 0 };
+                let read = Edns { payload: number(head, 2), version: head[5], flags: head[6] };
                 parts.edns.get_or_insert(read);
                 parts.options = data;
             }

@@ -29,6 +29,7 @@ use crate::{
     streams::{self, CertificateError, Certificates, StreamListener},
     tsig::TsigFailures,
     udp::{self, Handler, Phase, Worker},
+    update::{PendingUpdate, UdpUpdates},
 };
 
 /// Default time for work in progress when the server stops.
@@ -41,6 +42,7 @@ pub struct Server {
     counters: Counters,
     vitals: Vitals,
     notifier: Option<Notifier>,
+    updates: Option<UdpUpdates>,
     certificates: Certificates,
     phase: Arc<Phase>,
     /// Set when streams have to end: the time that remains for work in progress.
@@ -147,9 +149,13 @@ impl Server {
     }
 
     fn spawn_udp(&mut self, socket: UdpSocket, handler: impl Handler) -> Result<(), BindError> {
+        if handler.accepts_updates() && self.updates.is_none() {
+            let cells = self.counters.add_thread(Transport::Udp);
+            self.updates = Some(UdpUpdates::start(cells).map_err(BindError::Thread)?);
+        }
         let cells = self.counters.add_thread(Transport::Udp);
-        let worker =
-            Worker { handler, cells, limiter: Arc::clone(&self.vitals.limiter), phase: Arc::clone(&self.phase) };
+        let (limiter, phase) = (Arc::clone(&self.vitals.limiter), Arc::clone(&self.phase));
+        let worker = Worker { handler, cells, limiter, phase, updates: self.updates.clone() };
         self.spawn("udp", move || udp::serve(&socket, worker))
     }
 
@@ -231,6 +237,7 @@ impl Ports {
             responder: Responder::new(listener.options.clone())
                 .with_counters(&counters)
                 .with_transfers(Arc::clone(store.transfers()))
+                .with_updates(store.updates().cloned())
                 .with_tsig_failures(Arc::clone(&vitals.tsig_failures)),
             rate_limit: listener.options.rate_limit,
         })?;
@@ -253,6 +260,7 @@ impl Ports {
             counters,
             vitals,
             notifier: None,
+            updates: None,
             certificates,
             phase: Arc::default(),
             stop_streams,
@@ -329,6 +337,14 @@ impl Handler for Live {
 
     fn permit_transfers(&mut self, permitted: bool) {
         self.responder.permit_transfers(permitted);
+    }
+
+    fn accepts_updates(&self) -> bool {
+        self.store.updates().is_some()
+    }
+
+    fn take_update(&mut self) -> Option<Box<PendingUpdate>> {
+        self.responder.take_update()
     }
 
     fn rest(&mut self) {

@@ -10,12 +10,12 @@
 //! Freeing a zone of a million names takes milliseconds. The last one to release a snapshot has to do it, so the writer
 //! keeps the previous snapshot until no reader has it: a serving thread never frees one.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::{ArcSwap, Cache, Guard};
 use mcdns_core::answer::{Generation, Snapshot};
 
-use crate::transfer::TransferHistory;
+use crate::{transfer::TransferHistory, update::UpdateQueue};
 
 /// Holds the snapshot in force. Readers never wait for a writer, nor a writer for readers.
 #[derive(Debug, Default)]
@@ -24,6 +24,7 @@ pub struct SnapshotStore {
     /// No longer in force, but readers may still have them. Locked by writers only.
     retired: Mutex<Vec<Arc<Snapshot>>>,
     transfers: Arc<TransferHistory>,
+    updates: OnceLock<UpdateQueue>,
 }
 
 /// A thread's view of the snapshot in force: if nothing has changed, loading it again costs a comparison.
@@ -92,6 +93,15 @@ impl SnapshotStore {
     /// snapshot must be recorded before that snapshot is stored.
     pub fn transfers(&self) -> &Arc<TransferHistory> {
         &self.transfers
+    }
+
+    /// Makes servers that are started from now on accept dynamic updates. Only the first call counts.
+    pub fn accept_updates(&self, queue: UpdateQueue) {
+        self.updates.get_or_init(|| queue);
+    }
+
+    pub(crate) fn updates(&self) -> Option<&UpdateQueue> {
+        self.updates.get()
     }
 
     /// The generation in force.

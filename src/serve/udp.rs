@@ -26,11 +26,12 @@ use rustix::{
 
 use crate::{
     client::{Client, Transport},
-    counters::Cells,
+    counters::{Cells, Received},
     packet_info::Wildcard,
     rate_limit::{RateLimit, RateLimiter, Slipped, Verdict},
     respond::Answer,
     sockets,
+    update::{PendingUpdate, SendAnswer, UdpUpdates},
 };
 
 /// How long a thread waits for a datagram before it checks whether it has to stop.
@@ -51,6 +52,16 @@ pub(crate) trait Handler: Send + 'static {
     /// Sets whether zone transfers are allowed over the connection that the next requests come from; they are by
     /// default.
     fn permit_transfers(&mut self, _permitted: bool) {}
+
+    /// True if a request can be an update.
+    fn accepts_updates(&self) -> bool {
+        false
+    }
+
+    /// After silence: the update that the request was, which is answered later.
+    fn take_update(&mut self) -> Option<Box<PendingUpdate>> {
+        None
+    }
 
     /// Called when nothing has come for a while: releases what is kept only for the next request.
     fn rest(&mut self) {}
@@ -118,6 +129,7 @@ pub(crate) struct Worker<H> {
     pub(crate) cells: Arc<Cells>,
     pub(crate) limiter: Arc<RateLimiter>,
     pub(crate) phase: Arc<Phase>,
+    pub(crate) updates: Option<UdpUpdates>,
 }
 
 /// How datagrams are received and sent.
@@ -134,6 +146,9 @@ pub(crate) trait Exchange {
 
     /// Sends an answer.
     fn send(&mut self, answer: &[u8], route: &Self::Route) -> Result<(), Errno>;
+
+    /// Returns a function that sends an answer from another thread.
+    fn send_later(&self, route: Self::Route) -> SendAnswer;
 }
 
 /// A socket that is bound to one address.
@@ -219,6 +234,10 @@ impl<H: Handler> Worker<H> {
                     }
                 }
             }
+            if matches!(answer, Answer::Silence) {
+                self.pass_over(exchange, route, received, &client, &request[..length]);
+                continue;
+            }
             self.cells.answered(received, &client, &request[..length], &answer);
             match answer {
                 Answer::Message(reply) => {
@@ -232,6 +251,23 @@ impl<H: Handler> Worker<H> {
             }
         }
         End::Phase
+    }
+
+    /// Handles a request that has no answer now.
+    #[cold]
+    #[inline(never)]
+    fn pass_over<E: Exchange>(
+        &mut self,
+        exchange: &E,
+        route: E::Route,
+        received: Received,
+        client: &Client,
+        request: &[u8],
+    ) {
+        match (self.handler.take_update(), &self.updates) {
+            (Some(update), Some(updates)) => updates.answer_later(update, exchange.send_later(route)),
+            _ => self.cells.answered(received, client, request, &Answer::Silence),
+        }
     }
 }
 
@@ -261,5 +297,10 @@ impl Exchange for Plain<'_> {
     #[inline]
     fn send(&mut self, answer: &[u8], to: &SocketAddr) -> Result<(), Errno> {
         sendto(self.0, answer, SendFlags::empty(), to).map(|_| ())
+    }
+
+    fn send_later(&self, to: SocketAddr) -> SendAnswer {
+        let socket = self.0.try_clone();
+        Box::new(move |answer| socket.is_ok_and(|socket| socket.send_to(answer, to).is_ok()))
     }
 }

@@ -18,5 +18,9 @@ pub(crate) const RD: u8 = 0x01;
 /// In the fourth octet.
 pub(crate) const CD: u8 = 0x10;
 
+/// In the first octet of the EDNS flags: DNSSEC OK (RFC 3225), and Compact Answers OK (RFC 9824 section 5.1).
+pub(crate) const DO: u8 = 0x80;
+pub(crate) const CO: u8 = 0x40;
+
 /// EDNS option edns-tcp-keepalive (RFC 7828).
 pub(crate) const KEEPALIVE: u16 = 11;

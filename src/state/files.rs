@@ -89,16 +89,20 @@ fn aside_path(path: &Path) -> PathBuf {
 /// Creates or replaces a file durably and atomically, so that a crash or a full disk never leaves one that looks
 /// damaged. Returns it with its length.
 pub(crate) fn replace(path: &Path, format: Format, lines: &[u8]) -> io::Result<(File, u64)> {
-    let (temporary, directory) = (with_ending(path, "-new"), path.parent().unwrap_or(Path::new(".")));
     let length = (format.header(0).len() + lines.len()) as u64;
+    Ok((replace_with(path, &[&format.header(length), lines])?, length))
+}
+
+/// Like [`replace`], for a file that consists of `parts`.
+pub(crate) fn replace_with(path: &Path, parts: &[&[u8]]) -> io::Result<File> {
+    let (temporary, directory) = (with_ending(path, "-new"), path.parent().unwrap_or(Path::new(".")));
     create_directory(directory)?;
     let mut file = create(&temporary)?;
-    file.write_all(&format.header(length))?;
-    file.write_all(lines)?;
+    parts.iter().try_for_each(|part| file.write_all(part))?;
     file.sync_all()?;
     fs::rename(&temporary, path)?;
     sync_directory(directory)?;
-    Ok((file, length))
+    Ok(file)
 }
 
 /// Opens a file for reading and, if possible, for writing; none if it does not exist.

@@ -17,6 +17,7 @@
 //! | `history-00000001` … | change history |
 //! | `differences-00000001` … | differences of zones, for incremental transfers |
 //! | `zone-example.com` … | copies of zones whose master file may change while the program is down |
+//! | `records-example.com`, `dnssec-example.com`, `signed-example.com` … | dynamic records and keys of zones |
 //! | `*.damaged-1` … | damaged files as they were found, kept for a person |
 //!
 //! Invariants:
@@ -27,10 +28,11 @@
 //! * Damage costs only the damaged lines. It is reported and never keeps the program from starting.
 //! * A file of a newer format is reported, and is never changed, moved or deleted.
 //! * A disk that fails is reported once, tried again, and never keeps the program from serving.
-//! * No credentials are stored here: facts have none.
+//! * The only secrets here are DNSSEC keys. Every file is accessible to this user only.
 
 mod differences;
 mod digits;
+mod documents;
 mod files;
 mod history;
 mod lines;

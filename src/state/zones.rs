@@ -41,7 +41,12 @@ const LONGEST_NAME: usize = 240;
 
 /// Where the copy of a zone is.
 pub(crate) fn path(directory: &Path, apex: &OwnerName) -> PathBuf {
-    let mut name = "zone-".to_owned();
+    path_of_kind(directory, "zone", apex)
+}
+
+/// The file of this kind for a zone.
+pub(crate) fn path_of_kind(directory: &Path, kind: &str, apex: &OwnerName) -> PathBuf {
+    let mut name = format!("{kind}-");
     for letter in apex.to_string().chars() {
         // However octets of labels are written, the result is never another folder or another file of ours.
         match letter {

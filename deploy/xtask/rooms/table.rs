@@ -79,7 +79,7 @@ const CHANCE: Never = Never {
 };
 const KUBERNETES: Never = Never {
     crates: &["kube", "kube-*", "k8s-openapi", "kubert", "schemars"],
-    reason: "Kubernetes is known to api, sources and control alone",
+    reason: "Kubernetes is known to api, sources, control and authority alone",
 };
 const VENDORS: Never = Never {
     crates: &["aws-*", "etcd-client", "google-*", "azure_*"],
@@ -272,8 +272,18 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "probes report to the runtime, and know neither Kubernetes nor a provider",
     },
     Room {
+        folder: "src/authority",
+        may_use: Rooms::These(&["src/config", "src/control", "src/core", "src/runtime", "src/serve", "src/state"]),
+        tests_may_use: SUPPORT_AND_FUZZING,
+        tests: Tests::Not,
+        never: &[VENDORS, PRESENTATION],
+        reaches_never: &[],
+        reason: "it stores dynamic records and keys in the host, and hands them to the runtime",
+    },
+    Room {
         folder: "src/admin",
         may_use: Rooms::These(&[
+            "src/authority",
             "src/probe",
             "src/config",
             "src/control",

@@ -1,6 +1,7 @@
 //! `/api/v1`. Each route is declared once, for both the router and the OpenAPI document.
 
 mod actions;
+mod dnssec;
 mod reads;
 
 use std::sync::Arc;
@@ -69,6 +70,8 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
         .routes(routes!(actions::cordon, actions::uncordon))
         .routes(routes!(actions::drain, actions::undrain))
         .routes(routes!(actions::release))
+        .routes(routes!(dnssec::zones))
+        .routes(routes!(dnssec::rollover))
         .split_for_parts();
     add_errors_and_security(&mut document);
     let document = Arc::new(document);

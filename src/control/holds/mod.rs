@@ -141,7 +141,7 @@ impl Sharing {
             let is_urgent = matches!(result, Err(StoreError::Conflict)) || !*self.has_read.borrow();
             let remote = async {
                 let is_watched = match &result {
-                    Ok(version) => self.store.changed(version).await,
+                    Ok(version) => self.store.object.changed(version).await,
                     Err(_) => is_urgent,
                 };
                 if !is_watched {
@@ -164,7 +164,8 @@ impl Sharing {
                 self.runtime.status().holds.iter().any(|hold| hold.kind == "objects")
             }
         };
-        matters.then(|| format!("holds are not shared with other replicas: ConfigMap {}: {error}", self.store.name))
+        matters
+            .then(|| format!("holds are not shared with other replicas: ConfigMap {}: {error}", self.store.object.name))
     }
 
     /// Returns the version that was read.

@@ -1,22 +1,15 @@
 //! The `ConfigMap` with the holds of all replicas.
 
-use std::{
-    io::{self, Read as _, Write as _},
-    time::Duration,
-};
+use std::io::{self, Read as _, Write as _};
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
-use futures::StreamExt as _;
 use k8s_openapi::{ByteString, api::core::v1::ConfigMap};
-use kube::{
-    Api,
-    api::{ListParams, PostParams, WatchEvent, WatchParams},
-};
+use kube::Api;
 use mcdns_config::Settings;
 use mcdns_core::records::SharedHolds;
 use thiserror::Error;
 
-use crate::MANAGER;
+use crate::named::NamedObject;
 
 /// Key of the holds. Another format needs another key.
 const DATA_KEY: &str = "holds.v1.json.gz";
@@ -26,8 +19,6 @@ const SUMMARY_KEY: &str = "summary";
 const MAX_COMPRESSED: usize = 960 << 10;
 const MAX_UNCOMPRESSED: usize = 32 << 20;
 const MAX_SUMMARY_LINES: usize = 100;
-/// How long a watch lasts. After that the holds are compared again.
-const WATCH_SECONDS: u32 = 60;
 
 /// Why holds cannot be read or written.
 #[derive(Debug, Error)]
@@ -60,8 +51,7 @@ impl From<kube::Error> for StoreError {
 }
 
 pub(super) struct Store {
-    api: Api<ConfigMap>,
-    pub(super) name: String,
+    pub(super) object: NamedObject<ConfigMap>,
 }
 
 /// The `ConfigMap` as it was read.
@@ -75,45 +65,23 @@ pub(super) struct Stored {
 impl Store {
     pub(super) fn new(client: kube::Client, namespace: &str, settings: &Settings) -> Self {
         let name = format!("{}-holds", settings.kubernetes.lease_name.value);
-        Self { api: Api::namespaced(client, namespace), name }
+        Self { object: NamedObject { api: Api::namespaced(client, namespace), name } }
     }
 
-    /// Lists instead of getting, because a missing object has no version to watch from.
     pub(super) async fn read(&self) -> Result<Stored, StoreError> {
-        let list = self.api.list(&ListParams::default().fields(&self.selector())).await?;
-        let object = list.items.into_iter().find(|object| object.metadata.name.as_ref() == Some(&self.name));
+        let (object, version) = self.object.read().await?;
         let data = object.as_ref().and_then(|object| object.binary_data.as_ref()?.get(DATA_KEY));
         let holds = data.map(|data| decode(&data.0)).transpose().map_err(StoreError::Damaged)?.unwrap_or_default();
-        Ok(Stored { object, version: list.metadata.resource_version.unwrap_or_default(), holds })
+        Ok(Stored { object, version, holds })
     }
 
     /// Replaces exactly the version that was read.
     pub(super) async fn write(&self, before: &Stored, holds: &SharedHolds) -> Result<(), StoreError> {
         let mut object = before.object.clone().unwrap_or_default();
-        object.metadata.name = Some(self.name.clone());
         object.binary_data.get_or_insert_default().insert(DATA_KEY.to_owned(), ByteString(encode(holds)?));
         let summary = holds.lines().take(MAX_SUMMARY_LINES).map(|line| line + "\n").collect();
         object.data.get_or_insert_default().insert(SUMMARY_KEY.to_owned(), summary);
-        let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
-        match before.object {
-            Some(_) => self.api.replace(&self.name, &params, &object).await?,
-            None => self.api.create(&params, &object).await?,
-        };
-        Ok(())
-    }
-
-    /// Waits for a change after `version`, or until the watch ends. Returns false if it failed.
-    pub(super) async fn changed(&self, version: &str) -> bool {
-        let params = WatchParams::default().fields(&self.selector()).timeout(WATCH_SECONDS).disable_bookmarks();
-        let event = async {
-            let Ok(events) = self.api.watch(&params, version).await else { return false };
-            !matches!(std::pin::pin!(events).next().await, Some(Err(_) | Ok(WatchEvent::Error(_))))
-        };
-        tokio::time::timeout(Duration::from_secs(u64::from(WATCH_SECONDS) + 10), event).await.unwrap_or(true)
-    }
-
-    fn selector(&self) -> String {
-        format!("metadata.name={}", self.name)
+        Ok(self.object.write(object).await?)
     }
 }
 

@@ -221,6 +221,11 @@ impl AuthoritativeZone {
         self.cuts.mask() != 0 && self.cut_above(name, apex, record_type).is_some()
     }
 
+    /// True if a DNAME above `name` answers for it.
+    pub fn is_redirected(&self, name: &QueryName, apex: usize) -> bool {
+        matches!(self.cut_above(name, apex, RecordType::CNAME), Some(Outcome::Redirect { .. }))
+    }
+
     /// The first delegation or DNAME on the way down from the apex.
     #[cold]
     fn cut_above(&self, name: &QueryName, apex: usize, record_type: RecordType) -> Option<Outcome<'_>> {
@@ -252,6 +257,19 @@ impl AuthoritativeZone {
                 Source::Absent
             );
         is_covered.then_some(encloser)
+    }
+
+    /// The RRsets that answer for `name`: its own, or else those of its wildcard. Delegations are ignored.
+    pub fn rrsets_for(&self, name: &QueryName, apex: usize) -> impl Iterator<Item = EncodedRrset<'_>> + use<'_> {
+        let source = match self.source::<false>(name, apex, 0, name.hash(0)) {
+            Source::Absent => {
+                let encloser = self.closest_encloser(name, apex, 1);
+                self.source::<true>(name, apex, encloser, child_hash(name.hash(encloser), b"*"))
+            }
+            own => own,
+        };
+        let node = if let Source::Data(node) = source { Some(node) } else { None };
+        node.into_iter().flat_map(Node::rrsets)
     }
 
     /// The first label, not before `from`, at which a name starts that exists.

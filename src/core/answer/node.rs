@@ -10,7 +10,7 @@
 //! Our own numbers are little-endian. The records carry a compression pointer to octet 12 (the question) as
 //! their owner, so that a direct hit is sent with one copy; elsewhere the pointers are patched.
 
-use crate::dns::{RecordType, Rrset, Ttl};
+use crate::dns::{RecordType, Rrset, Ttl, record_ttl};
 
 use super::patch::Entry;
 
@@ -105,7 +105,7 @@ pub(super) fn encode_record(out: &mut Vec<u8>, record_type: RecordType, ttl: Ttl
     out.extend_from_slice(&QUESTION_POINTER);
     out.extend_from_slice(&record_type.0.to_be_bytes());
     out.extend_from_slice(&IN);
-    out.extend_from_slice(&ttl.to_be_bytes());
+    out.extend_from_slice(&record_ttl(record_type, ttl, data).to_be_bytes());
     out.extend_from_slice(&(data.len() as u16).to_be_bytes());
     out.extend_from_slice(data);
 }

@@ -17,6 +17,7 @@ use super::{
     patch::{Entry, Generation, Levels, Patch, Soa},
     query_name::{QueryName, name_hash},
     rotation::Rotation,
+    signer::Signers,
     steering::SteeringTable,
     views::Views,
     zone::AuthoritativeZone,
@@ -40,6 +41,9 @@ pub struct Snapshot {
     clients: Arc<ClientMap>,
     /// `serve.rotateAddresses` is off.
     keeps_order: bool,
+    pub(super) signers: Arc<Signers>,
+    /// See [`Snapshot::has_signed_zones`].
+    pub(super) has_signed_zones: bool,
 }
 
 /// A zone, by how it finds its answers.
@@ -188,6 +192,10 @@ impl Snapshot {
         }
     }
 
+    pub(super) fn zone_mut(&mut self, apex: &OwnerName) -> Option<&mut AuthoritativeZone> {
+        Arc::make_mut(&mut self.zones).get_mut(apex).map(Arc::make_mut)
+    }
+
     /// Returns the next snapshot; this one stays as it is. An empty patch gives the same generation.
     pub fn apply(&self, patch: &Patch) -> Result<Self, PatchError> {
         self.clone().apply_in_place(patch)
@@ -221,6 +229,7 @@ impl Snapshot {
                 // Checked above.
                 (None, None) => {}
             }
+            self.has_signed_zones |= zones.get_mut(apex).is_some_and(|zone| zone.is_presigned());
         }
         if !patch.removed_zones.is_empty() {
             zones.note_depths();
@@ -239,6 +248,7 @@ impl Snapshot {
     /// Adds this zone, or replaces the one with the same apex. While nobody else holds the snapshot, the cost does not
     /// depend on the number of zones.
     pub fn insert(&mut self, zone: Arc<AuthoritativeZone>) {
+        self.has_signed_zones |= zone.is_presigned();
         Arc::make_mut(&mut self.zones).insert(zone);
         self.generation.0 += 1;
     }

@@ -99,6 +99,11 @@ impl OtherZone for Views {
 }
 
 impl AuthoritativeZone {
+    /// True if its answers may depend on the cluster of the client.
+    pub fn has_views(&self) -> bool {
+        self.views.is_some()
+    }
+
     /// Returns the names that answer a query from `source`: those of this zone, or of one of its views. `None` if the
     /// query must fail.
     pub fn seen_from(&self, clients: &ClientMap, source: IpAddr, name: &QueryName, apex: usize) -> Option<&Self> {

@@ -13,8 +13,10 @@ use super::{
     node::{EncodedRrset, Node, encode_record},
     overlay::{CutDepths, Overlay, commit},
     patch::{Entry, Levels, Soa, ZonePatch},
+    presigned::DenialChain,
     query_name::{descendant_hash, name_hash},
     rotation::Rotation,
+    signer::ZoneSigner,
     snapshot::PatchError,
     table::Table,
     views::Views,
@@ -30,6 +32,9 @@ pub struct AuthoritativeZone {
     pub(super) cuts: CutDepths,
     pub(super) rotation: Rotation,
     pub(super) views: Option<Arc<Views>>,
+    /// Present if the zone came with signatures.
+    pub(super) chain: Option<Arc<DenialChain>>,
+    pub(super) signer: Option<Arc<dyn ZoneSigner>>,
 }
 
 /// What there is once per zone.
@@ -125,13 +130,16 @@ impl AuthoritativeZone {
             cuts: CutDepths::default(),
             rotation: Rotation::None,
             views: None,
+            chain: None,
+            signer: None,
         }
     }
 
     /// A zone without levels, made at once.
     pub fn load(contents: &ZoneContents) -> Result<Self, PatchError> {
         let (table, cuts) = load(contents)?;
-        Ok(Self { table, cuts, ..Self::new(&contents.apex, &contents.soa) })
+        let zone = Self { table, cuts, ..Self::new(&contents.apex, &contents.soa) };
+        Ok(Self { chain: DenialChain::of(&zone), ..zone })
     }
 
     /// Applies the changes, which were checked before. Parts that nobody else shares are changed in place.
@@ -151,6 +159,9 @@ impl AuthoritativeZone {
         }
         let drafts = overlay.into_drafts();
         commit(drafts, &mut self.table, hash);
+        if !patch.names.is_empty() {
+            self.chain = DenialChain::of(self);
+        }
     }
 
     pub(super) fn node(&self, key: &[u8]) -> Option<Node<'_>> {

@@ -211,12 +211,20 @@ finding_codes! {
     ZoneDuplicate = "zone-duplicate", Warning;
     /// A zone changed without an SOA serial increase, so secondaries will not transfer it.
     ZoneSerial = "zone-serial", Warning;
-    /// The zone is DNSSEC-signed, which is not supported yet.
+    /// A master file is only partly signed, or settings or a Domain would change a signed one.
     ZoneSigned = "zone-signed", Error;
+    /// The dynamic records or the keys of a zone cannot be read or stored.
+    ZoneStore = "zone-store", Error;
+    /// A record from a dynamic update is not served, because static or generated records have its name and type.
+    DynamicHidden = "dynamic-hidden", Warning;
+    /// A zone that is signed online is also published to another system, which gets it without signatures.
+    UnsignedCopy = "unsigned-copy", Warning;
 
     // Delegations.
     /// A server of the parent zone that gives no usable answer; the others are still queried.
     DelegationParent = "delegation-parent", Warning;
+    /// No DS of the parent zone leads to a valid signature at a server of the zone; a warning if there is no DS.
+    DelegationChain = "delegation-chain", Error;
     /// The parent zone does not delegate the zone.
     DelegationMissing = "delegation-missing", Error;
     /// The parent zone and the zone name different name servers (RFC 1034 section 4.2.2).

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A record that breaks a rule is left out, and the zone is served without it. Only two things make a zone
-//! useless as a whole: no SOA, and signatures, which this server could not keep right.
+//! useless as a whole: no SOA, and signatures that do not cover it.
 //!
 //! Rules: one SOA and an NS at the apex (RFC 1035 section 5.2), CNAME alone (RFC 1034 section 3.6.2), one DNAME and
 //! nothing below it (RFC 6672 section 2.4), one TTL in an RRset (RFC 2181 section 5.2), no alias behind NS and MX (RFC
@@ -16,6 +16,7 @@
 
 mod between;
 mod mistakes;
+mod signed;
 mod tree;
 
 use std::{
@@ -33,9 +34,6 @@ use crate::{
 };
 
 pub(crate) use tree::{APEX, Tree};
-
-/// Types that only a signed zone has: SIG, NXT, RRSIG, NSEC, NSEC3, NSEC3PARAM. A DNSKEY alone signs nothing.
-const SIGNED: [u16; 6] = [24, 30, 46, 47, 50, 51];
 
 /// A zone as it is served.
 #[derive(Debug, Clone)]
@@ -92,10 +90,9 @@ pub fn apex_of(records: &Records) -> Option<OwnerName> {
 }
 
 /// Makes the zone at `apex` from `records`; findings are sorted by place. The zone is none if it has no SOA or is
-/// signed.
+/// only partly signed.
 pub fn assemble(apex: &OwnerName, records: Records) -> (Option<ZoneContents>, Vec<Finding>) {
     let mut findings = LimitedFindings::default();
-    let signed = find_signed(apex, &records);
     let outside = find_outside(apex, &records, &mut findings);
     let mut tree = Tree::new(apex, &records, |number| !outside.get(number).is_some_and(|&outside| outside));
 
@@ -130,24 +127,13 @@ pub fn assemble(apex: &OwnerName, records: Records) -> (Option<ZoneContents>, Ve
         between::check(apex, &tree, &records, &mut findings);
     }
 
+    let signed = signed::find_gap(&tree, &records);
     let refused = signed.is_some();
     let mut findings: Vec<Finding> = findings.finish();
     findings.extend(signed);
     findings.sort();
     let soa = soa.filter(|_| !refused);
     (soa.map(|soa| ZoneContents { apex: apex.clone(), soa, records, tree }), findings)
-}
-
-/// A finding if the zone is signed.
-fn find_signed(apex: &OwnerName, records: &Records) -> Option<Finding> {
-    let mut signed = (0..records.len()).filter(|&number| SIGNED.contains(&records.record_type(number).0));
-    let record = signed.find_map(|number| {
-        let record = records.at(number);
-        record.owner.is_at_or_below(apex.view()).then_some(record)
-    })?;
-    let (record_type, owner) = (record.record_type, record.owner);
-    let message = format!("{record_type} at {owner}: the zone is signed, and signed zones are not served");
-    Some(found(FindingCode::ZoneSigned, record, message).help("use the zone as it was before it was signed"))
 }
 
 /// Marks the records that are not in the zone; empty if all are.
@@ -214,7 +200,9 @@ impl<'a> Rules<'a> {
                     }
                 }
                 RecordType::CNAME => {
-                    if let Some(other) = name.iter().map(|&other| type_of(other)).find(|&other| other != record_type) {
+                    // RFC 4035 section 2.5.
+                    let allowed = [record_type, RecordType::RRSIG, RecordType::NSEC];
+                    if let Some(other) = name.iter().map(|&other| type_of(other)).find(|one| !allowed.contains(one)) {
                         let owner = record.owner;
                         let message = format!("a CNAME at {owner} beside {other}; the CNAME is left out");
                         let help = "a CNAME must stand alone at its name";
@@ -271,7 +259,7 @@ impl<'a> Rules<'a> {
             } else if let Some(code) = single {
                 let message = format!("a second {record_type} at {owner}; the one in line {} is used", first.line);
                 self.leave_out(code, number, record, message, HELP);
-            } else if record.ttl != first.ttl {
+            } else if record.ttl != first.ttl && record_type != RecordType::RRSIG {
                 let message = format!(
                     "the TTL of {owner} {record_type} is {} here and {} in line {}, which is used",
                     record.ttl, first.ttl, first.line

@@ -18,5 +18,5 @@ pub use name_ref::NameRef;
 pub(crate) use rdata::folded_rdata;
 pub use rdata::{RdataError, display_rdata, parse_rdata, parse_rdata_text, parse_txt, rdata_target, write_rdata};
 pub use record_type::{RecordType, RecordTypeError};
-pub use rrset::{Rrset, Ttl};
+pub use rrset::{Rrset, Ttl, record_ttl};
 pub use serial::Serial;

@@ -58,6 +58,20 @@ impl RecordType {
     pub const OPT: Self = Self(41);
     /// Delegation signer (RFC 4034).
     pub const DS: Self = Self(43);
+    /// The signature of an RRset (RFC 4034 section 3).
+    pub const RRSIG: Self = Self(46);
+    /// The next name of a signed zone, and the types at this one (RFC 4034 section 4).
+    pub const NSEC: Self = Self(47);
+    /// A public key of a zone (RFC 4034 section 2).
+    pub const DNSKEY: Self = Self(48);
+    /// Like NSEC, between the hashes of names (RFC 5155).
+    pub const NSEC3: Self = Self(50);
+    /// How the names of a zone are hashed (RFC 5155 section 4).
+    pub const NSEC3PARAM: Self = Self(51);
+    /// The DS that a zone wants its parent to have (RFC 7344).
+    pub const CDS: Self = Self(59);
+    /// The key that a zone wants its parent to have a DS for (RFC 7344).
+    pub const CDNSKEY: Self = Self(60);
     /// Service binding (RFC 9460).
     pub const SVCB: Self = Self(64);
     /// Service binding of HTTP (RFC 9460).

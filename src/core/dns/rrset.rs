@@ -21,6 +21,15 @@ pub struct Rrset {
     data: Vec<Box<[u8]>>,
 }
 
+/// The TTL of one record of an RRset with this `ttl`. Only signatures differ from their set: each has the TTL of the
+/// RRset that it covers (RFC 4034 section 3).
+pub fn record_ttl(record_type: RecordType, ttl: Ttl, data: &[u8]) -> Ttl {
+    match (record_type, data) {
+        (RecordType::RRSIG, &[_, _, _, _, a, b, c, d, ..]) => u32::from_be_bytes([a, b, c, d]),
+        _ => ttl,
+    }
+}
+
 impl Rrset {
     /// Sorts the data and drops duplicates. Each item is the RDATA in wire format, names uncompressed.
     pub fn new(record_type: RecordType, ttl: Ttl, mut data: Vec<Box<[u8]>>) -> Self {
@@ -31,6 +40,7 @@ impl Rrset {
             Cow::Owned(folded) => seen.insert(folded),
             Cow::Borrowed(_) => true,
         });
+        let ttl = data.first().map_or(ttl, |first| record_ttl(record_type, ttl, first));
         Self { record_type, ttl, data }
     }
 

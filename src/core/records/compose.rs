@@ -1,7 +1,8 @@
 //! What an owner name holds, decided among all who claim it.
 //!
 //! A name is shared by type, in [`Slot`]s. In order of precedence, these are filled by static records, the zone itself
-//! (NS, addresses of its servers, delegations), the record that gets the name, and foreign DNSEndpoints.
+//! (NS, addresses of its servers, delegations), the record that gets the name, foreign DNSEndpoints, and dynamic
+//! updates.
 
 use std::fmt;
 
@@ -126,8 +127,9 @@ impl<'a> Published<'a> {
         let zone_index = zone;
         let zone = &self.context.zones.list[zone];
         let mut rrsets = own_rrsets(zone, name);
-        if self.context.zones.zone_of(name) != Some(zone_index) {
+        if zone.is_presigned || self.context.zones.zone_of(name) != Some(zone_index) {
             // Below the apex of a child zone the parent holds its delegation and glue, and nothing else.
+            // Nothing may be added to a signed master file.
             return (!rrsets.is_empty()).then(|| Entry::fixed(rrsets));
         }
         if zone.is_cluster_set && rrsets.is_empty() {
@@ -146,6 +148,7 @@ impl<'a> Published<'a> {
         if *name == zone.apex && !rrsets.iter().any(address) {
             rrsets.extend(zone.apex_addresses.iter().cloned());
         }
+        rrsets.extend(self.dynamic_rrsets(zone, name).cloned());
         let entry = Entry { climb, ..Entry::fixed(rrsets) };
         (withheld || !entry.is_withheld()).then_some(entry)
     }
@@ -190,7 +193,7 @@ impl<'a> Published<'a> {
 /// What the zone itself holds at a name: static records first.
 fn own_rrsets(zone: &ZoneInfo, name: &OwnerName) -> Vec<Rrset> {
     let fixed = zone.static_zone.as_ref().and_then(|static_zone| static_zone.names.get(name));
-    let generated = zone.generated.get(name);
+    let generated = zone.generated.get(name).filter(|_| !zone.is_presigned);
     match (fixed, generated) {
         (Some(fixed), Some(generated)) if *name == zone.apex => {
             // Static records at the apex replace the generated NS only if they bring NS of their own, and

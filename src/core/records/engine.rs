@@ -23,6 +23,7 @@ use super::{
     clusters::Clusters,
     compute::{Claim, Computed},
     domains::keep_zones,
+    dynamic::Dynamic,
     foreign::Foreign,
     hold::{Counts, Holds},
     host_users::HostUsers,
@@ -51,6 +52,7 @@ pub struct Engine {
     pub(super) claims: Claims,
     pub(super) records: BTreeMap<RecordKey, RecordState>,
     pub(super) foreign: Foreign,
+    pub(super) dynamic: Dynamic,
     pub(super) holds: Holds,
     pub(super) counts: Counts,
     pub(super) host_users: HostUsers,
@@ -90,6 +92,7 @@ pub(crate) struct Published<'a> {
     pub(super) claims: &'a Claims,
     pub(super) records: &'a BTreeMap<RecordKey, RecordState>,
     pub(super) foreign: &'a Foreign,
+    pub(super) dynamic: &'a Dynamic,
     pub(super) discovery: &'a Discovery,
 }
 
@@ -119,6 +122,7 @@ impl Engine {
             claims: Claims::default(),
             records: BTreeMap::new(),
             foreign: Foreign::default(),
+            dynamic: Dynamic::default(),
             holds: Holds::default(),
             counts: Counts::default(),
             host_users: HostUsers::default(),
@@ -310,9 +314,10 @@ impl Engine {
         Some(alias_rrset(&region, ttl))
     }
 
-    /// Serial that a master file gives its zone, if no Domain makes names in it.
+    /// Serial that a master file gives its zone, if neither a Domain nor dynamic updates make names in it.
     pub fn static_serial(&self, apex: &OwnerName) -> Option<Serial> {
-        let zone = self.zones.by_apex(apex).filter(|zone| zone.domains.is_empty())?;
+        let zone = self.zones.by_apex(apex)?;
+        let zone = (zone.is_presigned || zone.domains.is_empty() && !self.dynamic.has_zone(apex)).then_some(zone)?;
         Some(zone.static_zone.as_ref()?.soa.serial)
     }
 
@@ -351,6 +356,7 @@ impl Engine {
             claims: &self.claims,
             records: &self.records,
             foreign: &self.foreign,
+            dynamic: &self.dynamic,
             discovery: &self.discovery,
         }
     }
@@ -381,6 +387,7 @@ impl Engine {
             foreign.insert(self.context(), key, object);
         }
         self.foreign = foreign;
+        self.index_dynamic_records();
         self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
         self.recompute(&BTreeSet::new(), &[]);
     }
@@ -573,7 +580,7 @@ impl Engine {
             affected.names.insert(claim.name.clone());
             if claim.family {
                 let levels = self.claims.beneath(&claim.name).chain(self.foreign.beneath(&claim.name));
-                affected.names.extend(levels.cloned());
+                affected.names.extend(levels.chain(self.dynamic.beneath(&claim.name)).cloned());
             }
         }
         self.note_shared(state, true, affected);
@@ -674,7 +681,8 @@ impl Engine {
         }
         let wanted = self.records.values().flat_map(RecordState::names);
         let claimed = self.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));
-        for name in wanted.chain(claimed).chain(self.foreign.names()).chain(self.default_view_names()) {
+        let others = self.foreign.names().chain(self.dynamic.names()).chain(self.default_view_names());
+        for name in wanted.chain(claimed).chain(others) {
             if let Some(zone) = self.zones.zone_of(name) {
                 by_zone.entry(zone).or_default().push(name.clone());
             }

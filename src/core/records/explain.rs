@@ -98,6 +98,7 @@ impl Engine {
         let mut explanation = self.explain_name(name);
         explanation.hints.extend(self.endpoint_hints(name));
         explanation.hints.extend(self.cluster_set_hints(name));
+        explanation.hints.extend(self.dynamic_hints(name));
         let discovered = self.discovery_hints(name);
         // They repeat some hints, with help.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
@@ -174,6 +175,8 @@ impl Engine {
             explanation.verdict = format!("{name} comes from {import}");
         } else if *name == zone.apex {
             explanation.verdict = format!("{name} is the apex of a zone");
+        } else if published.dynamic_rrsets(zone, name).next().is_some() {
+            explanation.verdict = format!("{name} comes from dynamic updates");
         } else if !self.exists(name) {
             explanation.verdict = format!("no record, static record or DNSEndpoint defines {name}");
             explanation.hints = self.missing_hints(name);

@@ -38,6 +38,7 @@ impl Engine {
         findings.extend(self.name_server_findings());
         findings.extend(self.conflict_findings());
         findings.extend(self.foreign_findings());
+        findings.extend(self.dynamic_findings());
         findings.extend(self.discovery.findings());
         findings.extend(self.wildcard_findings());
         findings.extend(self.cluster_set_findings());

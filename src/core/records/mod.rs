@@ -23,6 +23,7 @@
 //! | names whose contents are not settled yet | `unsettled.rs` |
 //! | deadlines, and a clock that is set back | `clock.rs` |
 //! | what is kept of a computed record | `record_state.rs` |
+//! | records from dynamic updates | `dynamic.rs` |
 //! | what depends on what | `engine.rs` |
 
 mod accept;
@@ -37,6 +38,7 @@ mod cordon;
 mod digest;
 mod discovered;
 mod domains;
+mod dynamic;
 mod endpoints;
 mod engine;
 mod explain;
@@ -61,6 +63,7 @@ pub use causes::Causes;
 pub use clusters::ClusterState;
 pub use cordon::CORDON_ANNOTATION;
 pub use digest::{ZoneDigests, zone_digest};
+pub use dynamic::{DynamicRecords, UpdateTarget, why_not_updatable};
 pub use endpoints::EndpointRrset;
 pub use engine::Engine;
 pub use explain::{ClusterExplanation, Explanation, RecordExplanation};

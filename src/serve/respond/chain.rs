@@ -268,8 +268,7 @@ impl Chain<'_, '_> {
         let Self { name, scratch: Scratch { extra, .. }, message, .. } = self;
         let owner = Owner::within(place, name, cut);
         let Some(start) = message.put_compressed(Section::Authority, servers, owner) else { return Step::Full };
-        // RFC 4035 section 3.1.4: to clients that understand it, "the name server MUST return … the DS RRset". It is
-        // unsigned as long as we do not sign, but still tells what the parent would say.
+        // RFC 4035 section 3.1.4: to clients that understand it, "the name server MUST return … the DS RRset".
         if message.wants_dnssec()
             && let Some(signers) = zone.delegation_signers(name, apex, cut)
             && message.put(Section::Authority, signers, owner).is_none()

@@ -4,21 +4,23 @@
 //!   request ──► plain? ──yes──► Chain ──► answer                      (UDP or stream: no lock, no allocation)
 //!                 │ no            ▲ └─ no zone has the name ─┐
 //!                 ▼               │                          ▼
-//!             unusual.rs ── TSIG? ── signed.rs ──► opcode, EDNS, class, type ──► transfer.rs, chaos.rs, errors
+//!             unusual.rs ── TSIG? ── signed.rs ──► opcode, EDNS, class, type ──► transfer.rs, update.rs, chaos.rs
 //! ```
 //!
 //! A plain query has one question of class IN for a type that zones hold, and no OPT record or one of version 0 without
 //! options. A client subnet alone has a short path too ([`subnet`]). All other requests are handled behind a cold call
-//! ([`unusual`]), which costs plain queries nothing.
+//! ([`unusual`]), which costs plain queries nothing. [`dnssec`] signs the answers of all three paths.
 
 mod chain;
 mod chaos;
+mod dnssec;
 mod other;
 mod signed;
 mod steered;
 mod subnet;
 mod transfer;
 mod unusual;
+mod update;
 mod viewed;
 
 use std::{net::IpAddr, sync::Arc};
@@ -38,6 +40,7 @@ use crate::{
     request::{CLASS_IN, Edns, HEADER, Question, read_plain_edns, read_question},
     transfer::{Transfer, TransferHistory},
     tsig::TsigFailures,
+    update::{PendingUpdate, UpdateQueue},
     wire::{OPCODE, QR},
 };
 
@@ -101,6 +104,7 @@ struct Scratch {
     steering: Steering,
     /// The source address of a query with a client subnet. Other queries have it in their [`Requester`].
     source: IpAddr,
+    signing: dnssec::Signing,
 }
 
 /// Answers requests, with buffers of its own; create one per thread.
@@ -112,6 +116,10 @@ pub struct Responder {
     failures: Arc<TsigFailures>,
     /// False while requests arrive over a connection on which transfers are not allowed.
     transfers_permitted: bool,
+    /// Where updates go; `None` if no zone accepts any.
+    updates: Option<UpdateQueue>,
+    /// The update that the last request was.
+    pending: Option<Box<PendingUpdate>>,
     name: QueryName,
     scratch: Scratch,
     out: Box<[u8]>,
@@ -126,11 +134,11 @@ impl Responder {
     /// Like [`Responder::new`], with another clock, which is read only for cookies and signatures.
     pub fn with_clock(options: ListenerOptions, clock: Clock) -> Self {
         let out = vec![0; STREAM_PAYLOAD].into_boxed_slice();
-        let (records, steering) = Default::default();
-        let scratch =
-            Scratch { extra: QueryName::new(), records, clock: clock.clone(), steering, source: [0; 4].into() };
-        let (transfers, failures) = Default::default();
-        Self { options, clock, transfers, failures, transfers_permitted: true, name: QueryName::new(), scratch, out }
+        let (records, steering, signing) = Default::default();
+        let (name, extra) = (QueryName::new(), QueryName::new());
+        let scratch = Scratch { extra, records, clock: clock.clone(), steering, source: [0; 4].into(), signing };
+        let (transfers, failures, updates, pending) = Default::default();
+        Self { options, clock, transfers, failures, transfers_permitted: true, updates, pending, name, scratch, out }
     }
 
     /// Uses the differences for incremental transfers, and the count of running transfers, that all responders share.
@@ -172,6 +180,7 @@ impl Responder {
             let requester = Requester::Source(&client.address);
             let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
             let rcode = chain.follow(question.record_type);
+            let rcode = chain.secure(rcode, &question, client.transport);
             let (zone, source) = (chain.zone, chain.source);
             // A client that uses EDNS is told why it is refused, and an answer that does not fit is tried again packed.
             if rcode != REFUSED && !message.truncated {

@@ -8,7 +8,7 @@ use crate::{
     message::Message,
     rcode::{NOERROR, REFUSED},
     request::{Edns, HEADER, Question, number},
-    wire::OPT,
+    wire::{DO, OPT},
 };
 
 /// Octets of RDLENGTH.
@@ -36,6 +36,7 @@ impl Responder {
             && let Some((Zone::Authoritative(zone), apex)) = snapshot.find_zone(name, record_type)
             && let Some(steered) = snapshot.steering().lookup(zone, name, apex, record_type)
             && steered.has_addresses(record_type)
+            && (edns.flags & DO == 0 || zone.signer().is_none())
         {
             let chosen = scratch.steering.answer(snapshot, steered, record_type, requester);
             let mut message = Message::start(out, octets, question.end, limit, Some(edns));
@@ -48,7 +49,8 @@ impl Responder {
             scratch.source = client.address.ip();
             let mut message = Message::start(out, octets, question.end, limit, Some(edns));
             let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
-            let (rcode, zone, source) = (chain.follow(record_type), chain.zone, chain.source);
+            let rcode = chain.follow(record_type);
+            let (rcode, zone, source) = (chain.secure(rcode, &question, client.transport), chain.zone, chain.source);
             if rcode == REFUSED || message.truncated {
                 return self.respond_unusual(request);
             }
@@ -71,5 +73,5 @@ fn read_subnet_only(request: &[u8], question_end: usize) -> Option<(Edns, Subnet
     if !is_alone || request[10..HEADER] != [0, 1] {
         return None;
     }
-    Some((Edns { payload: number(head, 3), version: 0, dnssec_ok: flags & 0x80 != 0 }, Subnet::read(data).ok()?))
+    Some((Edns { payload: number(head, 3), version: 0, flags }, Subnet::read(data).ok()?))
 }

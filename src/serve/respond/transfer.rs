@@ -32,6 +32,10 @@ impl Responder {
         let Some(question) = parts.question else { return Answer::Silence };
         let Request { snapshot, policy, client, .. } = request;
         let zone = match snapshot.find_zone(&self.name, RecordType::SOA) {
+            // A secondary would serve it without signatures.
+            Some((Zone::Authoritative(zone), 0)) if zone.signer().is_some() => {
+                Err((REFUSED, Some(edns::NOT_SUPPORTED)))
+            }
             Some((Zone::Authoritative(zone), 0)) => Ok(zone),
             // CoreDNS does not offer such transfers either: nobody knows which changes such a zone went through.
             Some((Zone::Other(_), 0)) => Err((REFUSED, Some(edns::NOT_SUPPORTED))),

@@ -6,6 +6,7 @@
 //!   NOTIMP  ◄── opcode                 NOTIFY: we are the primary, and need no notifications
 //!   FORMERR ◄── options                (RFC 7871 section 6, RFC 7873 section 5.2.2)
 //!   no question ──► a server cookie    (RFC 7873 section 5.4)
+//!   UPDATE ──► update.rs, if a zone accepts updates
 //!   CH ──► chaos.rs    AXFR, IXFR ──► transfer.rs    the rest ──► Chain, with options in the answer
 //! ```
 //!
@@ -29,9 +30,10 @@ use crate::{
     wire::{OPCODE, QR},
 };
 
-/// Opcodes as they stand in the header (RFC 1035 section 4.1.1, RFC 1996 section 3.12).
+/// Opcodes as they stand in the header (RFC 1035 section 4.1.1, RFC 1996 section 3.12, RFC 2136 section 1.3).
 const QUERY: u8 = 0;
 const NOTIFY: u8 = 4 << 3;
+const UPDATE: u8 = 5 << 3;
 
 /// A request with everything that decides its answer.
 #[derive(Debug, Clone, Copy)]
@@ -79,7 +81,7 @@ impl Responder {
             return self.say(request, parts, FORMERR, &options);
         }
         let opcode = request.octets[2] & OPCODE;
-        if !matches!(opcode, QUERY | NOTIFY) {
+        if !(matches!(opcode, QUERY | NOTIFY) || opcode == UPDATE && self.updates.is_some()) {
             options.error = Some(edns::NOT_SUPPORTED);
             return self.say(request, parts, NOTIMP, &options);
         }
@@ -101,6 +103,9 @@ impl Responder {
         };
         if opcode == NOTIFY {
             return self.notified(request, parts, options);
+        }
+        if opcode == UPDATE {
+            return self.update(request, parts, options);
         }
         let has_records = number(request.octets, 6) != 0
             || number(request.octets, 8) != 0 && question.record_type != RecordType::IXFR;
@@ -160,8 +165,10 @@ impl Responder {
         scratch.source = request.client.address.ip();
         let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
         let mut rcode = chain.follow(question.record_type);
+        rcode = chain.secure(rcode, &question, request.client.transport);
         if chain.message.truncated {
             rcode = chain.follow_packed(question.end, question.record_type);
+            rcode = chain.secure(rcode, &question, request.client.transport);
         }
         let (zone, source) = (chain.zone, chain.source);
         options.scope = scratch.steering.chooser.take_scope();

@@ -9,6 +9,7 @@ use std::{
 
 use crate::{
     client::Client, counters::Cells, policy::ListenerOptions, respond::Answer, transfer::Transfer, udp::Handler,
+    update::PendingUpdate,
 };
 
 /// Answers for one listener on one thread, with buffers that its connections share: they are used only between two
@@ -30,6 +31,8 @@ pub(crate) enum Outcome {
     Answered,
     /// The answer has many messages.
     Transfer(Box<dyn Messages>),
+    /// The answer comes later.
+    Update(Box<PendingUpdate>),
     /// No answer, deliberately.
     Silence,
     /// Answering panicked, and there is no answer.
@@ -65,6 +68,13 @@ impl<H: Handler> Desk<H> {
             let mut handler = self.handler.borrow_mut();
             handler.permit_transfers(transfers);
             let answer = handler.handle(message, client);
+            if matches!(answer, Answer::Silence) {
+                let Some(update) = handler.take_update() else {
+                    self.cells.answered(received, client, message, &Answer::Silence);
+                    return Outcome::Silence;
+                };
+                return Outcome::Update(update);
+            }
             self.cells.answered(received, client, message, &answer);
             match answer {
                 Answer::Message(reply) => frame(reply.octets, output),
@@ -77,6 +87,20 @@ impl<H: Handler> Desk<H> {
             self.lost(client);
             Outcome::Lost
         })
+    }
+
+    /// Like [`Desk::answer`], but waits for the answer to an update.
+    pub(crate) async fn answer_fully(
+        &self,
+        client: &Client,
+        message: &[u8],
+        transfers: bool,
+        output: &mut Vec<u8>,
+    ) -> Outcome {
+        match self.answer(client, message, transfers, output) {
+            Outcome::Update(mut update) => frame(update.wait(&self.cells).await, output),
+            outcome => outcome,
+        }
     }
 
     /// Appends the next message of a transfer with its length in front; false after the last. An error if it cannot be
@@ -113,7 +137,7 @@ impl<H: Handler> Desk<H> {
 pub(crate) struct Broken;
 
 #[inline]
-fn frame(message: &[u8], output: &mut Vec<u8>) -> Outcome {
+pub(super) fn frame(message: &[u8], output: &mut Vec<u8>) -> Outcome {
     let Ok(length) = u16::try_from(message.len()) else { return Outcome::Silence };
     output.extend_from_slice(&length.to_be_bytes());
     output.extend_from_slice(message);

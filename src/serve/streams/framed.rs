@@ -9,8 +9,8 @@
 //! ```
 //!
 //! All messages that came in are answered before anything is written, in order and in one write. Queries that arrive
-//! while a transfer is running are answered between its messages (RFC 7766 sections 6.2.1.1 and 7); no other answer can
-//! delay one, since each is available at once. A connection with nothing in progress keeps no buffer.
+//! while a transfer is running are answered between its messages (RFC 7766 sections 6.2.1.1 and 7). An update is
+//! answered before the next message is looked at, so that message sees its effect. A connection with nothing in progress keeps no buffer.
 //!
 //! Limits: a connection may be silent for `idle`, and receiving a message or sending an answer may take as long; only
 //! whole messages count as activity, not single octets. After `lifetime`, a connection only finishes what is in
@@ -32,10 +32,10 @@ use tokio::{
 
 use super::{
     account::{Full, Part, Share},
-    desk::{Desk, Messages, Outcome},
+    desk::{Desk, Messages, Outcome, frame},
     places::{Dismissal, Place},
 };
-use crate::{client::Client, udp::Handler};
+use crate::{client::Client, udp::Handler, update::PendingUpdate};
 
 /// Octets that are read at a time: some 400 queries, whose answers still fit [`GATHER`].
 pub(crate) const READ: usize = 16 * 1024;
@@ -99,6 +99,7 @@ struct Conversation<'a, S, H> {
     unflushed: bool,
     transfers_allowed: bool,
     transfers: VecDeque<Box<dyn Messages>>,
+    update: Option<Box<PendingUpdate>>,
     phase: Phase,
     /// True once a message has been answered.
     asked: bool,
@@ -130,6 +131,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
             unflushed: false,
             transfers_allowed,
             transfers: VecDeque::new(),
+            update: None,
             phase: Phase::Open,
             asked: false,
             told: None,
@@ -175,6 +177,10 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
     fn poll_turns(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         for _ in 0..TURNS {
             ready!(self.poll_send(context))?;
+            if self.update.is_some() {
+                ready!(self.poll_update(context))?;
+                continue;
+            }
             let mut moved = self.answer_kept(context)?;
             if !moved && self.may_read() {
                 moved = self.poll_take(context)?.is_ready();
@@ -207,6 +213,17 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
             self.unflushed = false;
         }
         Poll::Ready(Ok(()))
+    }
+
+    /// Writes the answer to the update in progress. The output must be empty before.
+    fn poll_update(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut output = Vec::new();
+        if let Some(update) = &mut self.update {
+            frame(ready!(update.poll_answer(context, &self.desk.cells)), &mut output);
+        }
+        self.update = None;
+        self.note();
+        Poll::Ready(self.write(&output, context))
     }
 
     fn may_read(&mut self) -> bool {
@@ -300,6 +317,10 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
             match self.desk.answer(&self.client, message, self.transfers_allowed, &mut output) {
                 Outcome::Answered => {}
                 Outcome::Transfer(transfer) => self.transfers.push_back(transfer),
+                Outcome::Update(update) => {
+                    self.update = Some(update);
+                    break;
+                }
                 Outcome::Silence | Outcome::Lost => {
                     // A client that sends something other than queries is no longer listened to.
                     self.phase = Phase::Over;
@@ -377,7 +398,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
     }
 
     fn is_busy(&self) -> bool {
-        !self.output.octets.is_empty() || !self.transfers.is_empty()
+        !self.output.octets.is_empty() || !self.transfers.is_empty() || self.update.is_some()
     }
 
     /// Notes activity.

@@ -244,14 +244,14 @@ async fn respond<H: Handler>(
     };
     kept.until_taken(limit).await?;
     let mut answer = Vec::new();
-    match desk.answer(client, &message, false, &mut answer) {
+    match desk.answer_fully(client, &message, false, &mut answer).await {
         Outcome::Answered => {
             kept.owe(answer.len())?;
             Ok(whole(answer, kept, is_head))
         }
         // Transfers are refused; what is not a query gets no DNS answer.
         Outcome::Silence | Outcome::Transfer(_) => Ok(empty(StatusCode::BAD_REQUEST)),
-        Outcome::Lost => Ok(empty(StatusCode::INTERNAL_SERVER_ERROR)),
+        Outcome::Lost | Outcome::Update(_) => Ok(empty(StatusCode::INTERNAL_SERVER_ERROR)),
     }
 }
 

@@ -345,13 +345,13 @@ async fn exchange<H: Handler>(
     }
     kept.until_taken(idle).await?;
     let mut output = Vec::new();
-    match desk.answer(&shared.client, message, true, &mut output) {
+    match desk.answer_fully(&shared.client, message, true, &mut output).await {
         Outcome::Answered => {
             kept.owe(output.len())?;
             write(send, &output, idle).await?;
         }
         Outcome::Silence => return Err(Fault::Protocol),
-        Outcome::Lost => return Err(Fault::Internal),
+        Outcome::Lost | Outcome::Update(_) => return Err(Fault::Internal),
         Outcome::Transfer(mut transfer) => {
             let _under_way = Transferring::begin(shared)?;
             let mut message = Vec::new();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mcdns_core::{
     answer::{AuthoritativeZone, Soa, ZoneCursor, ZoneDifference},
-    dns::{OwnerName, RecordType, Rrset, Ttl},
+    dns::{OwnerName, RecordType, Rrset, Ttl, record_ttl},
 };
 
 use crate::request::CLASS_IN;
@@ -126,7 +126,7 @@ fn write(record: &mut Vec<u8>, record_type: RecordType, ttl: Ttl, data: &[u8]) {
     record.clear();
     record.extend_from_slice(&record_type.0.to_be_bytes());
     record.extend_from_slice(&CLASS_IN.to_be_bytes());
-    record.extend_from_slice(&ttl.to_be_bytes());
+    record.extend_from_slice(&record_ttl(record_type, ttl, data).to_be_bytes());
     record.extend_from_slice(&u16::try_from(data.len()).unwrap_or(u16::MAX).to_be_bytes());
     record.extend_from_slice(data);
 }

@@ -202,9 +202,8 @@ impl<'r> Zone<'r> {
         for (node, record) in records() {
             let Some(cut) = self.tree.cut_of(node) else { continue };
             let kept = match record.record_type {
-                RecordType::NS | RecordType::DS => node == cut,
+                RecordType::NS | RecordType::DS | RecordType::NSEC | RecordType::RRSIG => node == cut,
                 RecordType::A | RecordType::AAAA => servers.contains(&OwnerName::from(record.owner)),
-                // NSEC and RRSIG would be ours too, but no signed zone comes this far.
                 _ => false,
             };
             if !kept {

@@ -51,7 +51,7 @@ pub fn write_record(
     record_type: RecordType,
     rdata: &[u8],
 ) -> fmt::Result {
-    let dot = if owner.is_root() { "" } else { "." };
+    let (dot, ttl) = (if owner.is_root() { "" } else { "." }, crate::dns::record_ttl(record_type, ttl, rdata));
     write!(out, "{owner}{dot} {ttl} IN {record_type} ")?;
     write_rdata(out, record_type, rdata)?;
     out.write_char('\n')

@@ -27,7 +27,8 @@ pub(super) enum Part {
     CertificateKind,
     /// A domain name, in lower case.
     Name,
-    /// A domain name as it was written: people see the names of services that PTR records list (RFC 6763 section 4.1.1).
+    /// A domain name as it was written: people see the names of services that PTR records list (RFC 6763 section 4.1.1),
+    /// and signatures cover the case of names in newer types (RFC 6840 section 5.1).
     NameAsWritten,
     /// A character string: a length octet and up to 255 octets.
     Text,
@@ -152,7 +153,7 @@ pub(super) fn layout(record_type: RecordType) -> Option<(&'static [Part], &'stat
         43 | 59 | 32768 | 32769 => (&[U16, Algorithm, U8, Hex], "12345 13 2 (64 hexadecimal digits)"),
         44 => (&[U8, U8, Hex], "4 2 (64 hexadecimal digits)"),
         45 => (&[Own(Whole::Gateway)], "10 1 2 192.0.2.38 a2V5"),
-        47 => (&[Name, Types], "next.example.com. A RRSIG NSEC"),
+        47 => (&[NameAsWritten, Types], "next.example.com. A RRSIG NSEC"),
         // DHCID, OPENPGPKEY, HHIT, BRID
         49 | 61 | 67 | 68 => (&[Base64], "(base64)"),
         50 => (&[U8, U8, U16, Salt, Hash, Types], "1 0 0 - 2T7B4G4VSA5SMI47K61MV5BV1A22BOJR A RRSIG"),
@@ -163,8 +164,8 @@ pub(super) fn layout(record_type: RecordType) -> Option<(&'static [Part], &'stat
         62 => (&[U32, U16, Types], "66 3 A NS AAAA"),
         63 => (&[U32, U8, U8, Hex], "2018031900 1 1 (96 hexadecimal digits)"),
         // SVCB, HTTPS
-        64 | 65 => (&[U16, Name, Parameters], "1 . alpn=\"h2,h3\" ipv4hint=192.0.2.1"),
-        66 => (&[Type, Scheme, U16, Name], "CDS 1 5300 notify.example.com."),
+        64 | 65 => (&[U16, NameAsWritten, Parameters], "1 . alpn=\"h2,h3\" ipv4hint=192.0.2.1"),
+        66 => (&[Type, Scheme, U16, NameAsWritten], "CDS 1 5300 notify.example.com."),
         // NID, L64
         104 | 106 => (&[U16, Locator], "10 0014:4fff:ff20:ee64"),
         105 => (&[U16, Ipv4], "10 192.0.2.1"),

@@ -144,21 +144,13 @@ fn cname_at_apex() -> Mistake {
     )
 }
 
-/// Reads `recordType`. Records at one name must not hide the names below it, which may belong to somebody else.
+/// Reads `recordType`.
 fn read_type(written: &ForeignRrset) -> Result<RecordType, Mistake> {
     let record_type: RecordType = written.record_type.parse().map_err(|error| Mistake {
         message: format!("recordType {error}"),
         help: written.targets.first().and_then(|target| mistakes::target_correction(target)),
     })?;
-    let why = match record_type {
-        RecordType::NS | RecordType::DS => "delegate with a Domain or in static records",
-        RecordType::DNAME => "it would hide all names below it",
-        RecordType::SOA => "the zone has its own",
-        // SIG, KEY, NXT, RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS, CDNSKEY, ZONEMD.
-        RecordType(24 | 25 | 30 | 46..=48 | 50 | 51 | 59 | 60 | 63) => "the zone is not signed",
-        _ if record_type.is_meta() => "it is not a data type",
-        _ => return Ok(record_type),
-    };
+    let Some(why) = crate::records::why_not_updatable(record_type) else { return Ok(record_type) };
     Err(format!("recordType {record_type} cannot come from a DNSEndpoint: {why}").into())
 }
 

@@ -65,6 +65,8 @@ pub(crate) struct ZoneInfo {
     pub(crate) name_servers: Vec<NameServer>,
     /// True for the zone of `sources.clusterSet`, in which no object can have a name.
     pub(crate) is_cluster_set: bool,
+    /// True if its master file is signed, so that it is served exactly as written.
+    pub(crate) is_presigned: bool,
     /// True if the settings name its servers.
     pub(crate) has_configured_servers: bool,
     admission: Arc<Admission>,
@@ -101,7 +103,10 @@ impl Zones {
                 findings.extend(others.iter().map(|other| shared_apex(first, other, model, options)));
             }
             let set = settings.get(&apex).copied();
-            list.push(zone(apex, here, set, options));
+            match set.filter(|set| is_presigned(set)) {
+                Some(set) => list.push(presigned_zone(set, !here.is_empty(), options, &mut findings)),
+                None => list.push(zone(apex, here, set, options)),
+            }
         }
         let by_apex = list.iter().enumerate().map(|(index, zone)| (zone.apex.clone(), index)).collect();
         let mut server_uses = NameMap::default();
@@ -253,6 +258,8 @@ impl ZoneInfo {
     pub(crate) fn forbids(&self, name: &OwnerName, alias: bool) -> Option<String> {
         if self.is_cluster_set {
             Some(format!("the zone {} holds only the names of ServiceImports", self.apex))
+        } else if self.is_presigned {
+            Some(format!("the master file of {} is signed, so nothing can be added to it", self.apex))
         } else if alias && *name == self.apex {
             Some("a CNAME is not allowed at the apex of a zone (RFC 1912 section 2.4)".to_owned())
         } else if alias && self.name_servers.iter().any(|server| server.name == *name) {
@@ -351,6 +358,7 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
         advertised,
         expanded: false,
         is_cluster_set: false,
+        is_presigned: false,
         name_servers,
         has_configured_servers: set.is_some_and(|zone| !zone.name_servers.is_empty()),
         admission: Arc::default(),
@@ -364,6 +372,23 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
         }
     }
     zone
+}
+
+fn is_presigned(zone: &ZoneOptions) -> bool {
+    let at_apex = zone.static_zone.iter().filter_map(|static_zone| static_zone.names.get(&zone.apex));
+    at_apex.flatten().any(|rrset| rrset.record_type == RecordType::RRSIG)
+}
+
+/// The zone of a signed master file. Domains and settings would invalidate its signatures, so they are ignored.
+fn presigned_zone(set: &ZoneOptions, has_domain: bool, options: &Options, findings: &mut Vec<Diagnostic>) -> ZoneInfo {
+    let apex = set.apex.clone();
+    if has_domain || !set.name_servers.is_empty() || set.soa != SoaOptions::default() {
+        let message = format!("the master file of {apex} is signed, so its Domain, nameServers and soa are ignored");
+        let help = "use the unsigned file with dnssec.enabled, which signs generated names too";
+        findings.push(Finding::new(FindingCode::ZoneSigned, message).help(help).into());
+    }
+    let file = ZoneOptions { static_zone: set.static_zone.clone(), ..ZoneOptions::new(apex.clone()) };
+    ZoneInfo { is_presigned: true, ..zone(apex, Vec::new(), Some(&file), options) }
 }
 
 /// Merges sets of one type; the first TTL stays.

@@ -5,13 +5,13 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_core::{
     answer::Soa,
-    dns::Rrset,
+    dns::{RecordType, Rrset},
     model::{
         ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact, HostAddressesFact,
         IngressRecordFact, Kind, NodeFact, Object, ObjectKey, Observation, PlacementFact, ServiceRecordFact, Timestamp,
         pack_endpoints,
     },
-    records::{Engine, Options, Scenario},
+    records::{DynamicRecords, Engine, Options, Scenario},
     traffic::Drain,
 };
 use proptest::prelude::*;
@@ -163,6 +163,19 @@ fn observation() -> impl Strategy<Value = Observation> {
     )
 }
 
+fn dynamic_records() -> impl Strategy<Value = Option<Arc<DynamicRecords>>> {
+    let data = prop_oneof![
+        Just((RecordType::A, &b"\x0a\x07\x07\x07"[..])),
+        Just((RecordType::TXT, &b"\x01x"[..])),
+        Just((RecordType::CNAME, &b"\x04test\x00"[..])),
+    ];
+    let record = (host(), data).prop_map(|(host, (record_type, data))| {
+        (host.replace(' ', "_").parse().expect("a name"), vec![Rrset::new(record_type, 5, vec![data.into()])])
+    });
+    let records = proptest::collection::vec(record, 0..8).prop_map(|all| Arc::new(all.into_iter().collect()));
+    proptest::option::weighted(0.3, records)
+}
+
 /// Everything that follows from what an engine knows.
 fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
     let mut zones = Vec::new();
@@ -206,6 +219,28 @@ proptest! {
         full.remember(incremental.memory());
         prop_assert_eq!(full.observe(&known, now).refused, []);
         prop_assert_eq!(results(&incremental), results(&full));
+    }
+
+    #[test]
+    fn dynamic_records_follow_every_change_and_replace_nothing(
+        steps in proptest::collection::vec((proptest::collection::vec(observation(), 1..6), dynamic_records()), 1..12),
+    ) {
+        let (apex, now) = ("example.com".parse().expect("a name"), Some(Timestamp(100_000)));
+        let (mut incremental, mut plain) = (Engine::new(Options::default()), Engine::new(Options::default()));
+        let start = crate::records::federation::of("");
+        for (batch, records) in [(start, None)].iter().chain(&steps) {
+            plain.observe(batch, now);
+            prop_assert_eq!(incremental.observe(batch, now).refused, []);
+            if let Some(records) = records {
+                prop_assert_eq!(incremental.set_dynamic_records(&apex, records).refused, []);
+            }
+            prop_assert_eq!(incremental.set_options(Options::default(), now).changes, []);
+            for (name, generated) in plain.snapshot().zone(&apex).iter().flat_map(|zone| zone.expanded()) {
+                let entry = incremental.snapshot().zone(&apex).and_then(|zone| zone.entry(&name));
+                let shown = incremental.shown(&name, entry.as_ref());
+                prop_assert!(generated.iter().all(|rrset| shown.contains(rrset)), "{name}: {generated:?} became {shown:?}");
+            }
+        }
     }
 
     #[test]

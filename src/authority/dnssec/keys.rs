@@ -1,0 +1,225 @@
+//! The document with the keys of a zone, and the steps of a rollover.
+//!
+//! A zone has one key, which signs everything. During a rollover two keys sign everything (RFC 6781 section 4.1.3), so
+//! that it can change the algorithm too.
+
+use std::fmt;
+
+use data_encoding::BASE64;
+use hickory_proto::dnssec::{
+    Algorithm, SigningKey,
+    crypto::{EcdsaSigningKey, Ed25519SigningKey},
+};
+use mcdns_config::KeyType;
+use mcdns_core::dns::{OwnerName, Ttl};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::store::StoreError;
+
+/// The longest time that a wait allows for a change to reach all servers, in seconds.
+const MAX_MARGIN: Ttl = 300;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Keys {
+    zone: OwnerName,
+    pub(super) key: Key,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) rollover: Option<Rollover>,
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Key {
+    pub(super) algorithm: KeyType,
+    /// Unix time.
+    pub(super) created: u64,
+    /// PKCS #8 in Base64.
+    private_key: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Rollover {
+    /// The new key.
+    pub(super) key: Key,
+    pub(super) phase: Phase,
+    /// When the wait of the phase ends, as Unix time.
+    pub(super) until: u64,
+    /// The longest TTL that the parent's DS was seen with.
+    parent_ttl: Ttl,
+}
+
+/// What a rollover waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub enum Phase {
+    /// For caches to drop what was signed without the new key.
+    Publishing,
+    /// For the parent to replace its DS.
+    AwaitingDs,
+    /// For caches to drop the old DS.
+    Retiring,
+}
+
+/// What the servers of the parent zone say.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct ParentView {
+    /// All of them have the DS of the new key, and none has that of the old one.
+    pub(super) has_switched: bool,
+    pub(super) ttl: Ttl,
+}
+
+impl Key {
+    pub(super) fn generate(algorithm: KeyType, now: u64) -> Result<Self, StoreError> {
+        let generated = match algorithm {
+            KeyType::EcdsaP256 => EcdsaSigningKey::generate_pkcs8(Algorithm::ECDSAP256SHA256),
+            KeyType::Ed25519 => Ed25519SigningKey::generate_pkcs8(),
+        };
+        let generated =
+            generated.map_err(|error| StoreError::Unavailable(format!("no key can be generated: {error}")))?;
+        Ok(Self { algorithm, created: now, private_key: BASE64.encode(generated.secret_pkcs8_der()) })
+    }
+
+    pub(super) fn load(&self) -> Option<Box<dyn SigningKey>> {
+        let der = BASE64.decode(self.private_key.as_bytes()).ok()?.into();
+        Some(match self.algorithm {
+            KeyType::EcdsaP256 => Box::new(EcdsaSigningKey::from_pkcs8(&der, Algorithm::ECDSAP256SHA256).ok()?),
+            KeyType::Ed25519 => Box::new(Ed25519SigningKey::from_pkcs8(&der).ok()?),
+        })
+    }
+}
+
+impl fmt::Debug for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Key").field("algorithm", &self.algorithm).finish_non_exhaustive()
+    }
+}
+
+impl Keys {
+    pub(super) fn new(zone: OwnerName, key: Key) -> Self {
+        Self { zone, key, rollover: None }
+    }
+
+    /// The message of an error never quotes the text.
+    pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<Self, StoreError> {
+        let keys: Self = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+            StoreError::Damaged(format!(
+                "line {} column {}: this is not a key file of mcdns",
+                error.line(),
+                error.column()
+            ))
+        })?;
+        if keys.zone != *apex {
+            return Err(StoreError::Damaged(format!("it has the keys of {}", keys.zone)));
+        }
+        Ok(keys)
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        format!("{:#}\n", serde_json::json!(self))
+    }
+
+    /// The current key, then the new one.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Key> {
+        std::iter::once(&self.key).chain(self.rollover.as_ref().map(|rollover| &rollover.key))
+    }
+
+    /// True if the parent should have the DS of the new key.
+    pub(super) fn wants_new_ds(&self) -> bool {
+        self.rollover.as_ref().is_some_and(|rollover| rollover.phase != Phase::Publishing)
+    }
+
+    pub(super) fn with_rollover(&self, key: Key, max_ttl: Ttl, now: u64) -> Self {
+        let rollover = Rollover { key, phase: Phase::Publishing, until: after(now, max_ttl, max_ttl), parent_ttl: 0 };
+        Self { rollover: Some(rollover), ..self.clone() }
+    }
+
+    /// The keys after the step that is due. `parent` is `None` if it could not be asked.
+    pub(super) fn advance(&self, parent: Option<ParentView>, max_ttl: Ttl, now: u64) -> Self {
+        let Some(mut rollover) = self.rollover.clone() else { return self.clone() };
+        rollover.parent_ttl = parent.map_or(0, |parent| parent.ttl).max(rollover.parent_ttl);
+        match (rollover.phase, parent.map(|parent| parent.has_switched), now >= rollover.until) {
+            (Phase::Publishing, _, true) | (Phase::Retiring, Some(false), _) => rollover.phase = Phase::AwaitingDs,
+            (Phase::AwaitingDs, Some(true), _) => {
+                (rollover.phase, rollover.until) = (Phase::Retiring, after(now, rollover.parent_ttl, max_ttl));
+            }
+            (Phase::Retiring, Some(true), true) => return Self::new(self.zone.clone(), rollover.key),
+            _ => {}
+        }
+        Self { rollover: Some(rollover), ..self.clone() }
+    }
+}
+
+/// When records with this TTL have left all caches. The extra second covers the rounding of `now`.
+fn after(now: u64, ttl: Ttl, max_ttl: Ttl) -> u64 {
+    now + u64::from(ttl) + u64::from(max_ttl.min(MAX_MARGIN)) + 1
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection::vec, option, prelude::*, test_runner::RngSeed};
+
+    use super::*;
+
+    fn rolling() -> (Keys, Key) {
+        let old =
+            Keys::new("example.com".parse().expect("a name"), Key::generate(KeyType::EcdsaP256, 0).expect("a key"));
+        let new = Key::generate(KeyType::Ed25519, 0).expect("a key");
+        (old.with_rollover(new.clone(), 100, 0), new)
+    }
+
+    #[test]
+    fn a_rollover_waits_for_the_ttls_and_the_parent() {
+        let (mut keys, new) = rolling();
+        let (old_ds, new_ds) =
+            (ParentView { has_switched: false, ttl: 500 }, ParentView { has_switched: true, ttl: 10 });
+        for (now, parent, expected) in [
+            (200, Some(new_ds), Some(Phase::Publishing)),
+            (201, None, Some(Phase::AwaitingDs)),
+            (9000, Some(old_ds), Some(Phase::AwaitingDs)),
+            (9001, Some(new_ds), Some(Phase::Retiring)),
+            (9002, Some(old_ds), Some(Phase::AwaitingDs)),
+            (10_000, Some(new_ds), Some(Phase::Retiring)),
+            (10_600, Some(new_ds), Some(Phase::Retiring)),
+            (10_601, None, Some(Phase::Retiring)),
+            (10_601, Some(new_ds), None),
+        ] {
+            keys = Keys::parse(&keys.advance(parent, 100, now).to_text(), &keys.zone).expect("what was written");
+            assert_eq!(keys.rollover.as_ref().map(|rollover| rollover.phase), expected, "at {now}");
+        }
+        assert_eq!(keys.key, new);
+    }
+
+    #[test]
+    fn an_error_never_quotes_the_key() {
+        let (keys, _) = rolling();
+        let secret = &keys.key.private_key;
+        let text = keys.to_text().replace("\"ecdsa-p256\"", &format!("{secret:?}"));
+        let error = Keys::parse(&text, &keys.zone).expect_err("an unknown algorithm");
+        assert!(!format!("{error} {keys:?}").contains(secret));
+        let error = Keys::parse(&keys.to_text(), &OwnerName::root()).expect_err("another zone");
+        assert_eq!(error.to_string(), "it has the keys of example.com");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(6781), ..ProptestConfig::default() })]
+        #[test]
+        fn the_old_key_outlives_every_ds_that_was_seen_for_it(
+            steps in vec((1..400_u64, option::of((prop::bool::weighted(0.8), 0..600_u32))), 0..40),
+        ) {
+            let (mut keys, mut now, mut cached_until) = (rolling().0, 0, 100);
+            for (pause, parent) in steps {
+                now += pause;
+                if let Some((false, ttl)) = parent {
+                    cached_until = (now + u64::from(ttl)).max(cached_until);
+                }
+                keys = keys.advance(parent.map(|(has_switched, ttl)| ParentView { has_switched, ttl }), 100, now);
+                if keys.rollover.is_none() {
+                    prop_assert!(now > cached_until && matches!(parent, Some((true, _))));
+                    break;
+                }
+            }
+        }
+    }
+}

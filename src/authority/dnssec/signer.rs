@@ -1,0 +1,150 @@
+//! Signs RRsets with the keys of a zone (RFC 4034 section 3.1.8.1).
+
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use hickory_proto::{
+    dnssec::{
+        DigestType, SigningKey, TBS,
+        rdata::{DNSKEY, DS, SigInput},
+    },
+    rr::{Name, SerialNumber},
+    serialize::binary::BinEncodable,
+};
+use mcdns_core::{
+    answer::ZoneSigner,
+    dns::{OwnerName, RecordType, Rrset, Ttl},
+};
+
+use super::keys::{Key, Keys};
+use crate::store::StoreError;
+
+/// How long before and after its making a signature is valid, in seconds. Validators' clocks may be wrong.
+const BACKDATING: u64 = 86_400;
+const VALIDITY: u64 = 3 * 86_400;
+/// The TTL of DNSKEY, CDS and CDNSKEY, unless `maxTtl` is lower.
+const KEY_TTL: Ttl = 3600;
+
+static IDENTITIES: AtomicU64 = AtomicU64::new(0);
+
+/// The keys of a zone, ready for use. Without any, it signs nothing.
+#[derive(Debug)]
+pub(super) struct Signer {
+    pub(super) keys: Vec<LoadedKey>,
+    apex: Name,
+    apex_rrsets: Vec<Rrset>,
+    max_ttl: Ttl,
+    identity: u64,
+    signatures: Arc<AtomicU64>,
+}
+
+pub(super) struct LoadedKey {
+    private: Box<dyn SigningKey>,
+    pub(super) dnskey: DNSKEY,
+    pub(super) ds: DS,
+}
+
+impl LoadedKey {
+    fn new(key: &Key, apex: &Name) -> Option<Self> {
+        let private = key.load()?;
+        let public = private.to_public_key().ok()?;
+        Some(Self {
+            dnskey: DNSKEY::from_key(&public),
+            ds: DS::from_key(&public, apex, DigestType::SHA256).ok()?,
+            private,
+        })
+    }
+}
+
+impl fmt::Debug for LoadedKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LoadedKey").field("ds", &self.ds).finish_non_exhaustive()
+    }
+}
+
+impl Signer {
+    /// A signer without keys. `signatures` counts those that it makes.
+    pub(super) fn empty(apex: &OwnerName, max_ttl: Ttl, signatures: Arc<AtomicU64>) -> Self {
+        // Every owner name is a valid name.
+        let apex = Name::from_labels(apex.labels()).unwrap_or_default();
+        let identity = IDENTITIES.fetch_add(1, Ordering::Relaxed);
+        Self { keys: Vec::new(), apex, apex_rrsets: Vec::new(), max_ttl, identity, signatures }
+    }
+
+    pub(super) fn with_keys(self, keys: &Keys) -> Result<Self, StoreError> {
+        let invalid = || StoreError::Damaged("a privateKey is not a valid key of its algorithm".to_owned());
+        let loaded: Vec<_> =
+            keys.all().map(|key| LoadedKey::new(key, &self.apex)).collect::<Option<_>>().ok_or_else(invalid)?;
+        let wanted = &loaded[usize::from(keys.wants_new_ds())];
+        let ttl = KEY_TTL.min(self.max_ttl);
+        let apex_rrsets = vec![
+            Rrset::new(RecordType::DNSKEY, ttl, loaded.iter().map(|key| encode(&key.dnskey)).collect()),
+            Rrset::new(RecordType::CDS, ttl, vec![encode(&wanted.ds)]),
+            Rrset::new(RecordType::CDNSKEY, ttl, vec![encode(&wanted.dnskey)]),
+        ];
+        Ok(Self { keys: loaded, apex_rrsets, ..self })
+    }
+
+    pub(super) fn apex(&self) -> &Name {
+        &self.apex
+    }
+}
+
+/// Keys and digests always fit into a message.
+pub(super) fn encode(data: &impl BinEncodable) -> Box<[u8]> {
+    data.to_bytes().unwrap_or_default().into()
+}
+
+impl ZoneSigner for Signer {
+    fn identity(&self) -> u64 {
+        self.identity
+    }
+
+    fn max_ttl(&self) -> Ttl {
+        self.max_ttl
+    }
+
+    fn apex_rrsets(&self) -> &[Rrset] {
+        &self.apex_rrsets
+    }
+
+    fn sign(
+        &self,
+        owner: &[u8],
+        record_type: RecordType,
+        ttl: Ttl,
+        data: &[&[u8]],
+        now: u64,
+    ) -> Option<Vec<Box<[u8]>>> {
+        self.keys.first()?;
+        let name = OwnerName::from_wire(owner).ok()?;
+        let num_labels = u8::try_from(name.label_count() - usize::from(name.is_wildcard())).ok()?;
+        let mut records = Vec::new();
+        for data in data {
+            let length = u16::try_from(data.len()).ok()?.to_be_bytes();
+            records.extend([owner, &record_type.0.to_be_bytes(), &[0, 1], &ttl.to_be_bytes(), &length, data].concat());
+        }
+        let time = |seconds: u64| SerialNumber::new(u32::try_from(seconds % (1 << 32)).unwrap_or_default());
+        let sign = |key: &LoadedKey| {
+            let head = encode(&SigInput {
+                type_covered: record_type.0.into(),
+                algorithm: key.ds.algorithm(),
+                num_labels,
+                original_ttl: ttl,
+                sig_expiration: time(now + VALIDITY),
+                sig_inception: time(now.saturating_sub(BACKDATING)),
+                key_tag: key.ds.key_tag(),
+                signer_name: self.apex.clone(),
+            });
+            let signature = key.private.sign(&TBS::from(&[&head[..], &records].concat()[..])).ok()?;
+            self.signatures.fetch_add(1, Ordering::Relaxed);
+            Some([&head[..], &signature].concat().into())
+        };
+        self.keys.iter().map(sign).collect()
+    }
+}

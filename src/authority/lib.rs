@@ -1,0 +1,76 @@
+//! What the replicas keep together for a zone: its dynamic records (RFC 2136) and its DNSSEC keys.
+//!
+//! Each is one document in the host, with a copy in the state directory for starts without the host. Without
+//! Kubernetes, that file is the document. One task for each document follows it, and hands it to the runtime.
+
+mod dnssec;
+mod store;
+mod update;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use futures::future::BoxFuture;
+use mcdns_config::Settings;
+use mcdns_core::dns::OwnerName;
+use mcdns_runtime::{RuntimeHandle, Setup};
+use mcdns_serve::UpdateQueue;
+use thiserror::Error;
+
+pub use dnssec::{DnssecStatus, KeyStatus, Phase, RolloverError, RolloverStatus, SignedZone};
+pub use update::DynamicZone;
+
+use store::{Document, Store};
+
+/// The zones that accept updates or are signed online.
+#[derive(Debug, Default)]
+pub struct Authority {
+    /// Those that accept updates.
+    pub dynamic: BTreeMap<OwnerName, Arc<DynamicZone>>,
+    /// Those that are signed online.
+    pub signed: BTreeMap<OwnerName, Arc<SignedZone>>,
+}
+
+/// A zone needs storage, and there is none.
+#[derive(Debug, Error)]
+#[error(
+    "{0} has update or dnssec in serve.zones, but without Kubernetes there is no place for its records or keys\n  \
+     help: set stateDir, or use --state-dir"
+)]
+pub struct NoStorage(OwnerName);
+
+impl Authority {
+    /// Adds what the state directory has to `setup`. Returns the tasks too, which end when the runtime does.
+    pub fn open(
+        settings: &Settings,
+        host: Option<&kube::Client>,
+        runtime: &RuntimeHandle,
+        setup: &mut Setup,
+    ) -> Result<(Self, Vec<BoxFuture<'static, ()>>), NoStorage> {
+        let state = setup.state.as_ref().map(|(state, _)| Arc::clone(state));
+        let store = |document, apex: &OwnerName| match (host, &state) {
+            (None, None) => Err(NoStorage(apex.clone())),
+            _ => Ok(Store::new(document, apex, settings, host, state.clone(), runtime)),
+        };
+        let (mut this, mut queue) = (Self::default(), UpdateQueue::default());
+        let mut tasks: Vec<BoxFuture<'static, ()>> = Vec::new();
+        for (apex, grants) in &settings.updates {
+            let zone = Arc::new(DynamicZone::open(store(Document::Records, apex)?, grants.clone(), setup));
+            tasks.push(Box::pin(Arc::clone(&zone).run(queue.add_zone(apex.clone()))));
+            this.dynamic.insert(apex.clone(), zone);
+        }
+        if !this.dynamic.is_empty() {
+            runtime.store().accept_updates(queue);
+        }
+        for (apex, dnssec) in &settings.signing {
+            let zone = Arc::new(SignedZone::open(store(Document::Keys, apex)?, dnssec.clone(), setup));
+            tasks.push(Box::pin(Arc::clone(&zone).run()));
+            this.signed.insert(apex.clone(), zone);
+        }
+        Ok((this, tasks))
+    }
+}
+
+/// Locks a mutex whose contents stay valid after a panic.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -1,0 +1,80 @@
+//! The document with the dynamic records of a zone: a master file without SOA.
+
+use std::collections::BTreeMap;
+
+use hickory_proto::op::ResponseCode;
+use mcdns_core::{
+    check::Severity,
+    dns::{OwnerName, RecordType, Rrset, master},
+    records::{DynamicRecords, why_not_updatable},
+};
+
+use super::Rejection;
+use crate::store::StoreError;
+
+/// Half of what a `ConfigMap` holds.
+pub(super) const MAX_BYTES: usize = 512 << 10;
+/// The size limit of an RRset in a message, which leaves room for signatures.
+const MAX_RRSET: usize = 60_000;
+/// The octets of a record in a message, beside its RDATA.
+const RECORD_HEAD: usize = 12;
+
+/// Fails on the first invalid line: a part of the records must not pass for all.
+pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<DynamicRecords, StoreError> {
+    let damaged = |line: u32, message: &str| StoreError::Damaged(format!("line {line}: {message}"));
+    let (read, findings) = master::read(text, &"".into(), apex, &mut master::refuse_includes);
+    if let Some(finding) = findings.iter().find(|finding| finding.severity == Severity::Error) {
+        return Err(damaged(finding.place.as_ref().map_or(0, |place| place.line), &finding.message));
+    }
+    let mut sets = BTreeMap::new();
+    for record in read.iter() {
+        let (owner, record_type) = (OwnerName::from(record.owner), record.record_type);
+        if let Some(why) =
+            why_not_updatable(record_type).or((!owner.is_at_or_below(apex)).then_some("it is in another zone"))
+        {
+            return Err(damaged(record.line, &format!("{owner} {record_type} cannot be a dynamic record: {why}")));
+        }
+        let (.., data) = sets.entry((owner, record_type)).or_insert((record.line, record.ttl, Vec::new()));
+        data.push(record.rdata.into());
+    }
+    let mut records = DynamicRecords::new();
+    for ((owner, record_type), (line, ttl, data)) in sets {
+        let rrsets = records.entry(owner).or_default();
+        rrsets.push(Rrset::new(record_type, ttl, data));
+        let has_alias = rrsets.iter().any(|rrset| rrset.record_type == RecordType::CNAME);
+        if has_alias && rrsets.iter().flat_map(Rrset::data).count() > 1 {
+            return Err(damaged(line, "a CNAME must be the only record at its name"));
+        } else if rrsets.last().is_some_and(is_too_large) {
+            return Err(damaged(line, &format!("the RRset exceeds {MAX_RRSET} bytes")));
+        }
+    }
+    Ok(records)
+}
+
+pub(super) fn write(records: &DynamicRecords) -> String {
+    let mut text = String::new();
+    for (owner, rrsets) in records {
+        for (rrset, data) in rrsets.iter().flat_map(|rrset| rrset.data().iter().map(move |data| (rrset, data))) {
+            // Writing to a string cannot fail.
+            let _ = master::write_record(&mut text, owner, rrset.ttl, rrset.record_type, data);
+        }
+    }
+    text
+}
+
+/// Refuses records that exceed a limit. A document that is too large already may still shrink.
+pub(super) fn write_within_limit(records: &DynamicRecords, before: &DynamicRecords) -> Result<String, Rejection> {
+    let text = write(records);
+    let reason = match records.iter().find(|(_, rrsets)| rrsets.iter().any(is_too_large)) {
+        Some((owner, _)) => format!("an RRset at {owner} would exceed {MAX_RRSET} bytes"),
+        None if text.len() > MAX_BYTES && text.len() > write(before).len() => {
+            format!("the dynamic records of the zone would exceed {} KiB", MAX_BYTES >> 10)
+        }
+        None => return Ok(text),
+    };
+    Err(Rejection::new(ResponseCode::Refused, reason))
+}
+
+fn is_too_large(rrset: &Rrset) -> bool {
+    rrset.data().iter().map(|data| RECORD_HEAD + data.len()).sum::<usize>() > MAX_RRSET
+}

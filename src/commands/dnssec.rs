@@ -1,0 +1,62 @@
+//! `mcdns dnssec`: the keys of zones that are signed online.
+
+use anyhow::{Context as _, Result, ensure};
+use http::Method;
+use mcdns_authority::DnssecStatus;
+use mcdns_core::{check::OneLine, dns::OwnerName};
+
+use super::{
+    Outcome,
+    admin_port::{AdminPort, QUICK, SLOW, escape},
+};
+use crate::{
+    args::{self, DnssecAction},
+    output::{Output, Paint},
+    settings::Settings,
+};
+
+pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Output) -> Result<Outcome> {
+    let parse = |zone: &String| OwnerName::parse(zone).with_context(|| format!("`{}` is not a zone", OneLine(zone)));
+    let apex = arguments.zone.as_ref().map(parse).transpose()?.map(|apex| apex.to_string());
+    let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
+    let zones = if arguments.action == DnssecAction::Rollover {
+        let route = format!("dnssec/{}/rollover", escape(&apex.context("name the zone whose key is to be replaced")?));
+        vec![port.ask(Method::POST, &route, &[], SLOW)?]
+    } else {
+        let mut zones: Vec<DnssecStatus> = port.ask(Method::GET, "dnssec", &[], QUICK)?;
+        zones.retain(|status| apex.as_ref().is_none_or(|apex| *apex == status.zone));
+        ensure!(
+            !zones.is_empty(),
+            "{} signed online at {}\n  help: set dnssec: {{enabled: true}} in serve.zones",
+            apex.map_or_else(|| "no zone is".to_owned(), |apex| format!("{apex} is not")),
+            port.describe()
+        );
+        zones
+    };
+    output.print(&match (arguments.output, arguments.action) {
+        (args::Output::Json, _) => serde_json::to_string_pretty(&zones)? + "\n",
+        (_, DnssecAction::Ds) => zones.iter().filter_map(|status| Some(status.ds.clone()? + "\n")).collect(),
+        _ => zones.iter().map(|status| render(status, output)).collect::<Vec<_>>().join("\n"),
+    })?;
+    if arguments.action == DnssecAction::Ds {
+        for DnssecStatus { zone, summary, problem, .. } in zones.iter().filter(|status| status.ds.is_none()) {
+            output.say(&format!("{zone} has no DS: {}", OneLine(problem.as_ref().unwrap_or(summary))));
+        }
+    }
+    let is_bad =
+        |status: &DnssecStatus| status.ds.is_none() || arguments.action != DnssecAction::Ds && status.problem.is_some();
+    Ok(if zones.iter().any(is_bad) { Outcome::Findings } else { Outcome::Fine })
+}
+
+fn render(status: &DnssecStatus, output: Output) -> String {
+    let mut lines = vec![format!("{}: {}", output.paint(Paint::Strong, &status.zone), status.summary)];
+    lines.extend(
+        status.problem.iter().map(|problem| format!("  {} {}", output.paint(Paint::Bad, "problem:"), OneLine(problem))),
+    );
+    for (key, role) in status.keys.iter().zip(["key:    ", "new key:"]) {
+        lines.push(format!("  {role} {}, {}, created {}", key.tag, key.algorithm.as_str(), key.created));
+    }
+    lines.extend(status.ds.iter().map(|ds| format!("  parent:  {ds}")));
+    lines.push(format!("  storage: {}\n", OneLine(&status.storage)));
+    lines.join("\n")
+}

@@ -1,0 +1,56 @@
+//! Admits dynamic updates (RFC 2136), and hands them on. Their answer comes later.
+
+use mcdns_core::dns::{OwnerName, RecordType};
+
+use super::{Answer, Responder, unusual::Request};
+use crate::{
+    edns::{self, ReplyOptions},
+    rcode::{FORMERR, NOERROR, NOTAUTH, REFUSED, SERVFAIL},
+    request::{CLASS_IN, Parts},
+    update::{PendingUpdate, UpdateQueue},
+};
+
+impl Responder {
+    /// Hands signed updates to `queue`. [`Responder::respond`] then returns silence.
+    #[must_use]
+    pub(crate) fn with_updates(self, updates: Option<UpdateQueue>) -> Self {
+        Self { updates, ..self }
+    }
+
+    /// Takes the update that the last request was, if it was one.
+    pub(crate) fn take_update(&mut self) -> Option<Box<PendingUpdate>> {
+        self.pending.take()
+    }
+
+    pub(super) fn update(
+        &mut self,
+        request: &Request<'_>,
+        parts: &Parts<'_>,
+        mut options: ReplyOptions<'_>,
+    ) -> Answer<'_> {
+        let (Some(question), Some(queue)) = (parts.question, self.updates.clone()) else { return Answer::Silence };
+        let zone = OwnerName::from_wire(self.name.as_wire()).ok().filter(|_| question.class == CLASS_IN);
+        let is_ours = |apex: &OwnerName| queue.accepts(apex) || request.snapshot.zone(apex).is_some();
+        // RFC 2136 section 3.1.
+        let (rcode, error) = match (zone.filter(is_ours), request.signer) {
+            _ if question.record_type != RecordType::SOA => (FORMERR, None),
+            (None, _) => (NOTAUTH, Some(edns::NOT_AUTHORITATIVE)),
+            (Some(zone), Some(signer)) if queue.accepts(&zone) => {
+                match queue.submit(&zone, signer.key().name(), request.octets, request.client) {
+                    Some(rcode) => {
+                        let Answer::Message(reply) = self.say(request, parts, NOERROR, &options) else {
+                            return Answer::Silence;
+                        };
+                        let (reply, signer, clock) = (reply.octets.to_vec(), signer.clone(), self.clock.clone());
+                        self.pending = Some(Box::new(PendingUpdate { reply, signer, clock, rcode }));
+                        return Answer::Silence;
+                    }
+                    None => (SERVFAIL, Some(edns::NOT_READY)),
+                }
+            }
+            _ => (REFUSED, Some(edns::PROHIBITED)),
+        };
+        options.error = error;
+        self.say(request, parts, rcode, &options)
+    }
+}
