@@ -26,7 +26,7 @@ image:
   # -- Names of image pull Secrets in the release namespace.
   pullSecrets: []
 
-# -- Number of pods. Every replica watches the clusters and answers queries; only the leader writes.
+# -- Number of pods. Every replica watches the clusters and answers queries; the leader writes their status.
 replicas: 2
 
 # -- Namespace of Domains, KubeFedClusters and member Secrets. Normally also the release namespace.
@@ -62,13 +62,15 @@ nacos:
   passwordSecret: ""
 
 hostOnly:
-  # -- Answer from the record status that another mcdns installation writes. Writes nothing and reads no Secrets.
+  # -- Answer from the record status that another mcdns installation writes. Writes nothing, and reads no Secrets
+  # except the keys of signed zones.
   enabled: false
   # -- Secret whose `kubeconfig` key points to the host cluster. Leave empty if this cluster is the host.
   kubeconfigSecret: ""
 
 hostReader:
-  # -- Create a read-only ServiceAccount and a token Secret for host-only servers in other clusters.
+  # -- Create a read-only ServiceAccount and a token Secret for host-only servers in other clusters. It can read the
+  # private keys of the zones that `settings` signs.
   create: false
   # -- Name of that ServiceAccount and Secret.
   name: mcdns-reader
@@ -169,7 +171,7 @@ probes:
     loadBalancerSourceRanges: []
 
 # -- Additional mcdns settings (see docs/settings.md). They override the settings that the chart generates. The roles
-# follow the sources that are enabled here.
+# follow the sources that are enabled here, and `update` and `dnssec` of the zones (see examples/public-zone.yaml).
 settings: {}
 # settings:
 #   sources:

@@ -163,3 +163,36 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 {{- toYaml $settings }}
 {{- end }}
+
+{{- /*
+The names of the ConfigMaps with dynamic records and of the Secrets with DNSSEC keys, by resource. They must match
+`object_name` in src/authority/store.rs. Takes the settings.
+*/ -}}
+{{- define "mcdns.zoneObjects" -}}
+{{- $lease := dig "sources" "kubernetes" "lease" "name" "mcdns" . }}
+{{- $records := list }}
+{{- $keys := list }}
+{{- range dig "serve" "zones" (list) . | compact }}
+{{- $signed := has (toString (.dnssec | default (dict)).enabled | lower) (list "true" "on" "yes" "y") }}
+{{- if or .update $signed }}
+{{- $apex := .apex | default "" | toString | trim | lower | trimSuffix "." }}
+{{- if not (regexMatch "^[a-z0-9._/-]+$" $apex) }}
+{{- fail (printf "the roles cannot name the objects of the zone %q; set its apex in punycode and without escapes" $apex) }}
+{{- end }}
+{{- $apex = $apex | replace "_" "x5f" | replace "/" "x2f" }}
+{{- if .update }}{{ $records = append $records (printf "%s-records-%s" $lease $apex) }}{{ end }}
+{{- if $signed }}{{ $keys = append $keys (printf "%s-dnssec-%s" $lease $apex) }}{{ end }}
+{{- end }}
+{{- end }}
+{{- toYaml (dict "configmaps" $records "secrets" $keys) }}
+{{- end }}
+
+{{- /* The subjects of the read-only roles. */ -}}
+{{- define "mcdns.readers" }}
+  {{- if .Values.hostOnly.enabled }}
+  - {kind: ServiceAccount, name: {{ include "mcdns.serviceAccountName" . | quote }}, namespace: {{ .Release.Namespace }}}
+  {{- end }}
+  {{- if .Values.hostReader.create }}
+  - {kind: ServiceAccount, name: {{ .Values.hostReader.name }}, namespace: {{ .Release.Namespace }}}
+  {{- end }}
+{{- end }}

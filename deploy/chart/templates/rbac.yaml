@@ -8,6 +8,7 @@
 {{- $system := dig "sources" "kubernetes" "systemNamespace" .Values.systemNamespace $settings }}
 {{- $lease := dig "sources" "kubernetes" "lease" "name" "mcdns" $settings }}
 {{- if and .Values.rbac.create (include "mcdns.inHost" .) }}
+{{- $zones := include "mcdns.zoneObjects" $settings | fromYaml }}
 {{- if $writes }}
 # What the host has in every namespace: records and what is made of them.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -106,6 +107,23 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ printf "%s-holds" $lease | quote }}]
     verbs: [list, watch, update]
+  {{- with $zones.configmaps }}
+  # Each zone that accepts updates keeps its dynamic records in a ConfigMap.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: {{ toJson . }}
+    verbs: [list, watch, update]
+  {{- end }}
+  {{- with $zones.secrets }}
+  # Each signed zone keeps its keys in a Secret. Kubernetes cannot limit `create` to names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: {{ toJson . }}
+    verbs: [list, watch, update]
+  {{- end }}
   {{- if (include "mcdns.admin" . | fromYaml).hostActions }}
   # A cordon or drain from the console or API is written to the host, so that all replicas follow it.
   - apiGroups: [core.kubefed.io]
@@ -172,12 +190,34 @@ metadata:
   name: {{ $name }}-reader
   labels: {{- include "mcdns.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}-reader}
-subjects:
-  {{- if .Values.hostOnly.enabled }}
-  - {kind: ServiceAccount, name: {{ include "mcdns.serviceAccountName" . | quote }}, namespace: {{ .Release.Namespace }}}
+subjects: {{- include "mcdns.readers" . }}
+{{- if or $zones.configmaps $zones.secrets }}
+---
+# A host-only server reads dynamic records, and signs with the private keys of the zones.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-reader
+  namespace: {{ $system }}
+  labels: {{- include "mcdns.labels" . | nindent 4 }}
+rules:
+  {{- range $resource, $names := $zones }}
+  {{- if $names }}
+  - apiGroups: [""]
+    resources: [{{ $resource }}]
+    resourceNames: {{ toJson $names }}
+    verbs: [list, watch]
   {{- end }}
-  {{- if .Values.hostReader.create }}
-  - {kind: ServiceAccount, name: {{ .Values.hostReader.name }}, namespace: {{ .Release.Namespace }}}
   {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-reader
+  namespace: {{ $system }}
+  labels: {{- include "mcdns.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-reader}
+subjects: {{- include "mcdns.readers" . }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -4,7 +4,7 @@
 //! golden is not good at is said by [`sound`]: rules that hold for whatever is rendered.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
 };
@@ -47,6 +47,7 @@ const EMPTY: &[&str] = &[
     "settings=null",
     "settings.sources=null",
     "settings.sources.kubernetes=null",
+    "settings.serve=null",
 ];
 
 /// Settings that the chart must refuse, because it could not follow them.
@@ -58,6 +59,7 @@ const NOT_FOLLOWED: &[&str] = &[
     "probes.tlsSecret=tls,probes.vantagePoint=ohio",
     "domain.zone=example.com",
     "hostOnly.enabled=true,hostMember.name=host",
+    "settings.serve.zones[0].apex=bücher.example,settings.serve.zones[0].dnssec.enabled=true",
 ];
 
 /// Values, with what the objects must say then, and how often.
@@ -138,7 +140,58 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         let found = helm.template(top, CHART, &[], set)?.matches(said).count();
         ensure!(found == *times, "with {set:?} the objects say `{}` {found} times, not {times}", said.trim());
     }
+    check_zone_rights(top, helm)?;
     check_common_labels(top, helm)
+}
+
+/// Checks exactly which rights `update` and `dnssec` add, and for which accounts.
+fn check_zone_rights(top: &Path, helm: &Helm) -> anyhow::Result<()> {
+    const ZONES: &str = "settings.sources.kubernetes.lease.name=dns,settings.sources.kubernetes.systemNamespace=fed,\
+        settings.serve.zones[0].apex=_Acme.Example.com.,settings.serve.zones[1].apex=0/25.2.0.192.in-addr.arpa,\
+        settings.serve.zones[2].apex=bücher.example,settings.serve.zones[2].dnssec.enabled=false";
+    const UPDATE: &str = "settings.serve.zones[0].update[0].key=acme";
+    const DNSSEC: &str = "settings.serve.zones[1].dnssec.enabled=true";
+    const RECORDS: &str = r#"["configmaps"] ["dns-records-x5facme.example.com"]"#;
+    const KEYS: &str = r#"["secrets"] ["dns-dnssec-0x2f25.2.0.192.in-addr.arpa"]"#;
+    let reads = |account: &str, object: &str| vec![format!(r#"{account} in fed: {object} ["list","watch"]"#)];
+    let writes = |object: &str| vec![format!(r#"mcdns in fed: {object} ["list","watch","update"]"#)];
+    let creates_secrets = vec![r#"mcdns in fed: ["secrets"] null ["create"]"#.to_owned()];
+    for (mode, feature, expected) in [
+        ("hostReader.create=false", UPDATE, vec![writes(RECORDS)]),
+        ("hostReader.create=true", UPDATE, vec![writes(RECORDS), reads("mcdns-reader", RECORDS)]),
+        ("hostReader.create=true", DNSSEC, vec![writes(KEYS), creates_secrets, reads("mcdns-reader", KEYS)]),
+        ("hostOnly.enabled=true", UPDATE, vec![reads("mcdns", RECORDS)]),
+        ("hostOnly.enabled=true", DNSSEC, vec![reads("mcdns", KEYS)]),
+        ("hostOnly.enabled=true,hostOnly.kubeconfigSecret=host", DNSSEC, vec![]),
+    ] {
+        let render = |set: &[&str]| anyhow::Ok(rights(&yaml::read_all(&helm.template(top, CHART, &[], set)?)?));
+        let added = &render(&[ZONES, mode, feature])? ^ &render(&[ZONES, mode])?;
+        ensure!(
+            added == BTreeSet::from_iter(expected.concat()),
+            "with {mode}, {feature} changes the rights {added:#?}"
+        );
+    }
+    Ok(())
+}
+
+/// One line for each rule and each account that is bound to it.
+fn rights(objects: &[Value]) -> BTreeSet<String> {
+    let mut rights = BTreeSet::new();
+    for binding in objects {
+        let (wanted, namespace) = (&binding["roleRef"], text(&binding["metadata"]["namespace"]));
+        let roles = objects.iter().filter(|role| {
+            let metadata = &role["metadata"];
+            role["kind"] == wanted["kind"]
+                && metadata["name"] == wanted["name"]
+                && text(&metadata["namespace"]) == namespace
+        });
+        for rule in roles.filter_map(|role| role["rules"].as_array()).flatten() {
+            let right = format!("{} {} {}", rule["resources"], rule["resourceNames"], rule["verbs"]);
+            let accounts = binding["subjects"].as_array().into_iter().flatten();
+            rights.extend(accounts.map(|account| format!("{} in {namespace}: {right}", text(&account["name"]))));
+        }
+    }
+    rights
 }
 
 /// Checks that `commonLabels` reach every object and pod as strings and change nothing else, such as a selector.

@@ -11,7 +11,7 @@ use crate::{
     process::{command, find, run, target},
 };
 
-/// Length of the input. Samples are taken and rules are evaluated once a minute.
+/// Minimum length of the input. Samples are taken and rules are evaluated once a minute.
 const MINUTES: u32 = 45;
 
 /// A selector without the `job` label, its healthy values and its failing values.
@@ -165,6 +165,45 @@ const CASES: &[Case] = &[
         30,
         &[("mcdns_drains{phase='Waiting'}", "0", "1"), ("mcdns_drains{phase='Moving'}", "1", "0")],
     ),
+    ("McdnsDnssecNoKeys", 2, &[("mcdns_dnssec_keys{pod='a'}", "2", "1"), ("mcdns_dnssec_keys{pod='b'}", "1", "0")]),
+    (
+        "McdnsZoneStoreUnreadable",
+        5,
+        &[("mcdns_zone_store_up{document='keys'}", "1", "1"), ("mcdns_zone_store_up{document='records'}", "1", "0")],
+    ),
+    (
+        "McdnsDynamicUpdatesFailing",
+        4,
+        &[
+            ("mcdns_dynamic_updates_total{rcode='SERVFAIL'}", "0 0 2", "0+1"),
+            ("mcdns_dynamic_updates_total{rcode='REFUSED'}", "0+1", "0"),
+        ],
+    ),
+    (
+        "McdnsDynamicRecordsNearLimit",
+        15,
+        &[
+            ("mcdns_dynamic_records_bytes{zone='example.com'}", "419000", "420000"),
+            ("mcdns_dynamic_records_limit_bytes{zone='example.com'}", "524288", "524288"),
+        ],
+    ),
+    (
+        "McdnsRolloverAwaitingDs",
+        3 * 24 * 60,
+        &[
+            ("mcdns_dnssec_rollover_phase{phase='AwaitingDs'}", "0", "1"),
+            ("mcdns_dnssec_rollover_phase{phase='Publishing'}", "1", "0"),
+        ],
+    ),
+    // One replica that has not loaded the new file is enough.
+    (
+        "McdnsSignaturesExpiring",
+        15,
+        &[
+            ("mcdns_dnssec_signature_expiry_timestamp_seconds{pod='a'}", "263000", "259000"),
+            ("mcdns_dnssec_signature_expiry_timestamp_seconds{pod='b'}", "263000", "900000"),
+        ],
+    ),
 ];
 
 /// Runs all cases against the generated rules. The test file stays in the target directory for inspection.
@@ -204,8 +243,9 @@ fn test_groups(&(alert, fires_at, series): &Case) -> [Value; 2] {
             "exp_samples": [{"labels": "{}", "value": count}],
         })
     };
-    let healthy: Vec<Value> = series.iter().map(|(selector, values, _)| input(selector, values)).collect();
-    let failing: Vec<Value> = series.iter().map(|(selector, _, values)| input(selector, values)).collect();
+    let healthy: Vec<Value> = series.iter().map(|(selector, values, _)| input(selector, values, MINUTES)).collect();
+    let minutes = MINUTES.max(fires_at);
+    let failing: Vec<Value> = series.iter().map(|(selector, _, values)| input(selector, values, minutes)).collect();
     [
         ("healthy", healthy, vec![expect("pending|firing", MINUTES, 0)]),
         ("failing", failing, vec![expect("firing", fires_at.saturating_sub(1), 0), expect("firing", fires_at, 1)]),
@@ -215,9 +255,9 @@ fn test_groups(&(alert, fires_at, series): &Case) -> [Value; 2] {
     })
 }
 
-fn input(selector: &str, values: &str) -> Value {
+fn input(selector: &str, values: &str, minutes: u32) -> Value {
     let (metric, labels) = selector.split_once('{').unwrap_or((selector, "}"));
-    json!({"series": format!("{metric}{{job='mcdns',{labels}"), "values": format!("{values}x{MINUTES}")})
+    json!({"series": format!("{metric}{{job='mcdns',{labels}"), "values": format!("{values}x{minutes}")})
 }
 
 #[cfg(test)]

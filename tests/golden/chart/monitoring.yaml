@@ -164,34 +164,41 @@ data:
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":107},"id":49,"targets":[{"expr":"sum by (pod) (mcdns_transfers_under_way{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Transfers under way","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":107},"id":50,"targets":[{"expr":"sum(rate(mcdns_notify_sent_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"sent","refId":"A"},{"expr":"sum(rate(mcdns_notify_acknowledged_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"acknowledged","refId":"B"},{"expr":"sum(rate(mcdns_notify_failed_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"failed","refId":"C"}],"title":"Notifications","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":115},"id":51,"targets":[{"expr":"sum by (error) (rate(mcdns_tsig_failures_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{error}}","refId":"A"}],"title":"Refused signatures","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":123},"id":52,"panels":[],"title":"Everything else","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":124},"id":53,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_transfers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}}","refId":"A"}],"title":"answers in several messages, that is, zone transfers","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":124},"id":54,"targets":[{"expr":"max by (pod) (mcdns_dnstap_connected{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"1 while a dnstap receiver is connected, 0 while not; absent where it is off","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":124},"id":55,"targets":[{"expr":"sum by (pod) (rate(mcdns_dnstap_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries not delivered to the dnstap receiver","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":132},"id":56,"targets":[{"expr":"sum by (pod) (rate(mcdns_dnstap_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries sent to the dnstap receiver","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":132},"id":57,"targets":[{"expr":"sum by (outcome) (rate(mcdns_events_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{outcome}}","refId":"A"}],"title":"Kubernetes Events, by outcome","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":132},"id":58,"targets":[{"expr":"sum by (pod) (rate(mcdns_faults_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"faults of the program outside of queries; /readyz names them","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":140},"id":59,"targets":[{"expr":"max by (cluster) (mcdns_member_token_expiry_timestamp_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"when the token in a member's Secret expires, in Unix time; absent if it does not","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":140},"id":60,"targets":[{"expr":"max by (cluster) (mcdns_member_token_lifetime_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"the whole lifetime of that token","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":140},"id":61,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"calls that change records","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":148},"id":62,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_comparisons_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"comparisons of the whole zone","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":148},"id":63,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_failing{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"1 while the last call failed","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":148},"id":64,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_leading{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"1 while this replica writes the zone there","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":156},"id":65,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_names{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"names published by mcdns","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":156},"id":66,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_pending{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"names waiting to be compared","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":156},"id":67,"targets":[{"expr":"sum by (pod) (rate(mcdns_query_log_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries dropped by the query log","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":164},"id":68,"targets":[{"expr":"sum by (pod) (rate(mcdns_query_log_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries written to the query log","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":164},"id":69,"targets":[{"expr":"max by (pod) (mcdns_source_clusters{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"members that are observed","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":164},"id":70,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_lists_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"full lists of all objects","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":172},"id":71,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_objects{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"known objects","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":172},"id":72,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_resumes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"watches resumed without a new list","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":172},"id":73,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_synced{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"1 once all objects of a kind have been listed; the host is the cluster (host)","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":180},"id":74,"targets":[{"expr":"sum by (path, outcome) (rate(mcdns_webhook_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{path}} {{outcome}}","refId":"A"}],"title":"calls from external-dns, by outcome","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":180},"id":75,"targets":[{"expr":"max by (pod) (mcdns_webhook_refused_endpoints{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"endpoints refused in the last request from external-dns","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":180},"id":76,"targets":[{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_write_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"A"}],"title":"histogram: time to compare and write an object, waiting for the rate limit included","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":188},"id":77,"targets":[{"expr":"max by (pod) (mcdns_writer_in_flight{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"objects that are being written","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":188},"id":78,"targets":[{"expr":"max by (pod) (mcdns_writer_oldest_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"age of the oldest waiting object","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":188},"id":79,"targets":[{"expr":"max by (pod) (mcdns_writer_stopped{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"objects left alone because another client keeps changing them","type":"timeseries"}
+        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":123},"id":52,"panels":[],"title":"Dynamic updates and DNSSEC","type":"row"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":124},"id":53,"targets":[{"expr":"sum by (zone, rcode) (rate(mcdns_dynamic_updates_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{zone}} {{rcode}}","refId":"A"}],"title":"Dynamic updates","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"percentunit"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":124},"id":54,"targets":[{"expr":"max by (zone) (mcdns_dynamic_records_bytes{job=~\"$job\",pod=~\"$pod\"} / mcdns_dynamic_records_limit_bytes{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{zone}}","refId":"A"}],"title":"Dynamic records, share of the limit","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":124},"id":55,"targets":[{"expr":"min by (zone, document) (mcdns_zone_store_up{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{zone}} {{document}}","refId":"A"}],"title":"Stored records and keys are readable","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":132},"id":56,"targets":[{"expr":"sum by (zone) (rate(mcdns_dnssec_signatures_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{zone}}","refId":"A"}],"title":"Signatures made","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":132},"id":57,"targets":[{"expr":"min by (zone) (mcdns_dnssec_keys{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{zone}} keys","refId":"A"},{"expr":"max by (zone, phase) (mcdns_dnssec_rollover_phase{job=~\"$job\",pod=~\"$pod\"}) > 0","legendFormat":"{{zone}} {{phase}}","refId":"B"}],"title":"Keys and rollovers","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":132},"id":58,"targets":[{"expr":"min by (zone) (mcdns_dnssec_signature_expiry_timestamp_seconds{job=~\"$job\",pod=~\"$pod\"}) - time()","legendFormat":"{{zone}}","refId":"A"}],"title":"Time until signatures of master files expire","type":"timeseries"},
+        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":140},"id":59,"panels":[],"title":"Everything else","type":"row"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":141},"id":60,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_transfers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}}","refId":"A"}],"title":"answers in several messages, that is, zone transfers","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":141},"id":61,"targets":[{"expr":"max by (pod) (mcdns_dnstap_connected{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"1 while a dnstap receiver is connected, 0 while not; absent where it is off","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":141},"id":62,"targets":[{"expr":"sum by (pod) (rate(mcdns_dnstap_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries not delivered to the dnstap receiver","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":149},"id":63,"targets":[{"expr":"sum by (pod) (rate(mcdns_dnstap_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries sent to the dnstap receiver","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":149},"id":64,"targets":[{"expr":"sum by (outcome) (rate(mcdns_events_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{outcome}}","refId":"A"}],"title":"Kubernetes Events, by outcome","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":149},"id":65,"targets":[{"expr":"sum by (pod) (rate(mcdns_faults_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"faults of the program outside of queries; /readyz names them","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":157},"id":66,"targets":[{"expr":"max by (cluster) (mcdns_member_token_expiry_timestamp_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"when the token in a member's Secret expires, in Unix time; absent if it does not","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":157},"id":67,"targets":[{"expr":"max by (cluster) (mcdns_member_token_lifetime_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"the whole lifetime of that token","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":157},"id":68,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"calls that change records","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":165},"id":69,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_comparisons_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"comparisons of the whole zone","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":165},"id":70,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_failing{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"1 while the last call failed","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":165},"id":71,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_leading{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"1 while this replica writes the zone there","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":173},"id":72,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_names{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"names published by mcdns","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":173},"id":73,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_pending{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"names waiting to be compared","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":173},"id":74,"targets":[{"expr":"sum by (pod) (rate(mcdns_query_log_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries dropped by the query log","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":181},"id":75,"targets":[{"expr":"sum by (pod) (rate(mcdns_query_log_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"queries written to the query log","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":181},"id":76,"targets":[{"expr":"max by (pod) (mcdns_source_clusters{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"members that are observed","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":181},"id":77,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_lists_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"full lists of all objects","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":189},"id":78,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_objects{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"known objects","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":189},"id":79,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_resumes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"watches resumed without a new list","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":189},"id":80,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_synced{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"1 once all objects of a kind have been listed; the host is the cluster (host)","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":197},"id":81,"targets":[{"expr":"sum by (path, outcome) (rate(mcdns_webhook_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{path}} {{outcome}}","refId":"A"}],"title":"calls from external-dns, by outcome","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":197},"id":82,"targets":[{"expr":"max by (pod) (mcdns_webhook_refused_endpoints{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"endpoints refused in the last request from external-dns","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":197},"id":83,"targets":[{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_write_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"A"}],"title":"histogram: time to compare and write an object, waiting for the rate limit included","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":205},"id":84,"targets":[{"expr":"max by (pod) (mcdns_writer_in_flight{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"objects that are being written","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":205},"id":85,"targets":[{"expr":"max by (pod) (mcdns_writer_oldest_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"age of the oldest waiting object","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":205},"id":86,"targets":[{"expr":"max by (pod) (mcdns_writer_stopped{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"objects left alone because another client keeps changing them","type":"timeseries"}
       ]
     }
 kind: ConfigMap
@@ -901,6 +908,74 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: McdnsDnssecNoKeys
+      annotations:
+        description: "`mcdns dnssec status` names the Secret or file and the cause. Restore it or the access to it; a new key would not match the DS at the parent."
+        summary: >-
+          A replica has no keys for a signed zone, and answers validating resolvers with
+          SERVFAIL
+      expr: min by (job, pod, zone) (mcdns_dnssec_keys) == 0
+      for: 2m
+      labels:
+        severity: critical
+    - alert: McdnsZoneStoreUnreadable
+      annotations:
+        description: >-
+          /readyz of the pod names the ConfigMap, Secret or file and the cause. What was
+          read last stays in use.
+        summary: >-
+          The stored dynamic records or keys of a zone cannot be read, so updates or
+          rollovers fail
+      expr: min by (job, pod, zone, document) (mcdns_zone_store_up) == 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: McdnsDynamicUpdatesFailing
+      annotations:
+        description: >-
+          The log line `dynamic update rejected` gives the reason. Check the host and the
+          right to write the ConfigMap of the zone.
+        summary: Dynamic updates fail with SERVFAIL, so certificates may not be renewed
+      expr: >-
+        sum by (job, zone)
+        (increase(mcdns_dynamic_updates_total{rcode="SERVFAIL"}[30m])) > 3
+      for: 0m
+      labels:
+        severity: warning
+    - alert: McdnsDynamicRecordsNearLimit
+      annotations:
+        description: >-
+          Delete unused records, such as old ACME challenges. At the limit, updates that
+          add records are refused.
+        summary: The dynamic records of a zone use more than 80 % of their size limit
+      expr: >-
+        max by (job, zone) (mcdns_dynamic_records_bytes /
+        mcdns_dynamic_records_limit_bytes) > 0.8
+      for: 15m
+      labels:
+        severity: warning
+    - alert: McdnsRolloverAwaitingDs
+      annotations:
+        description: >-
+          Replace the DS at the parent with the one from `mcdns dnssec ds`. If that is
+          done, `mcdns dnssec status` says whether the leader can reach the parent.
+        summary: A key rollover has waited for the parent zone for three days
+      expr: max by (job, zone) (mcdns_dnssec_rollover_phase{phase="AwaitingDs"}) > 0
+      for: 3d
+      labels:
+        severity: warning
+    - alert: McdnsSignaturesExpiring
+      annotations:
+        description: >-
+          Sign the file again with a higher serial. Validating resolvers reject expired
+          signatures.
+        summary: Signatures of a master file expire within three days, or have expired
+      expr: >-
+        min by (job, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds) - time() <
+        3 * 86400
+      for: 15m
+      labels:
+        severity: critical
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

@@ -271,3 +271,71 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: McdnsDnssecNoKeys
+      annotations:
+        description: "`mcdns dnssec status` names the Secret or file and the cause. Restore it or the access to it; a new key would not match the DS at the parent."
+        summary: >-
+          A replica has no keys for a signed zone, and answers validating resolvers with
+          SERVFAIL
+      expr: min by (job, pod, zone) (mcdns_dnssec_keys) == 0
+      for: 2m
+      labels:
+        severity: critical
+    - alert: McdnsZoneStoreUnreadable
+      annotations:
+        description: >-
+          /readyz of the pod names the ConfigMap, Secret or file and the cause. What was
+          read last stays in use.
+        summary: >-
+          The stored dynamic records or keys of a zone cannot be read, so updates or
+          rollovers fail
+      expr: min by (job, pod, zone, document) (mcdns_zone_store_up) == 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: McdnsDynamicUpdatesFailing
+      annotations:
+        description: >-
+          The log line `dynamic update rejected` gives the reason. Check the host and the
+          right to write the ConfigMap of the zone.
+        summary: Dynamic updates fail with SERVFAIL, so certificates may not be renewed
+      expr: >-
+        sum by (job, zone)
+        (increase(mcdns_dynamic_updates_total{rcode="SERVFAIL"}[30m])) > 3
+      for: 0m
+      labels:
+        severity: warning
+    - alert: McdnsDynamicRecordsNearLimit
+      annotations:
+        description: >-
+          Delete unused records, such as old ACME challenges. At the limit, updates that
+          add records are refused.
+        summary: The dynamic records of a zone use more than 80 % of their size limit
+      expr: >-
+        max by (job, zone) (mcdns_dynamic_records_bytes /
+        mcdns_dynamic_records_limit_bytes) > 0.8
+      for: 15m
+      labels:
+        severity: warning
+    - alert: McdnsRolloverAwaitingDs
+      annotations:
+        description: >-
+          Replace the DS at the parent with the one from `mcdns dnssec ds`. If that is
+          done, `mcdns dnssec status` says whether the leader can reach the parent.
+        summary: A key rollover has waited for the parent zone for three days
+      expr: max by (job, zone) (mcdns_dnssec_rollover_phase{phase="AwaitingDs"}) > 0
+      for: 3d
+      labels:
+        severity: warning
+    - alert: McdnsSignaturesExpiring
+      annotations:
+        description: >-
+          Sign the file again with a higher serial. Validating resolvers reject expired
+          signatures.
+        summary: Signatures of a master file expire within three days, or have expired
+      expr: >-
+        min by (job, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds) - time() <
+        3 * 86400
+      for: 15m
+      labels:
+        severity: critical
