@@ -256,7 +256,7 @@ const SOA: &str = "authority example.com. 30 SOA ns1.example.com. hostmaster.exa
     "child.example.com",
     "DS",
     "NOERROR aa
-    answer child.example.com. 180 DS 36 octets"
+    answer child.example.com. 180 DS 1 8 2 0000000000000000000000000000000000000000000000000000000000000000"
 )]
 // RFC 1034 section 6.2.7 and RFC 1035 section 4.1.1: AA "corresponds to the name which matches the query name".
 #[case(

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use crate::support::{name, query, show, snapshot, with_edns};
+use crate::support::{name, query, show, snapshot, update, with_edns};
 use mcdns_serve::{
     AccessList, AccessRule, Algorithm, AnswerCheck, BindError, CertificateFiles, Key, KeyRing, Listener,
     ListenerOptions, Policy, PolicyStore, Server, Service, SnapshotStore, ZonePolicy,
@@ -54,8 +54,9 @@ impl Served {
         let texts = (0..100).map(|n| format!("big TXT text-number-{n:03}\n")).collect::<Vec<_>>().concat();
         let zone = snapshot(&[("example.com", &format!("www A 192.0.2.1\nwww A 192.0.2.2\n{texts}"))]);
         let store = Arc::new(SnapshotStore::new(zone));
+        update::accept(&store);
         let transfer = AccessList { rules: vec![AccessRule { networks: Vec::new(), keys: vec![name(KEY)] }] };
-        let keys = KeyRing::new([Key::new(name(KEY), Algorithm::HmacSha256, SECRET)]);
+        let keys = KeyRing::new([Key::new(name(KEY), Algorithm::HmacSha256, SECRET), update::key()]);
         let zones = BTreeMap::from([(name("example.com"), ZonePolicy { transfer, ..ZonePolicy::default() })]);
         let policy = PolicyStore::new(Policy { keys, zones, ..Policy::default() });
         let server = Server::bind(&listeners, 2, &store, &policy).expect("free ports");
@@ -413,4 +414,12 @@ fn a_listener_without_a_good_certificate_does_not_start() {
         };
         assert!(matches!(error, BindError::Certificate { .. }), "{error}");
     }
+}
+
+#[test]
+fn an_update_is_answered_over_tls_and_https() {
+    let (served, (request, check)) = (Served::new(), update::request());
+    check(&ask(&mut served.connect(&[b"dot"]), &request));
+    let arguments = ["--header", "content-type: application/dns-message", "--data-binary", "@-"];
+    check(&served.curl(&served.url(), &arguments, &request).2);
 }

@@ -6,8 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::support::{query, show, snapshot, with_edns};
-use mcdns_serve::{CertificateFiles, Listener, ListenerOptions, PolicyStore, Server, Service, SnapshotStore};
+use crate::support::{query, show, snapshot, update, with_edns};
+use mcdns_serve::{
+    CertificateFiles, KeyRing, Listener, ListenerOptions, Policy, PolicyStore, Server, Service, SnapshotStore,
+};
 use quinn::{
     ClientConfig, Connection, ConnectionError, Endpoint, VarInt,
     crypto::rustls::{HandshakeData, QuicClientConfig},
@@ -36,7 +38,9 @@ fn serve(options: ListenerOptions) -> Served {
     std::fs::write(&files.key, made.signing_key.serialize_pem()).expect("written");
     let listener = Listener { address: ANY_PORT, service: Service::Quic(files), options };
     let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "www A 192.0.2.1")])));
-    let server = Server::bind(&[listener], 2, &store, &PolicyStore::default()).expect("a free port");
+    update::accept(&store);
+    let policy = PolicyStore::new(Policy { keys: KeyRing::new([update::key()]), ..Policy::default() });
+    let server = Server::bind(&[listener], 2, &store, &policy).expect("a free port");
     let client = |alpn: &[u8]| {
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).expect("a root");
@@ -258,5 +262,14 @@ fn a_stop_finishes_what_was_asked_and_says_so() {
         assert!(show(&receive.read_to_end(1000).await.expect("an answer")[2..]).ends_with("192.0.2.1"));
         assert_eq!(code_of_end(&asking).await, DOQ_NO_ERROR);
         tokio::task::spawn_blocking(|| stopping.join().expect("stopped")).await.expect("stopped");
+    });
+}
+
+#[test]
+fn an_update_is_answered() {
+    run(async {
+        let (served, (request, check)) = (serve(ListenerOptions::default()), update::request());
+        let (_endpoint, connection) = served.connect().await;
+        check(&exchange(&connection, &with_length(&request)).await.expect("an answer")[2..]);
     });
 }

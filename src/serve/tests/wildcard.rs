@@ -7,27 +7,41 @@ use std::{
     time::Duration,
 };
 
-use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
+use mcdns_serve::{KeyRing, Listener, Policy, PolicyStore, Server, SnapshotStore};
 
-use crate::support::{query, show, snapshot};
+use crate::support::{query, show, snapshot, update};
 
 fn server(address: IpAddr) -> (Server, u16) {
     let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "www A 192.0.2.1")])));
     let listeners = [Listener::plain((address, 0).into())];
-    let server = Server::bind(&listeners, 2, &store, &PolicyStore::default()).expect("a free port");
+    update::accept(&store);
+    let policy = PolicyStore::new(Policy { keys: KeyRing::new([update::key()]), ..Policy::default() });
+    let server = Server::bind(&listeners, 2, &store, &policy).expect("a free port");
     let port = server.addresses()[0].port();
     (server, port)
 }
 
 /// Asks from an address chosen by the system; a connected socket accepts answers only from its peer.
-fn ask(asked: SocketAddr, from: IpAddr) -> String {
+fn exchange(asked: SocketAddr, from: IpAddr, request: &[u8]) -> Vec<u8> {
     let socket = UdpSocket::bind((from, 0)).expect("a socket");
     socket.connect(asked).expect("connected");
     socket.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
-    socket.send(&query("www.example.com", "A")).expect("sent");
+    socket.send(request).expect("sent");
     let mut reply = [0; 512];
     let length = socket.recv(&mut reply).expect("an answer from the address that was asked");
-    show(&reply[..length])
+    reply[..length].to_vec()
+}
+
+fn ask(asked: SocketAddr, from: IpAddr) -> String {
+    show(&exchange(asked, from, &query("www.example.com", "A")))
+}
+
+#[test]
+fn an_update_is_answered_from_the_address_that_was_asked_and_counted_once() {
+    let ((server, port), (request, check)) = (server(Ipv4Addr::UNSPECIFIED.into()), update::request());
+    check(&exchange((Ipv4Addr::new(127, 0, 0, 2), port).into(), Ipv4Addr::LOCALHOST.into(), &request));
+    let totals = server.counters().sum().udp;
+    assert_eq!((totals.queries, totals.dropped, totals.rcodes[7]), (1, 0, 1));
 }
 
 #[test]

@@ -99,6 +99,7 @@ fn check_opt(asked: &Asked, read: &Read, options: &ListenerOptions, transport: T
     }
     let Some(opt) = &read.opt else { return };
     assert_eq!((opt.payload, opt.version), (options.udp_payload, 0));
+    assert!(!opt.compact_ok, "only a compact denial confirms CO");
     if let Some([(_, dnssec_ok)]) = asked.opts.as_deref() {
         assert_eq!(opt.dnssec_ok, *dnssec_ok, "DO is copied (RFC 3225 section 3)");
     }

@@ -16,6 +16,7 @@ mod foreign;
 mod framing;
 mod laws;
 mod messages;
+mod signed;
 mod strict;
 mod words;
 mod world;

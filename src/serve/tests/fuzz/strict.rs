@@ -48,6 +48,7 @@ pub(crate) struct Opt {
     pub(crate) extended: u8,
     pub(crate) version: u8,
     pub(crate) dnssec_ok: bool,
+    pub(crate) compact_ok: bool,
     /// Code and data of its options.
     pub(crate) options: Vec<(u16, Range<usize>)>,
 }
@@ -155,10 +156,17 @@ fn opt(message: &[u8], record: &Record) -> Result<Opt, &'static str> {
         return Err("options that do not fill their data");
     }
     let [extended, version, flags, rest] = record.ttl.to_be_bytes();
-    if flags & 0x7f != 0 || rest != 0 {
+    if flags & 0x3f != 0 || rest != 0 {
         return Err("flags of OPT that there are not");
     }
-    Ok(Opt { payload: record.class, extended, version, dnssec_ok: flags != 0, options })
+    Ok(Opt {
+        payload: record.class,
+        extended,
+        version,
+        dnssec_ok: flags & 0x80 != 0,
+        compact_ok: flags & 0x40 != 0,
+        options,
+    })
 }
 
 /// A name in lower case, and where it ends.
