@@ -73,8 +73,8 @@ fn every_broken_zone_has_its_findings_and_no_others() {
 }
 
 /// Findings about zones that no file shows by itself: the serial is held against that of the zone that was served
-/// before the file was read again.
-const NOT_OF_ONE_FILE: [FindingCode; 1] = [FindingCode::ZoneSerial];
+/// before the file was read again, and the store has dynamic records and keys.
+const NOT_OF_ONE_FILE: [FindingCode; 2] = [FindingCode::ZoneSerial, FindingCode::ZoneStore];
 
 #[test]
 fn every_finding_about_zones_has_a_broken_zone() {

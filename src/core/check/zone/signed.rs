@@ -14,10 +14,11 @@ const SIGNED: [RecordType; 4] = [RecordType::RRSIG, RecordType::NSEC, RecordType
 /// Returns the first RRset that validators would reject for lack of a signature, if the zone is signed at all.
 pub(super) fn find_gap(tree: &Tree, records: &Records) -> Option<Finding> {
     let at = |node: u32| tree.records(node).iter().map(|&number| records.at(number as usize));
-    let all = || tree.all().flat_map(|node| tree.records(node)).map(|&number| records.record_type(number as usize));
-    if !all().any(|record_type| SIGNED.contains(&record_type) || OBSOLETE.contains(&record_type)) {
-        return None;
-    }
+    let is_sign = |number: &&u32| {
+        let record_type = records.record_type(**number as usize);
+        SIGNED.contains(&record_type) || OBSOLETE.contains(&record_type)
+    };
+    let first = records.at(*tree.all().flat_map(|node| tree.records(node)).filter(is_sign).min()? as usize);
     let is_covered = |node: u32, record_type: RecordType| {
         at(node).any(|one| one.record_type == RecordType::RRSIG && one.rdata.starts_with(&record_type.0.to_be_bytes()))
     };
@@ -29,11 +30,13 @@ pub(super) fn find_gap(tree: &Tree, records: &Records) -> Option<Finding> {
     let mut records = tree.all().flat_map(|node| at(node).map(move |record| (node, record)));
     let is_gap = |node, record_type| needs_signature(node, record_type) && !is_covered(node, record_type);
     let (record, problem) = match records.find(|(node, record)| is_gap(*node, record.record_type)) {
+        _ if !is_covered(APEX, RecordType::SOA) => {
+            (first, format!("it has {} at {}, but its SOA has no signature", first.record_type, first.owner))
+        }
         Some((_, record)) => (record, format!("{} {} has no signature", record.owner, record.record_type)),
-        None if !is_covered(APEX, RecordType::SOA) => (at(APEX).next()?, "its SOA has no signature".to_owned()),
-        None if !has_at_apex(RecordType::DNSKEY) => (at(APEX).next()?, "its apex has no DNSKEY".to_owned()),
+        None if !has_at_apex(RecordType::DNSKEY) => (first, "its apex has no DNSKEY".to_owned()),
         None if !has_at_apex(RecordType::NSEC) && !has_at_apex(RecordType::NSEC3PARAM) => {
-            (at(APEX).next()?, "its apex has neither NSEC nor NSEC3PARAM".to_owned())
+            (first, "its apex has neither NSEC nor NSEC3PARAM".to_owned())
         }
         None => return None,
     };

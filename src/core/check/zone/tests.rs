@@ -127,7 +127,7 @@ fn the_first_ttl_of_an_rrset_counts_and_a_record_counts_once() {
 }
 
 #[test]
-fn without_an_soa_or_with_signatures_there_is_no_zone() {
+fn without_an_soa_or_with_partial_signatures_there_is_no_zone() {
     let (zone, findings) = assemble(&apex(), read("$TTL 60\n@ NS ns.example.net.\n"));
     assert!(zone.is_none());
     assert_eq!(findings.iter().map(|finding| finding.code).collect::<Vec<_>>(), [FindingCode::ZoneSoa]);
