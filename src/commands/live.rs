@@ -246,6 +246,9 @@ fn read(host: &Host, settings: &Settings, only: Option<Kind>, output: Output) ->
     let progress = output.progress("reading the host cluster");
     let read = small_runtime()?.block_on(read_host(host, settings, only));
     progress.finish_and_clear();
+    if only.is_none() {
+        load::say_unread_updates(settings, output);
+    }
     read
 }
 

@@ -66,8 +66,16 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
         engine.observe(&resolved, None);
     }
     progress.finish_and_clear();
+    say_unread_updates(settings, output);
     diagnostics.extend(findings.into_iter().map(Diagnostic::from).chain(engine.diagnostics()));
     Ok(Loaded::new(engine, diagnostics, batch.ignored))
+}
+
+/// Says that dynamic records are missing from what a command computes itself.
+pub(super) fn say_unread_updates(settings: &Settings, output: Output) {
+    for apex in settings.updates.keys() {
+        output.say(&format!("the dynamic records of {apex} are not included; only a running server has them"));
+    }
 }
 
 /// What the host names among the targets resolve to, asked once with the system's resolvers.
