@@ -28,7 +28,7 @@ for schema, body in cases:
 ";
 
 fn column(list: &Value, field: &str) -> Vec<Value> {
-    list.as_array().unwrap().iter().map(|item| item[field].clone()).collect()
+    list.as_array().expect("a list").iter().map(|item| item[field].clone()).collect()
 }
 
 fn endpoints(count: usize) -> String {

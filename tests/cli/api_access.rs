@@ -16,9 +16,10 @@ const BEARER: [&str; 2] = ["--header", "Authorization: bearer 0123456789abcdef01
 const CORDON: &str = "POST clusters/ohio-1/cordon";
 
 fn start(scratch: &Scratch, admin: &str) -> Program {
-    fs::write(scratch.path("tokens"), format!("# comment\nanother-token-of-this-file\n{TOKEN} on call\n")).unwrap();
+    fs::write(scratch.path("tokens"), format!("# comment\nanother-token-of-this-file\n{TOKEN} on call\n"))
+        .expect("written");
     let settings = format!("version: 1\nadmin: {{tokenFile: {}, {admin}}}\n", text(&scratch.path("tokens")));
-    fs::write(scratch.path("settings.yaml"), settings).unwrap();
+    fs::write(scratch.path("settings.yaml"), settings).expect("written");
     Program::run_with(&[DEMO, "--settings", text(&scratch.path("settings.yaml"))])
 }
 

@@ -36,7 +36,8 @@ pub(super) struct Key {
     /// Unix time.
     pub(super) created: u64,
     /// PKCS #8 in Base64.
-    private_key: String,
+    #[serde(rename = "privateKey")]
+    private: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,11 +79,11 @@ impl Key {
         };
         let generated =
             generated.map_err(|error| StoreError::Unavailable(format!("no key can be generated: {error}")))?;
-        Ok(Self { algorithm, created: now, private_key: BASE64.encode(generated.secret_pkcs8_der()) })
+        Ok(Self { algorithm, created: now, private: BASE64.encode(generated.secret_pkcs8_der()) })
     }
 
     pub(super) fn load(&self) -> Option<Box<dyn SigningKey>> {
-        let der = BASE64.decode(self.private_key.as_bytes()).ok()?.into();
+        let der = BASE64.decode(self.private.as_bytes()).ok()?.into();
         Some(match self.algorithm {
             KeyType::EcdsaP256 => Box::new(EcdsaSigningKey::from_pkcs8(&der, Algorithm::ECDSAP256SHA256).ok()?),
             KeyType::Ed25519 => Box::new(Ed25519SigningKey::from_pkcs8(&der).ok()?),
@@ -194,7 +195,7 @@ mod tests {
     #[test]
     fn an_error_never_quotes_the_key() {
         let (keys, _) = rolling();
-        let secret = &keys.key.private_key;
+        let secret = &keys.key.private;
         let text = keys.to_text().replace("\"ecdsa-p256\"", &format!("{secret:?}"));
         let error = Keys::parse(&text, &keys.zone).expect_err("an unknown algorithm");
         assert!(!format!("{error} {keys:?}").contains(secret));

@@ -1,6 +1,6 @@
 //! What an update does to the dynamic records (RFC 2136 sections 3.2 to 3.4).
 //!
-//! hickory-server has these rules only in its SQLite store. There a subset of an RRset satisfies a prerequisite,
+//! hickory-server has these rules only in its `sqlite` store. There a subset of an RRset satisfies a prerequisite,
 //! wildcards count as names in use, and a failed update stays partly applied. So they are implemented here.
 
 use std::collections::BTreeMap;

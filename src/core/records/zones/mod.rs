@@ -45,6 +45,7 @@ pub(crate) struct DomainInfo {
 
 /// One zone.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct ZoneInfo {
     pub(crate) apex: OwnerName,
     /// Its Domains, oldest first; empty for a zone of static records alone.
