@@ -143,6 +143,15 @@ impl<'s> Securer<'s, '_> {
         if let (Some(RecordType::NS), true, Some((zone, _))) = (authority, end == question_end, last) {
             return self.secure_referral(zone, end).map(|()| rcode);
         }
+        // The owner of an NSEC3 record counts as absent, even for the types that it has (RFC 5155 section 7.2.8).
+        if let (Some(first), Some((zone, apex))) = (self.signing.unsigned.first(), last)
+            && matches!(first.record_type, RecordType::NSEC3 | RecordType::RRSIG)
+            && zone.is_hashed_name(name, apex)
+        {
+            self.message.keep_question(question_end);
+            rcode = self.deny(zone, name, apex, asked, NXDOMAIN)?;
+            return self.put_proofs().map(|()| rcode);
+        }
         if last.is_none() && !self.has_signed_record()? {
             return Ok(rcode);
         }
