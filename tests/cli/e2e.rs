@@ -4,3 +4,7 @@ mod browser;
 mod console;
 mod external_dns;
 mod program;
+mod rollover;
+mod signed_file_proofs;
+mod update_clients;
+mod validators;

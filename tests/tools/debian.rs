@@ -67,6 +67,13 @@ const PACKAGES: &[Package] = &[
         program: "../lib/python3/dist-packages/jsonschema/validators.py",
         purpose: "validates JSON in the OpenAPI tests",
     },
+    Package {
+        name: "python3-cryptography",
+        program: "../lib/python3/dist-packages/cryptography/__init__.py",
+        purpose: "lets dnspython verify DNSSEC signatures",
+    },
+    Package { name: "lego", program: "lego", purpose: "an ACME client that sends dynamic updates" },
+    Package { name: "pebble", program: "pebble", purpose: "the ACME server for that client" },
 ];
 
 /// What only `cargo xtask bench traffic` needs.

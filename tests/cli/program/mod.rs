@@ -9,9 +9,13 @@
 pub(crate) mod abused;
 pub(crate) mod certificate;
 pub(crate) mod dig;
+pub(crate) mod dnssec;
 pub(crate) mod golden;
 pub(crate) mod load;
 mod running;
+pub(crate) mod signed_file;
+pub(crate) mod signed_online;
+pub(crate) mod site;
 mod vitals;
 
 use std::{

@@ -1,0 +1,110 @@
+//! Programs that publish through dynamic updates: external-dns, and lego with the ACME server Pebble.
+
+use std::fs;
+
+use serde_json::json;
+use support::{
+    external_dns::{self, Connector, Endpoint},
+    free_address,
+};
+
+use crate::program::{
+    Program, Scratch,
+    certificate::{SERVER, certify},
+    finish,
+    site::{ADMIN_GRANT, APEX, SECRET, Site, start_server, transfer},
+    text, tool,
+};
+
+/// One run of external-dns, which reads the zone by AXFR.
+#[track_caller]
+fn publish(program: &Program, endpoints: &[&str]) -> external_dns::Finished {
+    let endpoints: Vec<_> = endpoints.iter().map(|line| Endpoint::parse(line)).collect();
+    let mut command = Connector::start(&endpoints).command();
+    command.args(["--provider=rfc2136", "--registry=txt", "--txt-owner-id=test", "--rfc2136-tsig-axfr"]);
+    command.args(["--rfc2136-host=127.0.0.1", "--rfc2136-tsig-keyname=admin", "--rfc2136-tsig-secret-alg=hmac-sha256"]);
+    command.args([format!("--rfc2136-port={}", program.server.port()), format!("--rfc2136-tsig-secret={SECRET}")]);
+    command.args([format!("--rfc2136-zone={APEX}"), format!("--domain-filter={APEX}")]);
+    external_dns::finish(&mut command).well()
+}
+
+#[test]
+fn external_dns_creates_changes_and_deletes_its_records() {
+    let site = Site::new(&[&format!("{{apex: {APEX}, {ADMIN_GRANT}, transfer: {{keys: [admin]}}}}")]);
+    let program = site.start();
+    let generated = program.data("web.example.com A");
+    let first = [
+        "app.example.com 60 A 192.0.2.1 192.0.2.2",
+        "app.example.com 60 AAAA 2001:db8::1",
+        "alias.example.com 120 CNAME other.example.org",
+        "*.wild.example.com 60 A 192.0.2.3",
+    ];
+    publish(&program, &first);
+    assert_eq!(program.data("app.example.com A"), ["192.0.2.1", "192.0.2.2"]);
+    assert_eq!(program.data("app.example.com AAAA"), ["2001:db8::1"]);
+    assert_eq!(program.data("any.wild.example.com A"), ["192.0.2.3"]);
+    assert_eq!(program.dig("alias.example.com A").answer, ["alias.example.com. 120 IN CNAME other.example.org."]);
+    assert_eq!(program.data("a-app.example.com TXT"), ["\"heritage=external-dns,external-dns/owner=test\""]);
+    let again = publish(&program, &first);
+    assert!(again.nothing_to_do(), "{}", again.log);
+
+    // external-dns adds the A before it deletes the CNAME, so the A takes a second run (RFC 2136 section 3.4.2.2).
+    let second = ["app.example.com 60 A 192.0.2.9", "alias.example.com 60 A 192.0.2.7"];
+    publish(&program, &second);
+    assert_eq!(program.data("app.example.com A"), ["192.0.2.9"]);
+    assert_eq!(program.data("app.example.com AAAA"), [""; 0]);
+    publish(&program, &second);
+    assert_eq!(program.data("alias.example.com A"), ["192.0.2.7"]);
+
+    publish(&program, &[]);
+    for name in ["app", "a-app", "alias", "any.wild"] {
+        assert_eq!(program.dig(&format!("{name}.{APEX} TXT")).status, "NXDOMAIN", "{name}");
+    }
+    assert_eq!(program.data("web.example.com A"), generated);
+}
+
+#[test]
+fn pebble_issues_a_certificate_for_generated_and_wildcard_names() {
+    let site = Site::new(&["{apex: example.com, update: [{key: acme, names: ['_acme-challenge.*'], types: [TXT]}]}"]);
+    let program = site.start();
+    let (scratch, address, server) = (Scratch::new(), free_address(), program.server.to_string());
+    let (certificate, key) = certify(&scratch.path(""));
+    let settings = json!({"pebble": {"listenAddress": address, "certificate": certificate, "privateKey": key}});
+    fs::write(scratch.path("pebble.json"), settings.to_string()).expect("settings");
+    let mut pebble = tool("pebble");
+    pebble.args(["-config", text(&scratch.path("pebble.json")), "-dnsserver", &server]);
+    pebble.env_clear().envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")]);
+    let _pebble = start_server(&mut pebble, &scratch.path("pebble.log"), address);
+
+    // The wildcard shares its challenge name with its parent, and the last name is a CNAME fallback.
+    let names = [
+        "web.example.com",
+        "*.shop.example.com",
+        "shop.example.com",
+        "checkout.shop.galactic.svc.ap-northeast-1.example.com",
+    ];
+    let mut lego = tool("lego");
+    lego.env_clear().envs([
+        ("LEGO_CA_CERTIFICATES", text(&certificate)),
+        ("LEGO_CA_SERVER_NAME", SERVER),
+        ("RFC2136_NAMESERVER", &server),
+        ("RFC2136_TSIG_ALGORITHM", "hmac-sha256."),
+        ("RFC2136_TSIG_KEY", "acme"),
+        ("RFC2136_TSIG_SECRET", SECRET),
+        ("RFC2136_POLLING_INTERVAL", "0"),
+        ("RFC2136_SEQUENCE_INTERVAL", "0"),
+    ]);
+    lego.args(["--server", &format!("https://{address}/dir"), "--path", text(&scratch.path("lego"))]);
+    lego.args(["--accept-tos", "--email", "admin@example.com", "--dns", "rfc2136"]);
+    // Without these, lego asks the resolvers of the system, and the name servers of the zone on port 53.
+    lego.args(["--dns.resolvers", &server, "--dns.disable-cp"]);
+    external_dns::finish(lego.args(names.map(|name| format!("--domains={name}"))).arg("run")).well();
+
+    let issued = scratch.path("lego/certificates/web.example.com.crt");
+    let shown = finish(tool("openssl").args(["x509", "-noout", "-ext", "subjectAltName", "-in", text(&issued)]));
+    for name in names {
+        assert!(shown.stdout.contains(&format!("DNS:{name}")), "{}", shown.told());
+    }
+    let zone = transfer(program.server, APEX, "AXFR");
+    assert!(zone.len() > 10 && !zone.concat().contains("_acme-challenge"), "{zone:#?}");
+}
