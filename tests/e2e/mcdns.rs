@@ -34,6 +34,7 @@ pub struct Mcdns {
 #[derive(Debug, Clone)]
 pub struct Wanted {
     program: Option<PathBuf>,
+    subcommand: &'static str,
     kubeconfig: Option<PathBuf>,
     folder: PathBuf,
     settings: Value,
@@ -57,7 +58,14 @@ impl Wanted {
     pub fn without_kubernetes(folder: PathBuf) -> Self {
         fs::create_dir_all(&folder).expect("a folder");
         let settings = json!({"version": 1});
-        Self { program: None, kubeconfig: None, folder, settings, arguments: Vec::new(), environment: Vec::new() }
+        let (arguments, environment) = Default::default();
+        Self { program: None, subcommand: "run", kubeconfig: None, folder, settings, arguments, environment }
+    }
+
+    /// `mcdns serve` for a master file, with its settings, state and log in this folder.
+    #[track_caller]
+    pub fn master_file(folder: PathBuf, file: &Path) -> Self {
+        Self { subcommand: "serve", ..Self::without_kubernetes(folder) }.argument(&file.to_string_lossy())
     }
 
     /// This program in place of the one beside the tests.
@@ -166,7 +174,7 @@ impl Mcdns {
         let settings = wanted.write_settings();
         let mut command = Command::new(wanted.program.clone().unwrap_or_else(programs::mcdns));
         command.env_clear().envs(wanted.environment.iter().map(|(name, value)| (name, value)));
-        command.args(["run", "--listen", &self.server.to_string(), "--admin", &self.admin.to_string()]);
+        command.args([wanted.subcommand, "--listen", &self.server.to_string(), "--admin", &self.admin.to_string()]);
         command.arg("--settings").arg(&settings);
         if let Some(kubeconfig) = &wanted.kubeconfig {
             command.arg("--kubeconfig").arg(kubeconfig);

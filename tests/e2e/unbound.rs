@@ -11,7 +11,7 @@ use crate::{
     wait_for,
 };
 
-/// A resolver for one zone. It refuses all other names.
+/// A resolver for the given zones. It refuses all other names.
 #[derive(Debug)]
 pub struct Unbound {
     /// Where it answers.
@@ -24,6 +24,17 @@ impl Unbound {
     /// Starts it with these authoritative servers.
     #[track_caller]
     pub fn start(apex: &str, servers: &[SocketAddr]) -> Self {
+        Self::start_with(&[(apex, servers)], "module-config: \"iterator\"")
+    }
+
+    /// Starts a validating resolver for these zones and their servers. The DS record `anchor` is its trust anchor.
+    #[track_caller]
+    pub fn validating(anchor: &str, zones: &[(&str, &[SocketAddr])]) -> Self {
+        Self::start_with(zones, &format!("module-config: \"validator iterator\"\n  trust-anchor: \"{anchor}\""))
+    }
+
+    #[track_caller]
+    fn start_with(zones: &[(&str, &[SocketAddr])], options: &str) -> Self {
         let (scratch, address) = (Scratch::new("unbound"), free_address());
         let mut settings = format!(
             r#"server:
@@ -38,17 +49,23 @@ impl Unbound {
   directory: "{folder}"
   use-syslog: no
   log-servfail: yes
-  module-config: "iterator"
+  val-log-level: 2
+  trust-anchor-signaling: no
+  {options}
   local-zone: "." refuse
-  local-zone: "{apex}" transparent
-stub-zone:
-  name: "{apex}"
 "#,
             port = address.port(),
             folder = scratch.path().display(),
         );
-        for server in servers {
-            let _ = writeln!(settings, "  stub-addr: {}@{}", server.ip(), server.port());
+        for (apex, _) in zones {
+            let _ = writeln!(settings, "  local-zone: \"{apex}\" transparent");
+        }
+        // A stub zone for the root replaces the built-in root hints.
+        for (apex, servers) in zones.iter().chain([&(".", zones[0].1)]) {
+            let _ = writeln!(settings, "stub-zone:\n  name: \"{apex}\"");
+            for server in *servers {
+                let _ = writeln!(settings, "  stub-addr: {}@{}", server.ip(), server.port());
+            }
         }
         let file = scratch.file("unbound.conf");
         fs::write(&file, settings).expect("a file that can be written");

@@ -292,7 +292,7 @@ fn with_unready_endpoint(world: &World) -> (Mcdns, Kubelet) {
 
 /// Creates a `ServiceAccount` with a `role` in the system namespace or a `clusterrole`, and returns its token once the
 /// rights are in effect. `resources` is `RESOURCE.GROUP,...` or `RESOURCE.GROUP/NAME`.
-fn account(world: &World, name: &str, kind: &str, verbs: &str, resources: &str) -> String {
+pub(crate) fn account(world: &World, name: &str, kind: &str, verbs: &str, resources: &str) -> String {
     let (resources, object) = resources.split_once('/').unwrap_or((resources, ""));
     let only = if object.is_empty() { String::new() } else { format!(" --resource-name={object}") };
     let create = |arguments: String| kubectl(world, &format!("create --namespace={SYSTEM} {arguments}"));
@@ -331,7 +331,7 @@ fn drains(world: &World) -> Vec<Value> {
 
 /// Checks the status of a request, and that an error of the API is JSON. Returns the body.
 #[track_caller]
-fn expect(status: u16, mcdns: &Mcdns, method: &str, path: &str, token: Option<&str>) -> String {
+pub(crate) fn expect(status: u16, mcdns: &Mcdns, method: &str, path: &str, token: Option<&str>) -> String {
     let (code, body) = request(mcdns.admin, method, path, token).expect("a response");
     assert_eq!(code, status, "{method} {path}: {body}");
     if code >= 400 && path.starts_with("/api/") {
@@ -351,6 +351,6 @@ fn run(code: i32, kubeconfig: &Path, arguments: &str) -> (String, String) {
 }
 
 #[track_caller]
-fn assert_contains(text: &str, parts: &[&str]) {
+pub(crate) fn assert_contains(text: &str, parts: &[&str]) {
     assert!(parts.iter().all(|part| text.contains(part)), "expected {parts:?} in:\n{text}");
 }
