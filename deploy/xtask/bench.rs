@@ -55,6 +55,8 @@ pub(crate) enum Benchmark {
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
     Traffic,
+    /// Online signing against Knot, a flood of random names, and the delay of dynamic updates.
+    Dnssec,
     /// CPU time per `clusterset.local` answer, against CoreDNS.
     #[value(name = "clusterset")]
     ClusterSet,
@@ -68,7 +70,7 @@ pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
     let with_servers = includes(Benchmark::Dns);
     let mut folders: Vec<PathBuf> = search_path();
     tools::debian::provide(top)?;
-    if includes(Benchmark::Traffic) {
+    if includes(Benchmark::Traffic) || includes(Benchmark::Dnssec) {
         tools::debian::provide_steering_servers(top)?;
     }
     if with_servers || includes(Benchmark::ClusterSet) {

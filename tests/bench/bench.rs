@@ -50,7 +50,7 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic`, `discovery` and `console` with few records, to check that they work.
+    /// Run `traffic`, `dnssec`, `discovery` and `console` with few records, to check that they work.
     #[arg(long)]
     small: bool,
     /// Also build from nothing, and say how long that took.
@@ -111,6 +111,8 @@ enum Benchmark {
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
     Traffic,
+    /// Online signing against Knot, a flood of random names, and the delay of dynamic updates.
+    Dnssec,
     /// CPU time per `clusterset.local` answer, against CoreDNS.
     #[value(name = "clusterset")]
     ClusterSet,
@@ -187,6 +189,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 traffic::measure(&setup, &mut report);
                 Ok(())
             }
+            Benchmark::Dnssec => traffic::dnssec::measure(&setup, &mut report),
             Benchmark::ClusterSet => cluster_set::measure(&setup, &mut report),
             Benchmark::Build => program::measure(&setup, &mut report),
         };

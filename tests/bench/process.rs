@@ -101,8 +101,17 @@ impl Server {
 
     /// The most resident memory that it has had, in MiB.
     pub(crate) fn peak_memory(&self) -> anyhow::Result<f64> {
+        self.memory_field("VmHWM")
+    }
+
+    /// Its resident memory in MiB, whichever processes share it.
+    pub(crate) fn resident_memory(&self) -> anyhow::Result<f64> {
+        self.memory_field("VmRSS")
+    }
+
+    fn memory_field(&self, name: &str) -> anyhow::Result<f64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        field(&status, "VmHWM").and_then(|value| kibibytes(&value)).map(mebibytes).context("no peak memory")
+        field(&status, name).and_then(|value| kibibytes(&value)).map(mebibytes).with_context(|| format!("no {name}"))
     }
 
     /// Memory of it and its children in MiB; what several share is divided among them.

@@ -18,7 +18,7 @@ use data_encoding::BASE64;
 use e2e::authority::Authority;
 use serde_json::{Value, json};
 use support::{
-    api_server::ApiServer,
+    api_server::{ApiServer, Resource},
     federation::{DOMAIN, Federation, Shape},
     free_address,
 };
@@ -42,7 +42,7 @@ pub(super) struct Served {
     host: ApiServer,
     pub(super) members: BTreeMap<String, ApiServer>,
     kubeconfig: PathBuf,
-    /// The settings file, if names are discovered.
+    /// The settings file, if there is one.
     settings: Option<PathBuf>,
     /// Where the host is, for those who ask it themselves.
     #[cfg_attr(not(test), expect(dead_code, reason = "tests ask the host"))]
@@ -80,10 +80,21 @@ impl Served {
             }
             (object["kind"] != "ServiceDNSRecord").then_some(object)
         })?;
-        let file = served.folder.path().join("settings.yaml");
-        let settings = json!({"version": 1, "sources": {"discovery": {"domain": DOMAIN, "from": ["labels"]}}});
+        served.with_settings(&json!({"sources": {"discovery": {"domain": DOMAIN, "from": ["labels"]}}}))
+    }
+
+    /// Sets the settings that mcdns starts with.
+    pub(super) fn with_settings(self, settings: &Value) -> anyhow::Result<Self> {
+        let (file, mut settings) = (self.folder.path().join("settings.yaml"), settings.clone());
+        settings["version"] = json!(1);
         fs::write(&file, settings.to_string())?;
-        Ok(Self { settings: Some(file), ..served })
+        Ok(Self { settings: Some(file), ..self })
+    }
+
+    /// Lets the host store `ConfigMaps`.
+    pub(super) fn with_config_maps(self) -> Self {
+        self.host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
+        self
     }
 
     /// Serves what `edit` returns for each object of the federation.
@@ -129,17 +140,17 @@ impl Served {
         })
     }
 
-    /// Starts mcdns and waits until it is ready.
+    /// Starts a replica with empty state, and waits until it is ready.
     pub(super) fn start(&self, setup: &Setup) -> anyhow::Result<Started> {
         let (address, admin) = (free_address(), free_address());
         let text = |path: &Path| path.display().to_string();
-        let log = self.folder.path().join("log");
+        let log = self.folder.path().join(format!("log-{}", address.port()));
         let arguments = ["run", "--listen", &address.to_string(), "--admin", &admin.to_string()].map(str::to_owned);
         let files = [
             "--kubeconfig".to_owned(),
             text(&self.kubeconfig),
             "--state-dir".to_owned(),
-            text(&self.folder.path().join("state")),
+            text(&self.folder.path().join(format!("state-{}", address.port()))),
         ];
         let settings = self.settings.iter().flat_map(|file| ["--settings".to_owned(), text(file)]);
         let arguments: Vec<String> = arguments.into_iter().chain(files).chain(settings).collect();

@@ -104,7 +104,7 @@ async fn run(load: Asking) -> anyhow::Result<Load> {
     let seconds = start.elapsed().as_secs_f64();
     progress(format_args!("         {opened} connections"));
     let completed = f64::from(load.completed.get());
-    Ok(Load { completed, lost: 0.0, rate: completed / seconds })
+    Ok(Load { completed, rate: completed / seconds, ..Load::default() })
 }
 
 /// What all connections share.

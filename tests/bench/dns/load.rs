@@ -26,11 +26,14 @@ pub(crate) enum Over {
 }
 
 /// What dnsperf reports of a run.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Load {
     pub(crate) completed: f64,
     pub(crate) lost: f64,
     pub(crate) rate: f64,
+    /// Mean sizes in bytes, rounded down. Only dnsperf reports them.
+    pub(crate) request_size: f64,
+    pub(crate) response_size: f64,
 }
 
 /// Asks. A lost packet makes dnsperf wait; few questions under way keep that rare.
@@ -72,7 +75,11 @@ impl Over {
 impl Load {
     fn parse(text: &str) -> Option<Self> {
         let number = |name: &str| crate::machine::field(text, name)?.split_whitespace().next()?.parse::<f64>().ok();
+        let sizes = crate::machine::field(text, "Average packet size")?;
+        let (request, response) = sizes.strip_prefix("request ")?.split_once(", response ")?;
         Some(Self {
+            request_size: request.parse().ok()?,
+            response_size: response.parse().ok()?,
             completed: number("Queries completed")?,
             lost: number("Queries lost")?,
             rate: number("Queries per second")?,
@@ -87,8 +94,10 @@ mod tests {
     #[test]
     fn the_figures_of_dnsperf_are_read() {
         let text = "Statistics:\n\n  Queries sent:         500\n  Queries completed:    499 (99.80%)\n  \
-                    Queries lost:         1 (0.20%)\n\n  Queries per second:   49741.300917\n";
-        assert_eq!(Load::parse(text), Some(Load { completed: 499.0, lost: 1.0, rate: 49_741.300_917 }));
+                    Queries lost:         1 (0.20%)\n\n  Average packet size:  request 40, response 163\n  \
+                    Queries per second:   49741.300917\n";
+        let load = Load { completed: 499.0, lost: 1.0, rate: 49_741.300_917, request_size: 40.0, response_size: 163.0 };
+        assert_eq!(Load::parse(text), Some(load));
         assert_eq!(Load::parse("Usage: dnsperf"), None);
     }
 }

@@ -1,6 +1,6 @@
 //! CPU time per weighted and per proximity answer beside gdnsd and Knot, and the shares of weighted answers.
 
-use std::{fs, net::SocketAddr};
+use std::{fs, net::SocketAddr, path::PathBuf};
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
@@ -32,9 +32,23 @@ pub(super) enum Steering {
     Proximity,
 }
 
-pub(super) fn measure_weighted(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
+/// A federation whose records all have [`WEIGHTS`].
+pub(super) fn weighted(records: u16) -> anyhow::Result<Federation> {
     let weights = json!({"from": "Static", "clusters": {CLUSTERS[0]: WEIGHTS[0], CLUSTERS[1]: WEIGHTS[1]}});
-    let federation = Federation::new(records, &json!({"weights": weights}))?;
+    Federation::new(records, &json!({"weights": weights}))
+}
+
+/// Writes a query for each record, for dnsperf.
+pub(super) fn write_questions(federation: &Federation, records: u16) -> anyhow::Result<PathBuf> {
+    let file = federation.folder().join("questions");
+    // A prime stride visits every name, but not in the order in which they were loaded.
+    let order = (0..u32::from(records)).filter_map(|index| u16::try_from(index * 7_919 % u32::from(records)).ok());
+    fs::write(&file, order.map(|record| name(record) + " A\n").collect::<String>())?;
+    Ok(file)
+}
+
+pub(super) fn measure_weighted(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
+    let federation = weighted(records)?;
     let contenders = start(setup, &federation, records, Steering::Weighted, &json!({}))?;
     for peer in &contenders[1..] {
         let error = share_error(peer, 5_000)?;
@@ -75,7 +89,7 @@ fn start(
     Ok(vec![
         Contender::new("mcdns", servers::start_with("mcdns", &setup.mcdns, folder, 1, arguments)?),
         Contender::new("gdnsd", peers::gdnsd(folder, records, steering)?),
-        Contender::new("Knot", peers::knot(folder, records, steering)?),
+        Contender::new("Knot", peers::knot(folder, records, steering, &[])?),
     ])
 }
 
@@ -100,10 +114,7 @@ fn compare(
     report: &mut Report,
 ) -> anyhow::Result<()> {
     contenders.push(Contender::new("echo", servers::echo(federation.folder())?));
-    let file = federation.folder().join("questions");
-    // A prime stride visits every name, but not in the order in which they were loaded.
-    let order = (0..u32::from(records)).filter_map(|index| u16::try_from(index * 7_919 % u32::from(records)).ok());
-    fs::write(&file, order.map(|record| name(record) + " A\n").collect::<String>())?;
+    let file = write_questions(federation, records)?;
     let questions = Questions { file: &file, seconds: setup.seconds, rate: None, over: Over::Udp };
     for round in 1..=setup.rounds {
         for contender in &mut contenders {

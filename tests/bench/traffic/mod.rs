@@ -1,6 +1,7 @@
 //! Traffic management: the cost and the shares of steered answers, the time to fail over, and probing at scale.
 
 mod answers;
+pub(crate) mod dnssec;
 mod failover;
 mod peers;
 mod probes;

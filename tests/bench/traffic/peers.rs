@@ -50,8 +50,8 @@ pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::
     })
 }
 
-/// Knot with its module `geoip` in the mode `weighted` or `subnet`.
-pub(super) fn knot(folder: &Path, records: u16, steering: Steering) -> anyhow::Result<Server> {
+/// Knot with its module `geoip` in the mode `weighted` or `subnet`, followed by `modules`.
+pub(super) fn knot(folder: &Path, records: u16, steering: Steering, modules: &[&str]) -> anyhow::Result<Server> {
     let (mode, selectors) = match steering {
         Steering::Weighted => ("weighted", WEIGHTS.map(|weight| format!("weight: {weight}"))),
         Steering::Proximity => ("subnet", NETWORKS.map(|network| format!("net: {network}"))),
@@ -91,8 +91,9 @@ zone:
     file: "{home}/zone"
     journal-content: none
     zonefile-sync: -1
-    module: mod-geoip/steering
+    module: [{modules}]
 "#,
+            modules = [&["mod-geoip/steering"], modules].concat().join(", "),
             port = listen.port(),
             home = home.display(),
         );

@@ -1,0 +1,250 @@
+//! Online signing against Knot's module `onlinesign`: weighted answers, non-existent names, and a flood of them.
+
+use std::{
+    fs,
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
+    path::{Path, PathBuf},
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, anyhow, ensure};
+use e2e::dnssec;
+use serde_json::json;
+use support::{random::Numbers, zone::APEX};
+
+use super::{
+    Federation,
+    answers::{Steering, weighted, write_questions},
+    name, peers,
+};
+use crate::{
+    Setup, control,
+    dns::{
+        contender::{Contender, ratio},
+        load::{CORE_OF_LOAD, Load, Over, Questions, dnsperf_with},
+        servers,
+    },
+    process::{Server, pin_this_thread},
+    question::HEADER,
+    report::Report,
+    statistics::median,
+};
+
+/// The option of dnsperf that sets the DO bit.
+const DO: &str = "-D";
+/// Queries per second for non-existent names: half of the rate at which a thread of mcdns starts to truncate.
+const DENIAL_RATE: u32 = 5_000;
+/// Between two queries for the existing name during a flood.
+const PROBE_PERIOD: Duration = Duration::from_millis(2);
+
+/// What a flood did to a server.
+#[derive(Debug)]
+struct Flood {
+    /// Queries for random names, and their responses, which may be truncated.
+    sent: u32,
+    responses: u32,
+    /// Resident memory in MiB before the flood, and its maximum during the flood.
+    memory: (f64, f64),
+    /// Queries for the existing name, and their signed answers.
+    probes: u32,
+    signed: u32,
+}
+
+/// Measures all parts; one that fails does not stop the others.
+pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
+    let records = if setup.small { 200 } else { 5_000 };
+    let federation = weighted(records)?;
+    report.attempt("signed weighted answers", |report| measure_answers(setup, &federation, records, report));
+    report.attempt("non-existent names", |report| measure_denials(setup, &federation, records, report));
+    report.attempt("flood of non-existent names", |report| measure_flood(setup, &federation, records, report));
+    report.attempt("dynamic updates", |report| control::updates::measure(setup, report));
+    Ok(())
+}
+
+/// All servers get the same queries, with the DO bit.
+fn measure_answers(setup: &Setup, federation: &Federation, records: u16, report: &mut Report) -> anyhow::Result<()> {
+    let arguments = |listen| federation.arguments(listen, &json!({}));
+    let mut unsigned =
+        Contender::new("unsigned", servers::start_with("unsigned", &setup.mcdns, federation.folder(), 1, arguments)?);
+    let mut signed = start_signing(setup, federation, records)?;
+    let file = write_questions(federation, records)?;
+    let questions = Questions { file: &file, seconds: setup.seconds, rate: None, over: Over::Udp };
+    // This fills the signature cache.
+    dnsperf_with(signed[0].server.address, Questions { seconds: 3, ..questions }, &[DO])?;
+    for round in 1..=setup.rounds {
+        unsigned.measure(round, |server| dnsperf_with(server, questions, &[DO]))?;
+        for contender in &mut signed {
+            contender.measure(round, |server| signed_load(server, questions, &name(1), 1))?;
+        }
+    }
+    let [ours, knot] = &signed;
+    report.information(format!("CPU per weighted answer with DO, {records} names"), costs(&[&unsigned, ours, knot]));
+    for (what, other, wanted, limit) in [
+        ("signed and cached, against unsigned", &unsigned, "at most 1.3 times", 1.3),
+        ("signed and cached, against Knot's onlinesign", knot, "at most a fifth", 0.2),
+    ] {
+        let ratio = ratio(&ours.costs, other.costs.iter().copied())?;
+        report.at_most(what, wanted, limit, ratio, format!("{ratio:.2} times"));
+    }
+    Ok(())
+}
+
+fn measure_denials(setup: &Setup, federation: &Federation, records: u16, report: &mut Report) -> anyhow::Result<()> {
+    let mut contenders = start_signing(setup, federation, records)?;
+    let rate = if setup.small { DENIAL_RATE / 10 } else { DENIAL_RATE };
+    let mut numbers = Numbers::from_seed(9824);
+    for round in 1..=setup.rounds {
+        // No name is asked twice, so each needs a new signature.
+        let file = write_missing(federation.folder(), rate * (setup.seconds + 1), &mut numbers)?;
+        let questions = Questions { file: &file, seconds: setup.seconds, rate: Some(rate), over: Over::Udp };
+        for contender in &mut contenders {
+            contender.measure(round, |server| signed_load(server, questions, &missing(&mut numbers), 0))?;
+        }
+    }
+    let [ours, knot] = &contenders;
+    report.information(format!("CPU per signed denial, {rate} random names a second"), costs(&[ours, knot]));
+    let ratio = ratio(&ours.costs, knot.costs.iter().copied())?;
+    let what = "the same, against Knot's onlinesign";
+    report.at_most(what, "at most as much", 1.0, ratio, format!("{ratio:.2} times"));
+    Ok(())
+}
+
+/// The servers are new, so that the growth of their memory includes filling the caches.
+fn measure_flood(setup: &Setup, federation: &Federation, records: u16, report: &mut Report) -> anyhow::Result<()> {
+    let [ours, knot] = start_signing(setup, federation, records)?;
+    let seconds = setup.seconds * setup.rounds;
+    let (ours, knot) = (Flood::measure(&ours.server, seconds)?, Flood::measure(&knot.server, seconds)?);
+    let rates = |flood: &Flood| format!("{} responses to {} queries", flood.responses / seconds, flood.sent / seconds);
+    let what = format!("flood of random names for {seconds} s");
+    report.information(format!("{what}, per second"), format!("mcdns {}; Knot {}", rates(&ours), rates(&knot)));
+    let (before, peak) = ours.memory;
+    let measured = format!("{:.1} MiB, from {before:.1} MiB", peak - before);
+    report.at_most(format!("{what}, growth of resident memory"), "at most 16 MiB", 16.0, peak - before, measured);
+    let measured = format!("{:.1} % of {} queries; Knot {:.1} %", ours.share(), ours.probes, knot.share());
+    report.at_least(
+        format!("{what}, signed answers for an existing name"),
+        "at least 99 %",
+        99.0,
+        ours.share(),
+        measured,
+    );
+    Ok(())
+}
+
+impl Flood {
+    /// Floods a server, and meanwhile asks for an existing name at a steady rate, without retries.
+    fn measure(server: &Server, seconds: u32) -> anyhow::Result<Self> {
+        let (socket, existing) = (connect(server.address)?, name(1));
+        let receive_signed = || {
+            let (mut buffer, mut signed) = ([0; 4096], 0);
+            while let Ok(length) = socket.recv(&mut buffer) {
+                let response = dnssec::read(&buffer[..length], &existing);
+                signed += u32::from(response.is_ok_and(|one| one.answer.data.len() == 1 && !one.signers.is_empty()));
+            }
+            signed
+        };
+        let (query, before) = (dnssec::query(1, &existing), server.resident_memory()?);
+        let (mut probes, mut signed, mut peak) = (0, 0, before);
+        let (address, end) = (server.address, Instant::now() + Duration::from_secs(seconds.into()));
+        let (sent, responses) = thread::scope(|scope| {
+            let flood = scope.spawn(|| flood(address, end));
+            while Instant::now() < end {
+                socket.send(&query)?;
+                probes += 1;
+                thread::sleep(PROBE_PERIOD);
+                signed += receive_signed();
+                if probes % 100 == 0 {
+                    peak = peak.max(server.resident_memory()?);
+                }
+            }
+            flood.join().map_err(|_| anyhow!("the flood broke off"))?
+        })?;
+        // The last queries may still be in the server's receive buffer.
+        thread::sleep(Duration::from_millis(200));
+        signed += receive_signed();
+        Ok(Self { sent, responses, memory: (before, peak.max(server.resident_memory()?)), probes, signed })
+    }
+
+    /// The percentage of the queries for the existing name that got a signed answer.
+    fn share(&self) -> f64 {
+        f64::from(self.signed) * 100.0 / f64::from(self.probes)
+    }
+}
+
+/// Sends queries for random names as fast as one core can, and returns the numbers of queries and responses.
+///
+/// Unlike dnsperf, it does not slow down when the server drops queries.
+fn flood(server: SocketAddr, end: Instant) -> anyhow::Result<(u32, u32)> {
+    const BATCH: u32 = 32;
+    pin_this_thread(CORE_OF_LOAD)?;
+    let (socket, mut numbers) = (connect(server)?, Numbers::from_seed(4470));
+    let (mut query, mut buffer) = (dnssec::query(1, &missing(&mut numbers)), [0; 4096]);
+    let label = HEADER + 1..=HEADER + usize::from(query[HEADER]);
+    let (mut sent, mut responses) = (0, 0);
+    while Instant::now() < end {
+        for _ in 0..BATCH {
+            query[label.clone()].fill_with(|| b"0123456789abcdef"[numbers.below(16)]);
+            sent += u32::from(socket.send(&query).is_ok());
+        }
+        while socket.recv(&mut buffer).is_ok() {
+            responses += 1;
+        }
+    }
+    Ok((sent, responses))
+}
+
+/// A non-blocking socket for one server.
+fn connect(server: SocketAddr) -> std::io::Result<UdpSocket> {
+    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+    socket.connect(server)?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
+}
+
+/// Starts mcdns and Knot. Both sign with ECDSA P-256, and neither limits its response rate.
+fn start_signing(setup: &Setup, federation: &Federation, records: u16) -> anyhow::Result<[Contender; 2]> {
+    let arguments = |listen: SocketAddr| {
+        // Only a rollover asks the parent.
+        let dnssec = json!({"enabled": true, "parentServers": [listen.to_string()]});
+        let serve = json!({"zones": [{"apex": APEX, "dnssec": dnssec}], "rateLimit": {"responsesPerSecond": 0}});
+        federation.arguments(listen, &json!({"serve": serve}))
+    };
+    let folder = federation.folder();
+    Ok([
+        Contender::new("mcdns", servers::start_with("mcdns", &setup.mcdns, folder, 1, arguments)?),
+        Contender::new("Knot", peers::knot(folder, records, Steering::Weighted, &["mod-onlinesign"])?),
+    ])
+}
+
+/// Runs dnsperf with the DO bit, and fails unless the responses were signed and complete.
+///
+/// dnsperf reports only mean sizes. They must match the signed response to `sample`, which has `addresses` A records;
+/// truncating or not signing more than about 3 % of the responses would show.
+fn signed_load(server: SocketAddr, questions: Questions<'_>, sample: &str, addresses: usize) -> anyhow::Result<Load> {
+    let response = dnssec::ask(server, sample).map_err(anyhow::Error::msg)?;
+    ensure!(response.answer.data.len() == addresses && !response.signers.is_empty(), "{sample} gets {response:?}");
+    let added = response.size.checked_sub(dnssec::query(1, sample).len()).context("a response without a question")?;
+    let expected = f64::from(u16::try_from(added)?);
+    let load = dnsperf_with(server, questions, &[DO])?;
+    // dnsperf rounds both means down.
+    let added = load.response_size - load.request_size;
+    ensure!(added >= expected - 1.0, "the mean response adds {added} bytes to its query, a signed one {expected}");
+    Ok(load)
+}
+
+/// A random name that does not exist. All have the same length.
+fn missing(numbers: &mut Numbers) -> String {
+    format!("{:06x}{:06x}.{APEX}", numbers.below(1 << 24), numbers.below(1 << 24))
+}
+
+fn write_missing(folder: &Path, count: u32, numbers: &mut Numbers) -> anyhow::Result<PathBuf> {
+    let file = folder.join("missing");
+    fs::write(&file, (0..count).map(|_| missing(numbers) + " A\n").collect::<String>())?;
+    Ok(file)
+}
+
+fn costs(contenders: &[&Contender]) -> String {
+    let costs = contenders.iter().filter_map(|one| Some(format!("{} {:.2} µs", one.name, median(&one.costs)?)));
+    costs.collect::<Vec<_>>().join(", ")
+}
