@@ -106,6 +106,10 @@ pub(crate) fn update(prerequisites: &str, operations: &str) -> Vec<u8> {
     message(&apex(), &records(prerequisites), &records(operations))
 }
 
+pub(crate) fn query(owner: &str, record_type: RecordType) -> Vec<u8> {
+    [&[0, 2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], name(owner).as_wire(), &record_type.0.to_be_bytes(), &[0, 1]].concat()
+}
+
 pub(crate) fn frame(message: &[u8]) -> Vec<u8> {
     [&u16::try_from(message.len()).expect("a message").to_be_bytes(), message].concat()
 }

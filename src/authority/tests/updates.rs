@@ -6,7 +6,7 @@ use mcdns_core::dns::RecordType;
 use mcdns_serve::Clock;
 use rstest::rstest;
 
-use crate::server::{Server, apex, frame, message, name, rcode, receive, record, update};
+use crate::server::{Server, apex, frame, message, name, query, rcode, receive, record, update};
 
 const DYNAMIC: &str = "a 60 IN A 192.0.2.10, a 60 IN A 192.0.2.11, a 60 IN TXT x, c 60 IN CNAME a, x.ent 60 IN TXT x";
 
@@ -153,7 +153,7 @@ fn an_update_beyond_a_limit_is_refused_and_deletions_still_work() {
 fn a_query_behind_an_update_on_one_connection_sees_it() {
     let (server, mut request) = (Server::start(), update("", "a 1 IN TXT x"));
     server.sign("all", &mut request);
-    let query = [&[0, 2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], name("a").as_wire(), &[0, 16, 0, 1]].concat();
+    let query = query("a", RecordType::TXT);
     let mut stream = server.connect();
     stream.write_all(&[frame(&query), frame(&request), frame(&query)].concat()).expect("sent");
     stream.shutdown(std::net::Shutdown::Write).expect("closed");
@@ -205,4 +205,24 @@ fn an_update_that_cannot_be_stored_fails_and_is_not_served() {
     fs::create_dir(server.file().with_file_name("records-example.com-new")).expect("an obstacle");
     assert_eq!(server.send("all", update("", "a 1 IN TXT x")), "SERVFAIL");
     assert_eq!(server.served("a", RecordType::TXT), 0);
+}
+
+#[test]
+fn a_challenge_does_not_hide_the_wildcard_that_answers_for_its_name() {
+    let server = Server::start();
+    let answers = |asked: &[&str]| -> Vec<String> {
+        let show = |answer: Vec<u8>| format!("{} {}", rcode(&answer), answer[7]);
+        asked.iter().map(|owner| show(server.over_udp(&query(owner, RecordType::A)))).collect()
+    };
+    let challenges =
+        "_acme-challenge.a.b.wild 1 IN TXT x, _acme-challenge.b.wild 1 IN TXT x, _acme-challenge.tame 1 IN TXT x";
+    assert_eq!(server.send("acme", update("", challenges)), "NOERROR");
+    assert_eq!(answers(&["a.b.wild", "b.wild", "x.a.b.wild", "x.b.wild"]), ["NOERROR 1"; 4]);
+    assert_eq!(answers(&["_acme-challenge.a.b.wild", "tame", "x.tame"]), ["NOERROR 0", "NOERROR 0", "NXDOMAIN 0"]);
+    assert_eq!(server.over_udp(&query("_acme-challenge.a.b.wild", RecordType::TXT))[7], 1);
+    // Other names hide it as RFC 4592 says.
+    assert_eq!(server.send("all", update("", "c.b.wild 1 IN TXT x")), "NOERROR");
+    assert_eq!(answers(&["b.wild", "a.b.wild", "x.b.wild"]), ["NOERROR 0", "NOERROR 0", "NXDOMAIN 0"]);
+    assert_eq!(server.send("all", update("", "c.b.wild 0 ANY ANY")), "NOERROR");
+    assert_eq!(answers(&["b.wild", "a.b.wild"]), ["NOERROR 1"; 2]);
 }

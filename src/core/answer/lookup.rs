@@ -316,7 +316,8 @@ impl AuthoritativeZone {
             }
         }
         let is_apex = from == apex && !STAR;
-        if is_apex || node.is_some_and(|node| node.children() > 0) { Source::Empty } else { Source::Absent }
+        let has_children = node.is_some_and(|node| node.children() > 0 && !self.is_transparent(node));
+        if is_apex || has_children { Source::Empty } else { Source::Absent }
     }
 
     /// What stands at a name without RRsets if its last labels are those of a level.

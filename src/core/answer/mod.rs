@@ -28,6 +28,7 @@ mod signer;
 mod snapshot;
 mod steering;
 mod table;
+mod transparent;
 mod views;
 mod zone;
 

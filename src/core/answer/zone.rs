@@ -19,6 +19,7 @@ use super::{
     signer::ZoneSigner,
     snapshot::PatchError,
     table::Table,
+    transparent::Transparent,
     views::Views,
 };
 
@@ -35,6 +36,7 @@ pub struct AuthoritativeZone {
     /// Present if the zone came with signatures.
     pub(super) chain: Option<Arc<DenialChain>>,
     pub(super) signer: Option<Arc<dyn ZoneSigner>>,
+    pub(super) transparent: Option<Arc<Transparent>>,
 }
 
 /// What there is once per zone.
@@ -132,6 +134,7 @@ impl AuthoritativeZone {
             views: None,
             chain: None,
             signer: None,
+            transparent: None,
         }
     }
 

@@ -35,6 +35,8 @@ pub(super) struct Dynamic {
     zones: BTreeMap<OwnerName, Arc<DynamicRecords>>,
     /// Names with records, by the global name whose level they would be.
     beneath: NameMap<Vec<OwnerName>>,
+    /// By zone, the names that begin with an underscore: they describe the name above (RFC 8552).
+    attributes: BTreeMap<OwnerName, BTreeSet<OwnerName>>,
 }
 
 /// Why neither updates nor DNSEndpoints may set a type; `None` if they may. Records at one name must not hide the names
@@ -61,6 +63,10 @@ impl Dynamic {
 
     pub(super) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
         self.beneath.get(global).into_iter().flatten()
+    }
+
+    pub(super) fn attributes(&self) -> impl Iterator<Item = (&OwnerName, &BTreeSet<OwnerName>)> {
+        self.attributes.iter()
     }
 
     fn at(&self, apex: &OwnerName, name: &OwnerName) -> &[Rrset] {
@@ -139,6 +145,10 @@ impl Engine {
             }
         }
         self.dynamic.beneath = beneath;
+        let is_attribute = |name: &&OwnerName| name.labels().next().is_some_and(|label| label.starts_with(b"_"));
+        let attributes = |records: &DynamicRecords| records.keys().filter(is_attribute).cloned().collect();
+        self.dynamic.attributes =
+            self.dynamic.zones.iter().map(|(apex, all)| (apex.clone(), attributes(all))).collect();
     }
 
     /// One sentence for each dynamic RRset at a name, with false if it is not served.

@@ -249,6 +249,9 @@ impl Engine {
         if let Some((apex, views)) = self.served_views() {
             self.snapshot.set_views(&apex, views);
         }
+        for (apex, leaves) in self.dynamic.attributes().filter(|(apex, _)| patch.zones.contains_key(*apex)) {
+            self.snapshot.see_through(apex, leaves);
+        }
         if is_full {
             self.mark_generated();
         }
