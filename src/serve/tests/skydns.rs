@@ -13,6 +13,8 @@ use mcdns_core::{
 use mcdns_serve::{Answer, Client, Clock, ListenerOptions, Policy, Responder, Transport};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
 
+use crate::fuzz::signed::{signed, unsigned_types};
+
 const NOW: u64 = 1_700_000_000;
 
 fn keys(pairs: &[(&str, &str)]) -> Keys {
@@ -40,7 +42,7 @@ fn ask(snapshot: &Snapshot, transport: Transport, name: &str, kind: Kind, payloa
     query.add_query(Query::query(Name::from_ascii(name).expect("a name"), kind));
     if let Some(payload) = payload {
         let mut edns = Edns::new();
-        edns.set_max_payload(payload);
+        edns.set_max_payload(payload).set_dnssec_ok(snapshot.has_signed_zones());
         query.set_edns(edns);
     }
     let octets = query.to_vec().expect("a query");
@@ -212,4 +214,36 @@ fn a_zone_of_keys_is_not_transferred() {
     assert_eq!(reply.response_code, ResponseCode::Refused);
     let reply = ask(&snapshot, Transport::Tcp, "www.example.org.", Kind::AXFR, None);
     assert_eq!(reply.response_code, ResponseCode::NotAuth);
+}
+
+#[test]
+fn keys_in_a_signed_zone_are_signed_too() {
+    let keys = || {
+        keys(&[
+            ("/skydns/org/example/www/a", r#"{"host":"192.0.2.11","port":80,"ttl":60}"#),
+            ("/skydns/org/example/www/b", r#"{"host":"192.0.2.10","port":81,"ttl":30}"#),
+            ("/skydns/org/example/alias", r#"{"host":"WWW.example.org"}"#),
+        ])
+    };
+    let snapshot = signed(&with(authoritative(&Snapshot::default(), "example.org", "@ NS ns1"), "example.org", keys()));
+    for (name, kind, answers, authorities) in [
+        ("www.example.org.", Kind::A, 3, 0),
+        ("www.example.org.", Kind::SRV, 3, 0),
+        ("Alias.example.org.", Kind::A, 5, 0),
+        ("www.example.org.", Kind::AAAA, 0, 4),
+        ("missing.example.org.", Kind::A, 0, 4),
+    ] {
+        let answer = ask(&snapshot, Transport::Udp, name, kind, Some(1232));
+        assert_eq!((answer.answers.len(), answer.authorities.len()), (answers, authorities), "{answer}");
+        assert!(
+            unsigned_types(&answer.answers).is_empty() && unsigned_types(&answer.authorities).is_empty(),
+            "{answer}"
+        );
+    }
+    // Without the zone that has the keys at its apex, nothing could be validated.
+    let alone = signed(&with(Snapshot::default(), "example.org", keys()));
+    assert_eq!(
+        ask(&alone, Transport::Udp, "www.example.org.", Kind::A, Some(1232)).response_code,
+        ResponseCode::ServFail
+    );
 }

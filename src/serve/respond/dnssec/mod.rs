@@ -7,7 +7,7 @@
 mod cache;
 mod compact;
 
-use std::ops::Range;
+use std::{ops::Range, time::Instant};
 
 use mcdns_core::{
     answer::{AuthoritativeZone, Claim, EncodedRrset, QueryName, RecordRef, Snapshot, Zone, ZoneSigner},
@@ -366,6 +366,6 @@ impl<'s> Securer<'s, '_> {
         }
         let cache = if record_type == RecordType::NSEC { denials } else { records };
         let sign = || signer.sign(owner, record_type, ttl, &sorted().collect::<Vec<_>>(), self.now);
-        cache.get(key, self.now, self.over_udp, sign)
+        cache.get(key, self.now, self.over_udp.then_some(Instant::now), sign)
     }
 }

@@ -16,7 +16,7 @@ mod foreign;
 mod framing;
 mod laws;
 mod messages;
-mod signed;
+pub(crate) mod signed;
 mod strict;
 mod words;
 mod world;

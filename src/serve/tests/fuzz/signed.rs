@@ -52,7 +52,7 @@ impl ZoneSigner for Digester {
     }
 }
 
-fn signed(snapshot: &Snapshot) -> Snapshot {
+pub(crate) fn signed(snapshot: &Snapshot) -> Snapshot {
     let signer = |apex: &OwnerName| (apex.clone(), Arc::new(Digester(apex.clone())) as Arc<dyn ZoneSigner>);
     let signers: Signers = snapshot.zones().map(|zone| signer(zone.apex())).collect();
     snapshot.clone().with_signers(&Arc::new(signers))
@@ -69,7 +69,7 @@ fn ask(world: &World, responder: &mut Responder, snapshot: &Snapshot, exchange: 
 }
 
 /// Returns the types of the RRsets without a signature, and checks the signatures of the others.
-fn unsigned_types(section: &[Record]) -> BTreeSet<Type> {
+pub(crate) fn unsigned_types(section: &[Record]) -> BTreeSet<Type> {
     let mut unsigned = BTreeSet::new();
     let rrsets: BTreeSet<_> = section.iter().map(|record| (&record.name, record.record_type())).collect();
     for (name, kind) in rrsets.into_iter().filter(|(_, kind)| *kind != Type::RRSIG) {
