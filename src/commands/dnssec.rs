@@ -43,8 +43,9 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
             output.say(&format!("{zone} has no DS: {}", OneLine(problem.as_ref().unwrap_or(summary))));
         }
     }
-    let is_bad =
-        |status: &DnssecStatus| status.ds.is_none() || arguments.action != DnssecAction::Ds && status.problem.is_some();
+    let is_bad = |status: &DnssecStatus| {
+        status.ds.is_none() || arguments.action == DnssecAction::Status && status.problem.is_some()
+    };
     Ok(if zones.iter().any(is_bad) { Outcome::Findings } else { Outcome::Fine })
 }
 

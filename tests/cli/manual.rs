@@ -290,6 +290,14 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     demo.dig("hello.example.com");
     let exposition = exposition.await.expect("no panic") + &demo.page("/metrics").1;
     demo.stop();
+    // Those of updates and DNSSEC need zones that use them.
+    let signer = crate::program::dnssec::OfflineSigner::new("signed.example");
+    signer.sign(&crate::program::site::master_file("signed.example", 1, ""), &[]);
+    let site = crate::program::site::Site::new(&[
+        &format!("{{apex: example.com, {}, dnssec: {{enabled: true}}}}", crate::program::site::ADMIN_GRANT),
+        &format!("{{apex: signed.example, file: {}}}", crate::program::text(&signer.file)),
+    ]);
+    let exposition = exposition + &site.start().page("/metrics").1;
     let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     let exposed: BTreeSet<String> = types.map(str::to_owned).collect();
     let written = first_cells(&read(&page("commands.md")));

@@ -125,3 +125,37 @@ fn every_answer_validates_during_a_rollover(#[case] before: &str, #[case] after:
     assert_eq!(delv(program.server, &new, "web.example.com A").expect("a valid answer").0, Secure);
     assert!(delv(program.server, &old, "web.example.com A").is_err());
 }
+
+#[test]
+fn a_child_of_a_signed_zone_on_the_same_server_rolls_without_help() {
+    let (address, child) = (support::free_address(), "child.example.com");
+    let zone =
+        |apex: &str| format!("{{apex: {apex}, dnssec: {{enabled: true, maxTtl: 1s, parentServers: ['{address}']}}}}");
+    let site = Site::new(&[&zone(APEX), &zone(child)]);
+    let program = site.start_at(address);
+    let (anchor, old) = (program.ds(APEX), program.ds(child));
+    program.dnssec(&["rollover", child]).expect_code(0);
+    eventually("the old key is removed", || {
+        let keys = program.data("child.example.com DNSKEY");
+        if keys.len() == 1 { Ok(()) } else { Err(keys.join("\n")) }
+    });
+    assert_ne!(program.ds(child), old);
+    assert_eq!(delv(address, &anchor, "child.example.com SOA").expect("a valid answer").0, Secure);
+}
+
+#[test]
+fn a_parent_that_cannot_be_asked_is_reported_and_keeps_the_old_key() {
+    let closed = support::free_address();
+    let site =
+        Site::new(&[&format!("{{apex: {APEX}, dnssec: {{enabled: true, maxTtl: 1s, parentServers: ['{closed}']}}}}")]);
+    let program = site.start();
+    program.dnssec(&["rollover", APEX]).expect_code(0);
+    eventually("the status names the cause", || {
+        let text = program.dnssec(&["status"]).stdout;
+        let is_told = text.contains("replace the DS") && text.contains(&closed.to_string()) && text.contains("refused");
+        if is_told { Ok(()) } else { Err(text) }
+    });
+    program.dnssec(&["status"]).expect_code(1);
+    program.dnssec(&["rollover", APEX]).expect_code(2);
+    assert_eq!(program.data("example.com DNSKEY").len(), 2);
+}

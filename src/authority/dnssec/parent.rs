@@ -1,21 +1,25 @@
 //! Asks every server of the parent zone for the DS of a zone. A resolver could answer from its cache.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 use futures::future::join_all;
 use hickory_proto::{
     dnssec::rdata::{DNSSECRData, DS},
+    op::{Message, Query, ResponseCode},
     rr::{Name, RData, Record, RecordType},
 };
-use hickory_resolver::{
-    TokioResolver,
-    config::{NameServerConfig, ResolveHosts, ResolverConfig},
-    net::{NetError, runtime::TokioRuntimeProvider},
+use hickory_resolver::{TokioResolver, net::NetError};
+use mcdns_serve::rcode_name;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+    time::timeout,
 };
 
 use super::{keys::ParentView, signer::Signer};
 
 const DNS_PORT: u16 = 53;
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The addresses of one server, with its name for messages.
 type Server = (String, Vec<SocketAddr>);
@@ -32,7 +36,7 @@ pub(super) async fn ask(signer: &Signer, configured: &[SocketAddr]) -> Result<Pa
     let answers = join_all(servers.iter().map(|(_, addresses)| ask_server(addresses, apex))).await;
     let mut view = ParentView { has_switched: true, ttl: 0 };
     for ((server, _), answer) in servers.iter().zip(answers) {
-        let records = answer.map_err(|error| format!("the parent's server {server} does not answer: {error}"))?;
+        let records = answer.map_err(|error| format!("the parent's server {server} cannot be asked: {error}"))?;
         let has = |key: &super::signer::LoadedKey| {
             records
                 .iter()
@@ -64,18 +68,32 @@ async fn find_servers(apex: &Name) -> Result<Vec<Server>, NetError> {
     if servers.is_empty() { Err("no name above the zone has NS records".into()) } else { Ok(servers) }
 }
 
+/// Tries the addresses in turn.
 async fn ask_server(addresses: &[SocketAddr], apex: &Name) -> Result<Vec<Record>, NetError> {
-    // TCP, because a forged answer would retire the old key too early.
-    let servers = addresses.iter().map(|address| {
-        let mut server = NameServerConfig::tcp(address.ip());
-        server.connections.iter_mut().for_each(|connection| connection.port = address.port());
-        server
-    });
-    let config = ResolverConfig::from_name_servers(servers.collect());
-    let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
-    let options = builder.options_mut();
-    (options.recursion_desired, options.use_hosts_file, options.attempts) = (false, ResolveHosts::Never, 1);
-    records(&builder.build()?, apex, RecordType::DS).await
+    let mut result = Err("it has no address".into());
+    for address in addresses {
+        result = timeout(TIMEOUT, ask_address(*address, apex)).await.unwrap_or(Err(NetError::Timeout));
+        if result.is_ok() {
+            break;
+        }
+    }
+    result
+}
+
+/// Over TCP, because a forged answer would retire the old key too early.
+async fn ask_address(address: SocketAddr, apex: &Name) -> Result<Vec<Record>, NetError> {
+    let mut query = Message::query();
+    query.add_query(Query::query(apex.clone(), RecordType::DS));
+    let query = query.to_vec()?;
+    let mut stream = TcpStream::connect(address).await?;
+    stream.write_all(&[&u16::try_from(query.len()).unwrap_or_default().to_be_bytes(), &query[..]].concat()).await?;
+    let mut answer = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut answer).await?;
+    let answer = Message::from_vec(&answer).map_err(|error| error.to_string())?;
+    match answer.response_code {
+        ResponseCode::NoError if answer.authoritative => Ok(answer.answers),
+        code => Err(format!("it has no authoritative answer ({})", rcode_name(code.into())).into()),
+    }
 }
 
 async fn records(resolver: &TokioResolver, name: &Name, record_type: RecordType) -> Result<Vec<Record>, NetError> {
