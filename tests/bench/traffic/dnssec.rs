@@ -35,6 +35,8 @@ use crate::{
 const DO: &str = "-D";
 /// Queries per second for non-existent names: half of the rate at which a thread of mcdns starts to truncate.
 const DENIAL_RATE: u32 = 5_000;
+/// Queries per second of the lesser flood: more than one core can sign, but fewer than it can receive.
+const FLOOD_RATE: u32 = 40_000;
 /// Between two queries for the existing name during a flood.
 const PROBE_PERIOD: Duration = Duration::from_millis(2);
 
@@ -57,7 +59,10 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     let federation = weighted(records)?;
     report.attempt("signed weighted answers", |report| measure_answers(setup, &federation, records, report));
     report.attempt("non-existent names", |report| measure_denials(setup, &federation, records, report));
-    report.attempt("flood of non-existent names", |report| measure_flood(setup, &federation, records, report));
+    for rate in [Some(FLOOD_RATE), None] {
+        report
+            .attempt("flood of non-existent names", |report| measure_flood(setup, &federation, records, rate, report));
+    }
     report.attempt("dynamic updates", |report| control::updates::measure(setup, report));
     Ok(())
 }
@@ -111,12 +116,18 @@ fn measure_denials(setup: &Setup, federation: &Federation, records: u16, report:
 }
 
 /// The servers are new, so that the growth of their memory includes filling the caches.
-fn measure_flood(setup: &Setup, federation: &Federation, records: u16, report: &mut Report) -> anyhow::Result<()> {
+fn measure_flood(
+    setup: &Setup,
+    federation: &Federation,
+    records: u16,
+    rate: Option<u32>,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let [ours, knot] = start_signing(setup, federation, records)?;
     let seconds = setup.seconds * setup.rounds;
-    let (ours, knot) = (Flood::measure(&ours.server, seconds)?, Flood::measure(&knot.server, seconds)?);
+    let (ours, knot) = (Flood::measure(&ours.server, seconds, rate)?, Flood::measure(&knot.server, seconds, rate)?);
     let rates = |flood: &Flood| format!("{} responses to {} queries", flood.responses / seconds, flood.sent / seconds);
-    let what = format!("flood of random names for {seconds} s");
+    let what = format!("{} flood of random names for {seconds} s", if rate.is_some() { "paced" } else { "unlimited" });
     report.information(format!("{what}, per second"), format!("mcdns {}; Knot {}", rates(&ours), rates(&knot)));
     let (before, peak) = ours.memory;
     let measured = format!("{:.1} MiB, from {before:.1} MiB", peak - before);
@@ -134,7 +145,7 @@ fn measure_flood(setup: &Setup, federation: &Federation, records: u16, report: &
 
 impl Flood {
     /// Floods a server, and meanwhile asks for an existing name at a steady rate, without retries.
-    fn measure(server: &Server, seconds: u32) -> anyhow::Result<Self> {
+    fn measure(server: &Server, seconds: u32, rate: Option<u32>) -> anyhow::Result<Self> {
         let (socket, existing) = (connect(server.address)?, name(1));
         let receive_signed = || {
             let (mut buffer, mut signed) = ([0; 4096], 0);
@@ -148,7 +159,7 @@ impl Flood {
         let (mut probes, mut signed, mut peak) = (0, 0, before);
         let (address, end) = (server.address, Instant::now() + Duration::from_secs(seconds.into()));
         let (sent, responses) = thread::scope(|scope| {
-            let flood = scope.spawn(|| flood(address, end));
+            let flood = scope.spawn(|| flood(address, end, rate));
             while Instant::now() < end {
                 socket.send(&query)?;
                 probes += 1;
@@ -172,17 +183,20 @@ impl Flood {
     }
 }
 
-/// Sends queries for random names as fast as one core can, and returns the numbers of queries and responses.
+/// Sends queries for random names at `rate`, or as fast as one core can, and returns the numbers of queries and responses.
 ///
 /// Unlike dnsperf, it does not slow down when the server drops queries.
-fn flood(server: SocketAddr, end: Instant) -> anyhow::Result<(u32, u32)> {
+fn flood(server: SocketAddr, end: Instant, rate: Option<u32>) -> anyhow::Result<(u32, u32)> {
     const BATCH: u32 = 32;
     pin_this_thread(CORE_OF_LOAD)?;
     let (socket, mut numbers) = (connect(server)?, Numbers::from_seed(4470));
     let (mut query, mut buffer) = (dnssec::query(1, &missing(&mut numbers)), [0; 4096]);
     let label = HEADER + 1..=HEADER + usize::from(query[HEADER]);
-    let (mut sent, mut responses) = (0, 0);
+    let (start, mut sent, mut responses) = (Instant::now(), 0, 0);
     while Instant::now() < end {
+        if let Some(rate) = rate {
+            thread::sleep((Duration::from_secs(u64::from(sent)) / rate).saturating_sub(start.elapsed()));
+        }
         for _ in 0..BATCH {
             query[label.clone()].fill_with(|| b"0123456789abcdef"[numbers.below(16)]);
             sent += u32::from(socket.send(&query).is_ok());
