@@ -30,6 +30,6 @@ pub(crate) fn request() -> (Vec<u8>, impl Fn(&[u8])) {
     request[..3].copy_from_slice(&[0, 0, 5 << 3]);
     let check = AnswerCheck::sign(&Arc::new(key()), &mut request, Clock::default().now());
     (request, move |answer: &[u8]| {
-        assert_eq!((answer[3], check.check(answer, Clock::default().now())), (YXRRSET, Ok(())))
+        assert_eq!((answer[3], check.check(answer, Clock::default().now())), (YXRRSET, Ok(())));
     })
 }
