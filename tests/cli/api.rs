@@ -13,7 +13,9 @@ use support::{
     random::Numbers,
 };
 
-use crate::program::{PATIENCE, Program, Scratch, edit, eventually, finish, replace, run, text, tool, until_equal};
+use crate::program::{
+    PATIENCE, Program, Scratch, edit, eventually, finish, replace, run, site::Site, text, tool, until_equal,
+};
 
 const DEMO: &str = "deploy/demo/two-regions";
 const WEB: &str = "web.shop.galactic.svc.example.com";
@@ -54,6 +56,12 @@ fn every_operation_answers_as_the_openapi_document_says() {
         eventually("a hold", || program.api("GET holds")[0]["checksum"].as_str().map(str::to_owned).ok_or("none"));
     until_equal("the finding", &json!("held"), || program.api("GET findings")["items"][0]["code"].clone());
 
+    let site = Site::new(&[&format!(
+        "{{apex: example.com, dnssec: {{enabled: true, parentServers: '{}'}}}}",
+        support::free_address()
+    )]);
+    let signing = site.start();
+
     let document = program.api("GET openapi.json");
     let (mut cases, mut tested) = (Vec::new(), BTreeSet::from(["get /events".to_owned()]));
     for (server, operation, query) in [
@@ -78,9 +86,12 @@ fn every_operation_answers_as_the_openapi_document_says() {
         (&program, "get /plan", "output=json"),
         (&program, "post /plan", "checksum=0"),
         (&program, "post /holds/{checksum}/release", ""),
+        (&signing, "get /dnssec", ""),
+        (&signing, "post /dnssec/{zone}/rollover", ""),
     ] {
         let (method, path) = operation.split_once(' ').unwrap();
         let route = path[1..].replace("{cluster}", "ohio-1").replace("{name}", WEB).replace("{checksum}", &checksum);
+        let route = route.replace("{zone}", "example.com");
         let body = server.api(&format!("{} {route}?{query}", method.to_uppercase()));
         assert!(body != json!([]) && body["items"] != json!([]), "{operation} proves nothing: {body}");
         let described = &document["paths"][path][method];
