@@ -175,10 +175,12 @@ fn mcdns_that_starts_while_the_host_is_down_answers_from_what_it_knew() {
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     mcdns.until_data(SECOND, &[TWO]);
+    // The leader can raise the serial for as long as it reaches the host.
+    world.host_server().kill();
+    mcdns.until_log_has("NotReachable");
     let serial = mcdns.ask("example.com SOA").expect("an answer").data;
     // What was seen is on disk within a second, and not before.
     mcdns.until_persisted();
-    world.host_server().kill();
     mcdns.kill();
     mcdns.revive();
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
