@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    iter::repeat,
     net::IpAddr,
     sync::Arc,
 };
@@ -89,7 +90,15 @@ pub struct UnknownLocation {
 
 /// The pools in the answers at a name, each with whether it is healthy.
 type Answers = BTreeMap<ClusterName, bool>;
-type AllAnswers = BTreeMap<(RecordKey, OwnerName), Answers>;
+type AllAnswers = BTreeMap<RecordKey, RecordAnswers>;
+
+/// The answers at the names of one record.
+#[derive(Debug, Default)]
+struct RecordAnswers {
+    names: BTreeMap<OwnerName, Answers>,
+    /// Host names of load balancers that have no address, each with its cluster.
+    unresolved: Vec<(ClusterName, Arc<str>)>,
+}
 
 impl Engine {
     /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
@@ -265,9 +274,17 @@ impl Simulator {
                 published.winner(name).is_some_and(|winner| winner.claimant().key() == *key)
                     && !published.is_reserved(name)
             };
+            let mut record = RecordAnswers::default();
             for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
-                all.insert((key.clone(), name.clone()), self.answers_at(&evaluation, &names, coverage));
+                record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
             }
+            for contribution in computed.chosen.contributions {
+                record.unresolved.extend(contribution.problems.into_iter().filter_map(|problem| match problem {
+                    TargetProblem::Unresolved(host) => Some((contribution.cluster.clone(), host)),
+                    _ => None,
+                }));
+            }
+            all.insert(key.clone(), record);
         }
         all
     }
@@ -301,8 +318,9 @@ impl Simulator {
         is_lost: impl Fn(&Answers) -> bool,
     ) -> Simulation {
         let (mut all, mut names) = (self.answers(), Vec::new());
-        for (key, before) in before.iter().filter(|((record, _), _)| is_covered(record)) {
-            let after = all.remove(key).unwrap_or_default();
+        let covered = before.iter().filter(|(key, _)| is_covered(key));
+        for (key, (name, before)) in covered.flat_map(|(key, record)| repeat(key).zip(&record.names)) {
+            let after = all.get_mut(key).and_then(|record| record.names.remove(name)).unwrap_or_default();
             if before.is_empty() && after.is_empty() {
                 continue;
             }
@@ -314,16 +332,11 @@ impl Simulator {
                 _ => SimulatedOutcome::Moved,
             };
             let (before, after) = (before.keys().cloned().collect(), after.into_keys().collect());
-            names.push(SimulatedName { name: key.1.clone(), record: key.0.to_string(), before, after, outcome });
+            names.push(SimulatedName { name: name.clone(), record: key.to_string(), before, after, outcome });
         }
         names.sort_by_cached_key(|one| (one.record.clone(), one.name.label_count()));
-        let covered = self.evaluations().filter(|(key, ..)| is_covered(key));
-        let contributions = covered.flat_map(|(_, computed, _)| computed.chosen.contributions);
-        let affected = contributions.filter(|one| pools.contains(&one.cluster));
-        let unresolved = affected.flat_map(|one| one.problems).filter_map(|problem| match problem {
-            TargetProblem::Unresolved(host) => Some(host),
-            _ => None,
-        });
+        let unresolved = all.into_iter().filter(|(key, _)| is_covered(key)).flat_map(|(_, record)| record.unresolved);
+        let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
         let unread = self.0.unread_workloads().filter(|workload| is_covered(&workload.record(None)));
         let unread_workloads = unread.map(|workload| workload.to_string()).collect();
         Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
