@@ -19,6 +19,8 @@ const ON_FILE: &str = "tests/bench/instructions.txt";
 const SERVICES: u64 = 1_000;
 /// Queries of the short run and of the long one. All 20,000 questions of the example are asked in between.
 const QUERIES: [u64; 2] = [10_000, 250_000];
+/// Pairs of runs that are averaged. Each process has random hash seeds, which move its count by up to 1 %.
+const SAMPLES: u32 = 5;
 /// A rise above this share fails (and a fall below it asks for a new number on file).
 const TOLERANCE: f64 = 0.03;
 /// The other cases of the example, each with the most instructions that it may take. The target for steered
@@ -65,11 +67,14 @@ pub(crate) fn counted(top: &Path) -> anyhow::Result<f64> {
     counted_for(top, "plain")
 }
 
-/// Instructions per query in one case of the example, which must have been built.
+/// Mean instructions per query in one case of the example, which must have been built.
 fn counted_for(top: &Path, case: &str) -> anyhow::Result<f64> {
     let program = Path::new(&target(top)?).join("release/examples/hot_path");
-    let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
-    Ok(per_query(short?, long?))
+    let sample = |_| {
+        let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
+        Ok(per_query(short?, long?))
+    };
+    Ok((0..SAMPLES).map(sample).sum::<anyhow::Result<f64>>()? / f64::from(SAMPLES))
 }
 
 /// Instructions of one whole run.
