@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
-use std::{fs, path::Path, process::Stdio};
+use std::{fs, path::Path, process::Stdio, thread, time::Duration};
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
@@ -14,6 +14,8 @@ use crate::program::{Killed, Scratch, curl, eventually, text, tool};
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 /// The Enter key in WebDriver.
 pub(crate) const ENTER: &str = "\u{e007}";
+/// Reading a page starts a process and runs a script; without a pause, that takes a core from the server.
+const READ_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct Browser {
     /// The URL of the WebDriver session.
@@ -73,7 +75,11 @@ impl Browser {
         let all = format!("[...document.querySelectorAll({})].filter(one => one.checkVisibility())", json!(selector));
         eventually(&format!("{selector} has {part:?}"), || {
             let found = self.evaluate(&format!("{all}.map(one => one.innerText).join('\\n')"));
-            if found.as_str().unwrap().contains(part) { Ok(()) } else { Err(found) }
+            if found.as_str().unwrap().contains(part) {
+                return Ok(());
+            }
+            thread::sleep(READ_PAUSE);
+            Err(found)
         });
     }
 

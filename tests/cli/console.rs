@@ -277,7 +277,8 @@ fn a_protected_console_asks_for_a_token_once() {
 fn every_page_works_with_200_clusters() {
     let scratch = Scratch::new();
     let directory = scratch.path("federation");
-    let federation = Federation::new(Shape { records: 600, endpoints: 2400, ..Shape::LARGE }).unwrap();
+    // Enough records to use every cluster and to need three pages. The benchmark covers large zones.
+    let federation = Federation::new(Shape { records: 120, endpoints: 480, ..Shape::LARGE }).unwrap();
     federation.write(&directory).unwrap();
     let many = |count| {
         list((0..count).map(|index| endpoint(&format!("n{index}"), &format!("n{index}.example.com"), "A", "192.0.2.1")))
@@ -301,7 +302,7 @@ fn every_page_works_with_200_clusters() {
         &[
             ("overview", "/", "Draining"),
             ("cluster", &format!("/ui/cluster?name={}", field(90, "name")), "LoweringTTL"),
-            ("names", "/ui/names?q=galactic&offset=50", "51–100 of 600"),
+            ("names", "/ui/names?q=galactic&offset=50", "51–100 of 120"),
             ("name", &format!("/ui/name?name={}", federation.global_name(0)), "196 other clusters"),
             ("what-if", &format!("/ui/what-if?region={}", field(0, "region")), "Moves"),
             ("findings", "/ui/findings", "review and release it"),
