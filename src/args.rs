@@ -26,6 +26,7 @@ use crate::{
 mod console;
 mod dnssec;
 mod examples;
+mod explain;
 mod members;
 mod release;
 mod skydns;
@@ -34,9 +35,10 @@ mod traffic;
 pub use console::{Dashboard, Status};
 pub use dnssec::{Dnssec, DnssecAction};
 use examples::{
-    CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, EXPLAIN_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES,
-    RUN_EXAMPLES, SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
+    CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES, RUN_EXAMPLES,
+    SERVE_EXAMPLES, SETTINGS_EXAMPLES, TOP_EXAMPLES,
 };
+pub use explain::Explain;
 pub use members::{Clusters, ClustersOutput, Cordon, DryRunOutput, Host, Join, TwoClusters, Uncordon, Unjoin};
 pub use release::Release;
 pub use skydns::SkyDns;
@@ -290,40 +292,6 @@ pub struct Lookup {
     pub host: Host,
 }
 
-/// Explain the answer for a name: record, clusters, targets, and what was excluded and why.
-///
-/// For a record with a TrafficPolicy or a drain, it shows each step and the share of each pool.
-/// With DIR, it computes from that directory. With --kubeconfig or --context (and as `kubectl mcdns`), it asks a replica
-/// in that cluster, or else computes from its objects. Otherwise it queries the running server at its admin address.
-#[derive(Debug, Clone, Args)]
-#[command(after_help = EXPLAIN_EXAMPLES)]
-pub struct Explain {
-    /// Name to explain
-    #[arg(value_name = "NAME", value_parser = owner_name)]
-    pub name: OwnerName,
-    /// Federation directory [default: query the running server]
-    #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
-    pub directory: Option<PathBuf>,
-    /// Show what changed, when and why, newest first; requires a running server
-    #[arg(long, conflicts_with = "directory")]
-    pub history: bool,
-    /// Show the answer for a client with this address
-    #[arg(long, value_name = "IP", value_parser = address, conflicts_with = "history")]
-    pub client: Option<IpAddr>,
-    /// Only this RR type
-    #[arg(long = "type", value_name = "TYPE", value_parser = record_type)]
-    pub record_type: Option<RecordType>,
-    /// Output format
-    #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
-    pub output: Output,
-    /// Admin address of the running server: ADDR:PORT or a URL [default: 127.0.0.1:8080]
-    #[arg(long, value_name = "URL")]
-    pub admin: Option<String>,
-    /// Where the host is.
-    #[command(flatten)]
-    pub host: Host,
-}
-
 /// Print every setting with its value and origin: default, file, variable or flag.
 ///
 /// Each setting has an environment variable named after its path in the file: `stateDir` is `MCDNS_STATE_DIR`,
@@ -554,6 +522,26 @@ mod tests {
             ["mcdns --color never records dir", "mcdns records dir --color never", "mcdns records --color=never dir"]
         {
             assert_eq!(parsed(line).expect("parsed").common.color, Colour::Never, "{line}");
+        }
+    }
+
+    #[test]
+    fn explain_takes_an_admin_address_or_a_url() {
+        let explain = |flags: &str| match parsed(&format!("mcdns explain a.example {flags}")).expect("parsed").command {
+            Command::Explain(explain) => explain,
+            other => panic!("{other:?}"),
+        };
+        let address = SocketAddr::from(([127, 0, 0, 1], 9080));
+        for (flags, admin, url) in [
+            ("", None, None),
+            ("--admin 127.0.0.1:9080", Some(address), None),
+            ("--admin https://dns.example", None, Some("https://dns.example")),
+        ] {
+            let mut arguments = explain(flags);
+            assert_eq!((arguments.admin, arguments.admin_url.as_deref()), (admin, url), "{flags}");
+            assert_eq!(arguments.server().as_deref(), flags.strip_prefix("--admin "));
+            arguments.admin = Some(SocketAddr::from(([127, 0, 0, 2], 1)));
+            assert_eq!(arguments.server().as_deref(), Some("127.0.0.2:1"), "a caller can replace the server");
         }
     }
 
