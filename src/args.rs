@@ -23,6 +23,7 @@ use crate::{
     settings::{Flags, LOG_FORMATS, parse},
 };
 
+mod admin;
 mod console;
 mod dnssec;
 mod examples;
@@ -32,6 +33,7 @@ mod release;
 mod skydns;
 mod traffic;
 
+pub use admin::AdminUrl;
 pub use console::{Dashboard, Status};
 pub use dnssec::{Dnssec, DnssecAction};
 use examples::{
@@ -526,22 +528,25 @@ mod tests {
     }
 
     #[test]
-    fn explain_takes_an_admin_address_or_a_url() {
-        let explain = |flags: &str| match parsed(&format!("mcdns explain a.example {flags}")).expect("parsed").command {
-            Command::Explain(explain) => explain,
-            other => panic!("{other:?}"),
-        };
+    fn explain_and_plan_take_an_admin_address_or_a_url() {
         let address = SocketAddr::from(([127, 0, 0, 1], 9080));
-        for (flags, admin, url) in [
-            ("", None, None),
-            ("--admin 127.0.0.1:9080", Some(address), None),
-            ("--admin https://dns.example", None, Some("https://dns.example")),
-        ] {
-            let mut arguments = explain(flags);
-            assert_eq!((arguments.admin, arguments.admin_url.as_deref()), (admin, url), "{flags}");
-            assert_eq!(arguments.server().as_deref(), flags.strip_prefix("--admin "));
-            arguments.admin = Some(SocketAddr::from(([127, 0, 0, 2], 1)));
-            assert_eq!(arguments.server().as_deref(), Some("127.0.0.2:1"), "a caller can replace the server");
+        for command in ["explain a.example", "plan"] {
+            for (flags, admin, url) in [
+                ("", None, None),
+                ("--admin 127.0.0.1:9080", Some(address), None),
+                ("--admin https://dns.example", None, Some("https://dns.example")),
+                ("--admin=", None, Some("")),
+            ] {
+                let (found, found_url) = match parsed(&format!("mcdns {command} {flags}")).expect("parsed").command {
+                    Command::Explain(explain) => (explain.admin, explain.admin_url),
+                    Command::Plan(plan) => (plan.admin, plan.admin_url),
+                    other => panic!("{other:?}"),
+                };
+                assert_eq!((found, found_url.0.as_deref()), (admin, url), "{command} {flags}");
+                assert_eq!(found_url.server(found).as_deref(), flags.get("--admin ".len()..));
+                let other = Some(SocketAddr::from(([127, 0, 0, 2], 1)));
+                assert_eq!(found_url.server(other).as_deref(), Some("127.0.0.2:1"), "a caller can replace the server");
+            }
         }
     }
 

@@ -4,7 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
 
-use super::Host;
+use super::{
+    Host,
+    admin::{AdminAddress, AdminUrl, socket_address},
+};
 
 /// Show what publishers would change, and why.
 ///
@@ -35,9 +38,12 @@ pub struct Plan {
     /// Also apply held changes
     #[arg(long, requires = "apply")]
     pub force: bool,
+    /// The value of `--admin` if it is a URL. `admin` overrides it.
+    #[command(flatten)]
+    pub admin_url: AdminUrl,
     /// Admin address of the running server: ADDR:PORT or a URL [default: 127.0.0.1:8080]
-    #[arg(long, value_name = "URL")]
-    pub admin: Option<String>,
+    #[arg(long, value_name = "URL", value_parser = socket_address(), default_value = "", hide_default_value = true)]
+    pub admin: AdminAddress,
     /// Where the host is.
     #[command(flatten)]
     pub host: Host,

@@ -46,7 +46,7 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
             let loaded = load::load(path, settings, output)?;
             computed(&loaded, false, loaded.engine.explain(&arguments.name))
         }
-        None if arguments.server().is_none() && live::is_meant(&arguments.host) => {
+        None if arguments.admin_url.server(arguments.admin).is_none() && live::is_meant(&arguments.host) => {
             if let Some(explained) = AdminPort::ask_replica(&arguments.host, settings, output, ask)? {
                 explained
             } else {
@@ -54,7 +54,7 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
                 computed(&loaded, true, explanation)
             }
         }
-        None => ask(&AdminPort::at(arguments.server().as_deref(), settings)?)?,
+        None => ask(&AdminPort::at(arguments.admin_url.server(arguments.admin).as_deref(), settings)?)?,
     };
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&explained)? + "\n"))?,
@@ -171,7 +171,7 @@ fn health(address: &AddressExplanation, output: Output) -> Option<String> {
 }
 
 fn history(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
-    let port = AdminPort::open(arguments.server().as_deref(), &arguments.host, settings)?;
+    let port = AdminPort::open(arguments.admin_url.server(arguments.admin).as_deref(), &arguments.host, settings)?;
     let mut changes: Vec<Changed> =
         port.ask(Method::GET, "history", &[("name", Some(arguments.name.to_string()))], QUICK)?;
     if let Some(wanted) = arguments.record_type {

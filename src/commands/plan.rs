@@ -77,8 +77,10 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
 }
 
 fn ask(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
-    let (port, to) =
-        (AdminPort::open(arguments.admin.as_deref(), &arguments.host, settings)?, ("to", arguments.to.clone()));
+    let (port, to) = (
+        AdminPort::open(arguments.admin_url.server(arguments.admin).as_deref(), &arguments.host, settings)?,
+        ("to", arguments.to.clone()),
+    );
     if arguments.apply {
         let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];
         return port.ask(Method::POST, "plan", &query, SLOW);
