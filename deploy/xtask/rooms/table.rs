@@ -367,6 +367,15 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "the cases speak the network alone, so that any name server can take the place of ours",
     },
     Room {
+        folder: "tests/compatibility/interface",
+        may_use: Rooms::All,
+        tests_may_use: NOBODY,
+        tests: Tests::Only,
+        never: &[],
+        reaches_never: &[],
+        reason: "it names every public item of the released crates",
+    },
+    Room {
         folder: "tests/*",
         may_use: Rooms::All,
         tests_may_use: Rooms::All,
