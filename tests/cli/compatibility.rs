@@ -1,5 +1,7 @@
 //! Checks that the state directories, flags, settings, admin routes and metrics of release 976648e still work.
 
+mod release_16a173d;
+
 use std::{
     fs,
     io::{Read as _, Write as _},
