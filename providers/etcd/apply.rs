@@ -17,10 +17,8 @@ use std::{
 
 use etcd_client::{Compare, CompareOp};
 use futures::StreamExt as _;
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Change, Group, Ownership, Standing},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, Group, Ownership, Standing};
 use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 
 use crate::{

@@ -9,7 +9,8 @@ use std::{
 };
 
 use etcd_client::{Client, LeaseGrantOptions};
-use mcdns_core::{dns::RecordType, plan::ManagerId};
+use mcdns_dns::RecordType;
+use mcdns_plan::ManagerId;
 use mcdns_skydns::Target;
 use tokio::{task::JoinHandle, time::Instant};
 

@@ -29,20 +29,17 @@ pub use settings::{HELP as SETTINGS_HELP, overlap};
 
 use std::sync::Arc;
 
+use client::{Connection, Range, Reading, Trouble};
 use futures::{future::BoxFuture, stream::BoxStream};
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{CurrentZone, Group, ManagerId, WantedName},
-};
+use lease::Lease;
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd_client::Position;
+use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
 use mcdns_publish::{ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable};
 use mcdns_skydns::Prefix;
-use serde_json::Value;
-
-use client::{Connection, Range, Reading, Trouble};
-use lease::Lease;
 use names::Names;
 use read::Reader;
+use serde_json::Value;
 use settings::Settings;
 use state::{State, Zone};
 use wire::{Wire, apex_names};

@@ -11,10 +11,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Group, Ownership, RecordSet, Standing},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Group, Ownership, RecordSet, Standing};
 use mcdns_skydns::Prefix;
 
 use crate::wire::Place;
@@ -160,7 +158,7 @@ impl Names {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::plan::RecordSet;
+    use mcdns_plan::RecordSet;
 
     use super::*;
 

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Content, CurrentZone, Group, Mark, Ownership, RecordSet, Standing},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Content, CurrentZone, Group, Mark, Ownership, RecordSet, Standing};
 use mcdns_publish::ownership::TxtRegistry;
 
 use crate::{

@@ -8,7 +8,8 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{bounded, dns::OwnerName, redact, units::TimeSpan};
+use mcdns_dns::OwnerName;
+use mcdns_model::{bounded, redact, units::TimeSpan};
 use mcdns_publish::{Overlap, read_section};
 use serde::Deserialize;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_etcd_client::Position;
 use tokio::sync::{RwLock, watch};
 

@@ -13,7 +13,7 @@ use std::{collections::BTreeSet, time::Duration};
 use etcd_client::Event;
 use futures::{StreamExt as _, stream::BoxStream};
 use mcdns_backoff::Backoff;
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_etcd_client::{Error, Position, Update};
 use mcdns_publish::{Drift, PublishError};
 use mcdns_skydns::is_target_label;

@@ -24,10 +24,8 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType, rdata_target},
-    plan::{Content, Group, ManagerId, Ownership, RecordSet, WantedName},
-};
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_plan::{Content, Group, ManagerId, Ownership, RecordSet, WantedName};
 use mcdns_publish::Unpublishable;
 use mcdns_skydns::{Prefix, Service, Target, is_target_label, text_rdata};
 

@@ -12,10 +12,8 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, Standing, WantedName},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, Standing, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, Unpublishable,
     ownership::{MarkStep, TxtRegistry, ownable_types},

@@ -13,7 +13,7 @@ use std::{
     sync::LazyLock,
 };
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 
 /// `CloudFront`, whose targets have no health to follow.
 const CLOUDFRONT: &str = "cloudfront.net";

@@ -11,10 +11,8 @@
 use std::collections::BTreeMap;
 
 use aws_sdk_route53::types::{Change as RawChange, ChangeAction, ResourceRecordSet};
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Change, Group, Ownership, RecordSet, Standing},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Change, Group, Ownership, RecordSet, Standing};
 use mcdns_publish::ownership::{MarkStep, TxtRegistry};
 
 use crate::{
@@ -255,7 +253,7 @@ fn sets<'a>(
 }
 
 /// What the name holds after the change.
-fn standing(change: &Change, known: &Known<'_>, marks: Vec<mcdns_core::plan::Mark>) -> Option<Standing> {
+fn standing(change: &Change, known: &Known<'_>, marks: Vec<mcdns_plan::Mark>) -> Option<Standing> {
     let others: Vec<(RecordSet, Ownership)> = match change.before() {
         Some(before) => before.beside.iter().map(|beside| (beside.set.clone(), beside.ownership.clone())).collect(),
         None => known.others.to_vec(),

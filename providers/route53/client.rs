@@ -29,7 +29,7 @@ use aws_sdk_route53::{
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use mcdns_aws::http_client;
 use mcdns_backoff::Backoff;
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 

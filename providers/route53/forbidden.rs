@@ -13,7 +13,7 @@ use std::{
     hash::{BuildHasher as _, RandomState},
 };
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_publish::{Outcome, PublishError};
 
 use crate::batch::{Limits, Part, pack};

@@ -53,10 +53,8 @@ use std::{
 
 use aws_sdk_route53::types::{ChangeAction, ResourceRecordSet};
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
     Unpublishable, ZoneStore,

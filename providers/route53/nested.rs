@@ -13,10 +13,8 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{CurrentZone, Group, Ownership, RecordSet, Standing},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{CurrentZone, Group, Ownership, RecordSet, Standing};
 
 /// The property with the first label of the helper that holds a set.
 const AT: &str = "mcdns/at";

@@ -13,13 +13,14 @@ use std::{
 };
 
 use aws_sdk_route53::types::ResourceRecordSetRegion;
-use mcdns_core::{
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_engine::{NamePolicy, RoutedPool};
+use mcdns_model::{
     check::shorten,
-    dns::{OwnerName, RecordType},
-    plan::{ClusterTarget, Content, Group, RecordSet, WantedName, type_family},
-    records::{NamePolicy, RoutedPool},
+    steering::ClusterTarget,
     traffic::{Affinity, HealthCheck},
 };
+use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
 use mcdns_publish::RoutedName;
 
 use crate::{

@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aws_sdk_route53::types::{ResourceRecordSet, RrType};
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Content, CurrentZone, Ownership, RecordSet},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Content, CurrentZone, Ownership, RecordSet};
 use mcdns_publish::ownership::TxtRegistry;
 use tracing::warn;
 

@@ -5,12 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
-    check::shorten,
-    dns::{OwnerName, RecordType, rdata_target},
-    model::Routing,
-    plan::{Content, RecordSet},
-};
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_model::{Routing, check::shorten};
+use mcdns_plan::{Content, RecordSet};
 use mcdns_publish::{RoutedName, Unpublishable};
 
 use crate::{

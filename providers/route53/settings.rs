@@ -8,7 +8,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{dns::OwnerName, plan::ManagerId, units::TimeSpan};
+use mcdns_dns::OwnerName;
+use mcdns_model::units::TimeSpan;
+use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Overlap,
     ownership::{TxtRegistry, TxtSettings},

@@ -17,11 +17,9 @@ use std::{
     net::IpAddr,
 };
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType, Rrset, rdata_target},
-    plan::{Content, Group, RecordSet, WantedName, type_family},
-    steering::Target,
-};
+use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
+use mcdns_model::steering::Target;
+use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
 use mcdns_publish::{RoutedName, Translation, Unpublishable, ownership::TxtRegistry};
 
 use crate::{

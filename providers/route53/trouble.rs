@@ -5,10 +5,8 @@ use std::{error::Error, iter};
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_route53::error::{ConnectorError, ErrorMetadata, ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
-use mcdns_core::{
-    check::{causes, said},
-    dns::OwnerName,
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{causes, said};
 use mcdns_publish::PublishError;
 
 /// A failed call, by what to do about it, with the words of AWS.

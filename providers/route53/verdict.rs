@@ -15,7 +15,7 @@
 //! The first three mean that somebody else has written in the meantime; the change is then planned again from a new
 //! reading. If a text names no record set, the batch is halved.
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 
 use crate::wire::parse_name;
 

@@ -6,7 +6,7 @@
 use std::{sync::atomic::Ordering, time::Duration};
 
 use mcdns_backoff::Backoff;
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_publish::PublishError;
 use tokio::time::sleep;
 use tracing::{debug, warn};

@@ -19,11 +19,9 @@ use aws_sdk_route53::types::{
     AliasTarget, CidrRoutingConfig, Coordinates, GeoLocation, GeoProximityLocation, ResourceRecord, ResourceRecordSet,
     ResourceRecordSetFailover, ResourceRecordSetRegion, RrType,
 };
-use mcdns_core::{
-    dns::{OwnerName, RecordType, display_rdata, parse_rdata_text},
-    model::Routing,
-    plan::{Content, RecordSet},
-};
+use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_rdata_text};
+use mcdns_model::Routing;
+use mcdns_plan::{Content, RecordSet};
 
 /// Hosted zone of the target of an alias.
 pub(crate) const TARGET_ZONE: &str = "aws/target-hosted-zone";

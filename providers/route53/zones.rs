@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_publish::PublishError;
 
 use crate::settings::{Settings, ZoneType};

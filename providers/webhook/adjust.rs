@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
-    check::{said, shorten},
-    dns::{OwnerName, RecordType},
-    plan::{Group, RecordSet, type_family},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::check::{said, shorten};
+use mcdns_plan::{Group, RecordSet, type_family};
 use mcdns_publish::{PublishError, RoutedName, Translation, Unpublishable};
 
 use crate::{

@@ -6,10 +6,8 @@ use std::{
 };
 
 use hyper::StatusCode;
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Change, CurrentZone, Group, Mark, Ownership, RecordSet},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 
 use crate::{

@@ -11,7 +11,7 @@ use hyper_util::{
     client::proxy::matcher::{Intercept, Matcher},
     rt::TokioIo,
 };
-use mcdns_core::{
+use mcdns_model::{
     check::{causes, said},
     proxy,
 };

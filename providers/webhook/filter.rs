@@ -3,7 +3,8 @@
 //! An entry `example.org` matches that name and everything below it, `.example.org` only what is below. Exclusions take
 //! precedence. A filter has either lists or regular expressions, which match anywhere in the name.
 
-use mcdns_core::{check::shorten, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::shorten;
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Map, Value};

@@ -36,20 +36,17 @@ use std::{
     time::Instant,
 };
 
+use client::Client;
+use filter::Filter;
 use futures::future::BoxFuture;
-use mcdns_core::{
-    check::said,
-    dns::OwnerName,
-    plan::{CurrentZone, Group, ManagerId, WantedName},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::said;
+use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Translation, Unpublishable,
     ownership::TxtRegistry,
 };
 use serde_json::Value;
-
-use client::Client;
-use filter::Filter;
 use settings::Settings;
 use wire::{Listing, MEDIA_TYPE, read_listing};
 

@@ -2,11 +2,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use mcdns_core::{
-    dns::RecordType,
-    plan::ManagerId,
-    units::{ByteSize, TimeSpan},
-};
+use mcdns_dns::RecordType;
+use mcdns_model::units::{ByteSize, TimeSpan};
+use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Overlap,
     ownership::{KNOWN_TYPES, TxtRegistry, TxtSettings, ownable_types},

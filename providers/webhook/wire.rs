@@ -12,12 +12,9 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use mcdns_core::{
-    check::said,
-    dns::{OwnerName, RecordType, display_rdata, parse_rdata_text, parse_txt},
-    model::Routing,
-    plan::{Content, RecordSet},
-};
+use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_rdata_text, parse_txt};
+use mcdns_model::{Routing, check::said};
+use mcdns_plan::{Content, RecordSet};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 

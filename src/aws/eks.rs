@@ -15,7 +15,7 @@ use aws_sigv4::{
     sign::v4::SigningParams,
 };
 use data_encoding::BASE64URL_NOPAD;
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 
 /// How long EKS accepts a token, whatever `X-Amz-Expires` says.
 const LIFETIME: Duration = Duration::from_mins(15);

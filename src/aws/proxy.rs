@@ -17,7 +17,7 @@ use aws_smithy_runtime_api::client::{
     result::ConnectorError,
 };
 use http::Uri;
-use mcdns_core::proxy::{Proxy, select};
+use mcdns_model::proxy::{Proxy, select};
 
 /// Returns a client that honours `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
 pub fn http_client() -> SharedHttpClient {

@@ -21,11 +21,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, ZoneDifference, ZonePatch},
-    dns::{OwnerName, Serial},
-    model::Timestamp,
-};
+use mcdns_answer::{AuthoritativeZone, ZoneDifference, ZonePatch};
+use mcdns_dns::{OwnerName, Serial};
+use mcdns_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::serials::follow;
@@ -273,10 +271,8 @@ mod hexadecimal {
 mod tests {
     use std::collections::BTreeMap;
 
-    use mcdns_core::{
-        answer::{Entry, Patch, Snapshot, Soa, Zone},
-        dns::{RecordType, Rrset},
-    };
+    use mcdns_answer::{Entry, Patch, Snapshot, Zone};
+    use mcdns_dns::{RecordType, Rrset, Soa};
 
     use super::*;
 

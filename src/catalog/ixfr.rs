@@ -2,10 +2,8 @@
 
 use std::{cmp::Ordering, sync::Arc};
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, ZoneDifference, ZonePatch},
-    records::{Engine, Update},
-};
+use mcdns_answer::{AuthoritativeZone, ZoneDifference, ZonePatch};
+use mcdns_engine::{Engine, Update};
 use mcdns_state::Published;
 
 use crate::{Apexes, Catalog};

@@ -1,9 +1,13 @@
 //! The zones that are served, with their serials and their history for incremental transfers.
 //!
-//! A [`Catalog`] takes zones from the engine ([`Catalog::commit`]) or whole from master files
+//! A [`Catalog`] takes zones from the engine ([`Catalog::commit_update`]) or whole from master files
 //! ([`Catalog::insert_zone`]), and stores the snapshot that queries are answered from. It reads no clock. It waits for
 //! the disk before serving a change only to reserve serials, once in a thousand changes.
 
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
+
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod generations;
 mod ixfr;
 mod master_zones;
@@ -18,15 +22,12 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    answer::{OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner},
-    clients::ClientMap,
-    dns::OwnerName,
-    model::Timestamp,
-    records::{Engine, Update, ZoneDigests},
-};
+use mcdns_answer::{OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner, clients::ClientMap};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{Engine, Update, ZoneDigests};
+use mcdns_model::Timestamp;
 use mcdns_serve::SnapshotStore;
-use mcdns_state::{Chain, Recovered, Serials, StateDirectory, StateWarning};
+use mcdns_state::{Chain, Serials, StateDirectory, StateWarning, internal::Recovered};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -87,7 +88,7 @@ impl Catalog {
     }
 
     /// Continues from a state directory, and writes to it from now on. Call it before serving any zone.
-    pub fn recover(&mut self, state: Arc<StateDirectory>, recovered: &mut Recovered) {
+    pub fn recover_from(&mut self, state: Arc<StateDirectory>, recovered: &mut Recovered) {
         self.recovered = std::mem::take(&mut recovered.differences);
         self.serials = Arc::clone(&recovered.serials);
         self.is_incomplete &= !recovered.notes.contains_key(COMPLETE_NOTE);
@@ -115,14 +116,14 @@ impl Catalog {
 
     /// Assigns serials to an update, records its differences and serves it. With `lag` ([`Catalog::lags`]), whole
     /// zones are compared, because the patch has only the last step. After an error the previous answers stay.
-    pub fn commit(
+    pub fn commit_update(
         &mut self,
         engine: &mut Engine,
         update: &mut Update,
         lag: bool,
         now: Timestamp,
     ) -> Result<(), PatchError> {
-        self.digests.apply(update);
+        self.digests.record(update);
         self.replication.track_domains(engine, update);
         let mut changed: Apexes = update.patch.zones.keys().cloned().collect();
         let (mut zones, mut removed) = (changed.clone(), update.patch.removed_zones.clone());

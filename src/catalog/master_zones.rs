@@ -5,12 +5,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Snapshot, Zone, ZoneDifference},
-    check::{Finding, FindingCode, zone::ZoneContents},
-    dns::OwnerName,
-    records::zone_digest,
-};
+use mcdns_answer::{AuthoritativeZone, Snapshot, Zone, ZoneDifference, assembly::ZoneContents};
+use mcdns_dns::OwnerName;
+use mcdns_engine::zone_digest;
+use mcdns_model::check::{Finding, FindingCode};
 use mcdns_state::StateDirectory;
 
 use crate::{Catalog, log_ignored};

@@ -5,12 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    answer::{Patch, PatchError, Soa},
-    dns::OwnerName,
-    model::{Kind, Observation, Timestamp},
-    records::{Engine, Update},
-};
+use mcdns_answer::{Patch, PatchError};
+use mcdns_dns::{OwnerName, Soa};
+use mcdns_engine::{Engine, Update};
+use mcdns_model::{Observation, ResourceKind, Timestamp};
 
 use crate::{
     Catalog,
@@ -44,8 +42,9 @@ impl Replication {
     }
 
     pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) {
-        let is_domain =
-            |one: &&Observation| one.key.kind == Kind::Domain && one.key.namespace == engine.options().system_namespace;
+        let is_domain = |one: &&Observation| {
+            one.key.kind == ResourceKind::Domain && one.key.namespace == engine.options().system_namespace
+        };
         for Observation { key, object } in update.accepted.iter().filter(is_domain) {
             if object.as_ref().is_some_and(|object| object.origin.is_some()) {
                 self.local.insert(key.name.clone());
@@ -69,7 +68,7 @@ impl Catalog {
         now: Timestamp,
     ) -> Result<(), PatchError> {
         if self.lags(engine) {
-            self.commit(engine, &mut Update::default(), true, now)?;
+            self.commit_update(engine, &mut Update::default(), true, now)?;
         }
         let (mut patch, mut result) = (Patch::default(), Ok(()));
         for (domain, published) in seen {

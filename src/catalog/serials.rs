@@ -1,11 +1,9 @@
 //! SOA serials of computed zones.
 
-use mcdns_core::{
-    answer::{PatchError, Soa},
-    dns::{OwnerName, Serial},
-    model::Timestamp,
-    records::{Engine, Update},
-};
+use mcdns_answer::PatchError;
+use mcdns_dns::{OwnerName, Serial, Soa};
+use mcdns_engine::{Engine, Update};
+use mcdns_model::Timestamp;
 
 use crate::{Apexes, Catalog};
 

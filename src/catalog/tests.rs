@@ -1,9 +1,7 @@
-use mcdns_core::{
-    check::zone,
-    dns::{Serial, master},
-    model::{Object, ObjectKey, Observation},
-    records::{Options, StaticZone, ZoneOptions},
-};
+use mcdns_answer::{assembly, master};
+use mcdns_dns::Serial;
+use mcdns_engine::{Options, StaticZone, ZoneOptions};
+use mcdns_model::{Object, ObjectKey, Observation};
 use mcdns_state::HistoryLimits;
 
 use super::*;
@@ -16,7 +14,7 @@ fn options(serial: u32, records: &[&str]) -> Options {
         records.join("\n")
     );
     let (records, _) = master::read(&text, &"zone".into(), &apex, &mut |_, _| Err(String::new()));
-    let contents = zone::assemble(&apex, records).0.expect("a zone");
+    let contents = assembly::assemble(&apex, records).0.expect("a zone");
     let names = contents.names().map(|(owner, entry)| (owner, entry.rrsets)).collect();
     let static_zone = Some(Arc::new(StaticZone { names, soa: contents.soa }));
     Options { zones: vec![ZoneOptions { static_zone, ..ZoneOptions::new(apex) }], ..Options::default() }
@@ -35,38 +33,38 @@ impl Server {
     }
 
     fn open(state: &std::path::Path) -> Self {
-        let (state, mut recovered, _) = StateDirectory::open(state, HistoryLimits::default()).unwrap();
+        let (state, mut recovered, _) = StateDirectory::recover(state, HistoryLimits::default()).unwrap();
         let mut server = Self::new(options(1, &["a 60 IN A 192.0.2.10"]));
-        server.catalog.recover(Arc::new(state), &mut recovered);
+        server.catalog.recover_from(Arc::new(state), &mut recovered);
         server
     }
 
     fn observe(&mut self, observations: &[Observation]) {
-        self.commit(|engine| engine.observe(observations, Some(NOW)));
+        self.commit(|engine| engine.load(observations, Some(NOW)));
     }
 
-    fn set_options(&mut self, options: Options) {
-        self.commit(|engine| engine.set_options(options, Some(NOW)));
+    fn replace_options(&mut self, options: Options) {
+        self.commit(|engine| engine.replace_options(options, Some(NOW)));
     }
 
     fn commit(&mut self, change: impl FnOnce(&mut Engine) -> Update) {
         let lag = self.catalog.lags(&self.engine);
         let mut update = change(&mut self.engine);
-        self.catalog.commit(&mut self.engine, &mut update, lag, NOW).unwrap();
+        self.catalog.commit_update(&mut self.engine, &mut update, lag, NOW).unwrap();
     }
 }
 
 /// As much as is done of a change when an error ends it before it is served.
 fn fail_with(server: &mut Server, options: Options) {
-    let update = server.engine.set_options(options, Some(NOW));
-    server.catalog.digests.apply(&update);
+    let update = server.engine.replace_options(options, Some(NOW));
+    server.catalog.digests.record(&update);
 }
 
 /// Owner names and types that go and come from one serial to another, by difference.
 fn differences(server: &Server, from: u32, to: u32) -> Vec<[Vec<String>; 2]> {
     let apex = "example.com".parse().expect("a name");
     let chain = server.catalog.store.transfers().between(&apex, Serial(from), Serial(to)).unwrap_or_default();
-    let told = |list: &[(OwnerName, mcdns_core::dns::Rrset)]| {
+    let told = |list: &[(OwnerName, mcdns_dns::Rrset)]| {
         list.iter().map(|(owner, rrset)| format!("{owner} {}", rrset.record_type)).collect()
     };
     chain.iter().map(|difference| [told(&difference.removed), told(&difference.added)]).collect()
@@ -80,14 +78,14 @@ fn after_a_change_that_failed_the_next_difference_has_both() {
     server.observe(&[]);
     fail_with(&mut server, options(2, &["b 60 IN A 192.0.2.11"]));
     let both = options(3, &["b 60 IN A 192.0.2.11", "c 60 IN A 192.0.2.12"]);
-    server.set_options(both.clone());
+    server.replace_options(both.clone());
     let told = [vec!["a.example.com A".to_owned()], vec!["b.example.com A".to_owned(), "c.example.com A".to_owned()]];
     assert_eq!(differences(&server, 1, 3), std::slice::from_ref(&told));
 
     // The one after that is as small as its change.
     let mut more = vec!["b 60 IN A 192.0.2.11", "c 60 IN A 192.0.2.12"];
     more.push("d 60 IN A 192.0.2.13");
-    server.set_options(options(4, &more));
+    server.replace_options(options(4, &more));
     let last = [Vec::new(), vec!["d.example.com A".to_owned()]];
     assert_eq!(differences(&server, 1, 4), [told.clone(), last.clone()]);
 
@@ -121,13 +119,13 @@ fn a_zone_of_a_master_file_that_gets_a_domain_counts_on_from_its_serial() {
     let apex: OwnerName = "example.com".parse().expect("a name");
     let serial = |server: &Server| server.engine.snapshot().zone(&apex).expect("a zone").soa().serial;
     assert_eq!(serial(&server), Serial(2_100_000_000));
-    let key = ObjectKey::host(mcdns_core::model::Kind::Domain, "kube-federation-system", "d");
-    let fact = mcdns_core::model::DomainFact { domain: "example.com".to_owned(), ..Default::default() };
-    let object = Some(Arc::new(Object::new(mcdns_core::model::Fact::Domain(fact))));
+    let key = ObjectKey::host(mcdns_model::ResourceKind::Domain, "kube-federation-system", "d");
+    let fact = mcdns_model::DomainFact { domain: "example.com".to_owned(), ..Default::default() };
+    let object = Some(Arc::new(Object::new(mcdns_model::Resource::Domain(fact.into()))));
     server.observe(&[Observation { key, object }]);
     for record in ["a 60 IN A 192.0.2.10", "b 60 IN A 192.0.2.11"] {
         let before = serial(&server);
-        server.set_options(options(2_100_000_000, &[record]));
+        server.replace_options(options(2_100_000_000, &[record]));
         assert!(serial(&server) > before, "{record}");
     }
 }

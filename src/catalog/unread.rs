@@ -6,14 +6,12 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    answer::{
-        AuthoritativeZone, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, QueryName, Records, Snapshot, Soa,
-        Verdict, Zone,
-    },
-    dns::{OwnerName, RecordType},
-    records::WaitingNames,
+use mcdns_answer::{
+    AuthoritativeZone, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, QueryName, Records, Snapshot, Verdict,
+    Zone,
 };
+use mcdns_dns::{OwnerName, RecordType, Soa};
+use mcdns_engine::WaitingNames;
 
 /// Answers for the names that a zone does not have yet.
 #[derive(Debug)]

@@ -5,10 +5,8 @@ use std::{
     path::PathBuf,
 };
 
-use mcdns_core::{
-    clients::{ClientNetwork, Coordinates},
-    model::level_label,
-};
+use mcdns_answer::clients::{ClientNetwork, Coordinates};
+use mcdns_model::level_label;
 
 use super::{
     field::Field,

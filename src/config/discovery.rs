@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use mcdns_core::{
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    LabelSelector,
     discovery::{ClusterSetOptions, DiscoveryOptions, InventoryOptions, SourceKind},
-    dns::OwnerName,
-    model::LabelSelector,
 };
 
 use super::{

@@ -2,10 +2,8 @@
 
 use std::net::SocketAddr;
 
-use mcdns_core::{
-    check::{Finding, FindingCode},
-    dns::Ttl,
-};
+use mcdns_dns::Ttl;
+use mcdns_model::check::{Finding, FindingCode};
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -6,7 +6,7 @@
 
 use std::{borrow::Cow, cell::RefCell, collections::BTreeMap, ops::Deref, sync::Arc};
 
-use mcdns_core::check::{Finding, FindingCode, suggestion};
+use mcdns_model::check::{Finding, FindingCode, suggestion};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{
     Deserialize, Deserializer,

@@ -10,13 +10,13 @@ use std::{
 };
 
 use ipnet::IpNet;
-use mcdns_core::{
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_engine::{EmptyLevels, StatusEntries};
+use mcdns_model::{
+    LabelOperator,
     discovery::{KarmadaMembers, SourceKind},
-    dns::{OwnerName, RecordType},
-    model::LabelOperator,
-    plan::{ManagerId, Policy},
-    records::{EmptyLevels, StatusEntries},
 };
+use mcdns_plan::{ManagerId, Policy};
 use mcdns_serve::{Algorithm, COOKIE_SECRET, CookieSecrets, LineFormat, Network, Secondary};
 use mcdns_skydns::LeaseLimits;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -183,7 +183,7 @@ fn path(path: &impl AsRef<Path>) -> String {
 }
 
 fn hidden<T>(_: &T) -> String {
-    mcdns_core::redact::HIDDEN.to_owned()
+    mcdns_model::redact::HIDDEN.to_owned()
 }
 
 /// Text is read as written, even where YAML sees a number or a boolean.

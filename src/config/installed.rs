@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mcdns_core::discovery::DiscoveryOptions;
+use mcdns_model::discovery::DiscoveryOptions;
 
 use super::{SettingsError, discovery, field, layers::Layers, tree::Node};
 

@@ -7,10 +7,10 @@
 use std::{collections::BTreeSet, fs};
 
 use data_encoding::BASE64;
-use mcdns_core::{
+use mcdns_dns::OwnerName;
+use mcdns_model::{
     bounded,
     check::{Finding, FindingCode},
-    dns::OwnerName,
 };
 use mcdns_serve::{Algorithm, Key};
 

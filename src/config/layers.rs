@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::check::{Finding, FindingCode, nearest};
+use mcdns_model::check::{Finding, FindingCode, nearest};
 
 use super::{
     field::{Field, Location, Values},

@@ -65,25 +65,23 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    bounded,
+use field::{Field, Location};
+use layers::{Layers, Row, flag};
+use mcdns_answer::clients::ClientOptions;
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, StatusEntries, TrafficOptions};
+use mcdns_model::{
+    LabelSelector, bounded,
     check::{Finding, FindingCode},
-    clients::ClientOptions,
     discovery::DiscoveryOptions,
-    dns::OwnerName,
-    model::LabelSelector,
-    records::{EmptyLevels, StatusEntries, TrafficOptions},
     redact,
     traffic::ProbeLimits,
 };
 use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, TransferLimits, ZonePolicy};
 use mcdns_state::HistoryLimits;
-use thiserror::Error;
-
-use field::{Field, Location};
-use layers::{Layers, Row, flag};
 use parse::Misfit;
 use schema::Document;
+use thiserror::Error;
 use tree::Node;
 
 pub use admin::AdminSettings;

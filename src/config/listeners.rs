@@ -169,7 +169,7 @@ pub(super) fn pem_file(text: &str, mark: &str, what: &str) -> Result<PathBuf, Mi
     let path = PathBuf::from(parse::not_empty(text)?);
     let help = format!("name a PEM file with a {what} that this user can read");
     let octets = fs::File::open(&path)
-        .and_then(mcdns_core::bounded::pem)
+        .and_then(mcdns_model::bounded::pem)
         .map_err(|error| Misfit::new(format!("the {what} file {text} cannot be read: {error}"), help.clone()))?;
     if !String::from_utf8_lossy(&octets).contains(mark) {
         return Err(Misfit::new(format!("there is no {what} in {text}"), help));

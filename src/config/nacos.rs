@@ -2,7 +2,7 @@
 
 use std::{fmt, net::Ipv6Addr, path::PathBuf};
 
-use mcdns_core::model::level_label;
+use mcdns_model::level_label;
 
 use super::{
     field::{Field, List},

@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
+use mcdns_dns::{OwnerName, to_ascii};
+use mcdns_model::{
     check::nearest,
-    dns::{OwnerName, to_ascii},
     units::{ByteSize, TimeSpan},
 };
 

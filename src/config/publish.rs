@@ -5,12 +5,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{ManagerId, PlanOptions},
-    records::EmptyLevels,
-    redact,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::EmptyLevels;
+use mcdns_model::redact;
+use mcdns_plan::{ManagerId, PlanOptions};
 use serde_json::Value;
 
 use super::{

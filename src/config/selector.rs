@@ -1,6 +1,6 @@
 //! Kubernetes label selectors, which only the file can set.
 
-use mcdns_core::model::{LabelOperator, LabelRequirement, LabelSelector};
+use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector};
 
 use super::{
     field::Field,

@@ -2,10 +2,8 @@
 
 use std::{fmt, path::PathBuf};
 
-use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
-    dns::OwnerName,
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Finding, FindingCode, Severity};
 use mcdns_skydns::{LeaseLimits, reverse_zones};
 
 use super::{

@@ -9,7 +9,8 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
-use mcdns_core::{check::nearest, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::nearest;
 use mcdns_serve::{AccessList, AccessRule, Network, Secondary, TransferLimits, ZonePolicy};
 
 use super::{

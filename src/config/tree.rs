@@ -5,7 +5,7 @@
 
 use std::{fmt, ops::Range, sync::Arc};
 
-use mcdns_core::{
+use mcdns_model::{
     check::{Finding, FindingCode},
     units::ByteSize,
 };

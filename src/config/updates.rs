@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    records::why_not_updatable,
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::endpoint::why_not_updatable;
 
 use super::{
     field::Field,

@@ -2,10 +2,8 @@
 
 use std::net::SocketAddr;
 
-use mcdns_core::{
-    check::{Finding, FindingCode},
-    dns::OwnerName,
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Finding, FindingCode};
 
 use super::{
     layers::{Layers, Setting},
@@ -41,7 +39,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Webhook, warnings:
         );
         let finding = Finding::new(FindingCode::RefusedSetting, message).field(layers.path(&section.listen));
         let finding = finding.help("the protocol has no passwords; run external-dns in the same pod");
-        warnings.push(Finding { severity: mcdns_core::check::Severity::Warning, ..finding });
+        warnings.push(Finding { severity: mcdns_model::check::Severity::Warning, ..finding });
     }
     settings
 }

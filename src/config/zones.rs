@@ -5,10 +5,8 @@ use std::{
     path::PathBuf,
 };
 
-use mcdns_core::{
-    dns::OwnerName,
-    records::{NameServer, SoaOptions},
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{NameServer, SoaOptions};
 
 use super::{
     dnssec::{self, DnssecSettings},

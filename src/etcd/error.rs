@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 use thiserror::Error;
 
 /// gRPC status codes (`google.rpc.Code`).

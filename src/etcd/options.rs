@@ -8,7 +8,7 @@ use std::{
 };
 
 use etcd_client::{Certificate, ConnectOptions, Identity, TlsOptions};
-use mcdns_core::bounded;
+use mcdns_model::bounded;
 
 use crate::Error;
 

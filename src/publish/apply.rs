@@ -13,10 +13,8 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Change, ManagerId, Standing},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Change, ManagerId, Standing};
 use tracing::Instrument;
 
 use crate::{Batch, Leadership, Outcome, PublishError, Publisher};

@@ -19,10 +19,8 @@ mod world;
 use std::{fmt, sync::Arc};
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{ManagerId, RecordSet},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{ManagerId, RecordSet};
 use thiserror::Error;
 
 use crate::Publisher;

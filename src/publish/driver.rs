@@ -21,11 +21,9 @@ use std::{
 
 use futures::{StreamExt, future::BoxFuture};
 use mcdns_backoff::Backoff;
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{CurrentZone, Plan},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{CurrentZone, Plan};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch},
     time::Instant,

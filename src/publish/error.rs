@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use thiserror::Error;
 
 /// A call to the other system failed. No error ends the loop. `words` are the system's own, without secrets.

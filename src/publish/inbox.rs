@@ -6,11 +6,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Plan, WantedName},
-    records::ChangedNames,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::ChangedNames;
+use mcdns_plan::{Plan, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
     task::JoinHandle,

@@ -9,8 +9,12 @@
 //! A [`Publisher`] knows one system and nothing of the loop; the loop knows no system. [`Publisher`] says what every
 //! publisher must do; every implementor runs the battery, which tests it.
 
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
+
 mod apply;
 pub mod battery;
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod driver;
 mod error;
 mod inbox;

@@ -5,10 +5,10 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_core::{
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    NamespacedName, ObjectKey, ResourceKind,
     check::{Diagnostic, Finding, FindingCode},
-    dns::OwnerName,
-    model::{ExtensionKind, NamespacedName},
 };
 
 /// A part of a TrafficPolicy that one output cannot express.
@@ -33,10 +33,10 @@ impl Limitation {
     }
 
     /// The limitation as a finding about the policy.
-    pub fn finding(&self) -> Diagnostic {
+    pub fn diagnostic(&self) -> Diagnostic {
         let help = "the rest of the policy is in effect there, and mcdns's own answers follow all of it";
-        let subject = ExtensionKind::TrafficPolicy.host_key(&self.policy.namespace, &self.policy.name);
-        Finding::new(FindingCode::NotPublished, self.summary()).help(help).with_subject(&subject)
+        let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &self.policy.namespace, &self.policy.name);
+        Diagnostic::new(FindingCode::NotPublished, self.summary()).help(help).with_subject(&subject)
     }
 }
 

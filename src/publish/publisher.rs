@@ -7,10 +7,8 @@ use std::{
 };
 
 use futures::{future::BoxFuture, stream::BoxStream};
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Change, CurrentZone, Group, Infrastructure, ManagerId, Standing, WantedName},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, Infrastructure, ManagerId, Standing, WantedName};
 use thiserror::Error;
 use tokio::sync::watch;
 

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{Change, HeldChanges, SkipReason, Skipped},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
 use serde::Serialize;
 
 use crate::PublishedZone;

@@ -2,13 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_core::{
-    check::shorten,
-    dns::{RecordType, Rrset, rdata_target},
-    model::Routing,
-    plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, WantedName, type_family},
-    records::NamePolicy,
-};
+use mcdns_dns::{RecordType, Rrset, rdata_target};
+use mcdns_engine::NamePolicy;
+use mcdns_model::{Routing, check::shorten};
+use mcdns_plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, WantedName, type_family};
 
 use crate::{Capabilities, Unpublishable};
 

@@ -1,6 +1,6 @@
 //! How a provider reads its settings: each key by itself, so that all that is wrong is told at once, with its key.
 
-use mcdns_core::check::suggestion;
+use mcdns_model::check::suggestion;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 

@@ -8,11 +8,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    dns::{OwnerName, Ttl},
-    plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName},
-    records::{DrainedNames, EmptyLevels, Engine, Update},
-};
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_engine::{DrainedNames, EmptyLevels, Engine, Update};
+use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
@@ -201,11 +199,11 @@ impl Publishing {
     }
 
     /// Reports the result of observations. `engine` must have processed them already; call this before it is read again.
-    pub fn observed(&self, engine: &Engine, update: &Update) {
+    pub fn note_update(&self, engine: &Engine, update: &Update) {
         if self.zones.is_empty() {
             return;
         }
-        let changed = engine.changed_names(update);
+        let changed = engine.names_changed_by(update);
         for (_, apex, handle) in &self.zones {
             if let Some(changed) = changed.get(apex) {
                 handle.changed(changed);
@@ -245,7 +243,7 @@ impl Publishing {
         last
     }
 
-    /// The annotations [`RELEASE_ANNOTATION`](mcdns_core::records::RELEASE_ANNOTATION) of Domains as they are now, by
+    /// The annotations [`RELEASE_ANNOTATION`](mcdns_engine::RELEASE_ANNOTATION) of Domains as they are now, by
     /// apex: held changes with such a checksum are released, once. See [`ZoneHandle::offer`].
     pub fn offer(&self, checksums: &BTreeMap<OwnerName, &str>) {
         for (_, apex, handle) in &self.zones {
@@ -318,7 +316,7 @@ impl Publishing {
 mod tests {
     use std::sync::Mutex;
 
-    use mcdns_core::records::Options;
+    use mcdns_engine::Options;
 
     use super::*;
 

@@ -22,13 +22,11 @@ use std::{
 };
 
 use mcdns_backoff::Backoff;
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{
-        Change, CurrentZone, Guard, GuardOptions, HeldWhy, ManagerId, Plan, PlanOptions, SkipReason, Skipped, Standing,
-        World,
-    },
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{
+    Change, CurrentZone, Guard, GuardOptions, HeldWhy, ManagerId, Plan, PlanOptions, SkipReason, Skipped, Standing,
+    World,
 };
 use tokio::time::Instant;
 

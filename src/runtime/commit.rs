@@ -3,11 +3,8 @@
 use std::{collections::BTreeSet, future, time::Duration};
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    check::Diagnostic,
-    model::RecordKey,
-    records::{TrafficChanges, Update},
-};
+use mcdns_engine::{TrafficChanges, Update};
+use mcdns_model::{RecordId, check::Diagnostic};
 
 use crate::{Published, SourceId, State};
 
@@ -21,7 +18,7 @@ pub struct Commit {
     /// Changes of probes, policies and drains.
     pub traffic: TrafficChanges,
     /// Further records whose status may have changed.
-    pub statuses: BTreeSet<RecordKey>,
+    pub statuses: BTreeSet<RecordId>,
     /// Findings that were not reported before.
     pub new_findings: Vec<(SourceId, Diagnostic)>,
     /// True at most every two seconds after changes: the time for work whose cost grows with the number of records.
@@ -36,7 +33,7 @@ pub struct Commit {
     pub latency: Duration,
 }
 
-/// A component that acts on commits. It reports back with [`RuntimeHandle::send`](crate::RuntimeHandle::send).
+/// A component that acts on commits. It reports back with [`RuntimeHandle::submit`](crate::RuntimeHandle::submit).
 pub trait Subscriber: Send {
     /// Called on the runtime's thread after every step; it must not block.
     fn commit(&mut self, commit: &Commit, state: &State);

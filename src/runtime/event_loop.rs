@@ -18,12 +18,12 @@ use tokio::{
 use tracing::field::Empty;
 
 use crate::{
-    Change, Commit, DnsServer, Inbox, Input, Setup, Sockets, Source, SourceEvent, SourceId, SourceStatus, StartError,
-    State, Subscriber, error_chain, faults,
+    DnsServer, Inbox, Sockets, SourceId, StartError, State, error_chain, faults,
     handle::Request,
     handover::{HandoverRequest, HandoverSender},
+    internal::{Change, Commit, Input, Setup, Source, SourceEvent, SourceStatus, Subscriber, open_state},
     journal::{STATE_DIRECTORY, damage_event},
-    now, open_state,
+    now,
     publishers::LimitationReporter,
     reload::Reload,
     sleep_until,
@@ -75,7 +75,7 @@ pub struct Runtime {
 
 impl Runtime {
     /// Computes the first answers and starts the DNS server. `set_log_level` is called when a reload changes the level.
-    pub fn start(
+    pub fn launch(
         settings: &Settings,
         sockets: Sockets,
         components: Components,
@@ -89,7 +89,7 @@ impl Runtime {
         subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
         setup.events.push(settings_event(&reload));
         setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));
-        let (state, commit) = State::start(setup, inbox.store.clone(), now());
+        let (state, commit) = State::from_setup(setup, inbox.store.clone(), now());
         if commit.failed {
             return Err(StartError::Internal);
         }
@@ -121,7 +121,7 @@ impl Runtime {
     }
 
     /// Adds a subscriber that needs the running server. Call it before [`Runtime::run`].
-    pub fn subscribe(&mut self, subscriber: impl Subscriber + 'static) {
+    pub fn add_subscriber(&mut self, subscriber: impl Subscriber + 'static) {
         self.subscribers.push(Box::new(subscriber));
     }
 
@@ -190,7 +190,7 @@ impl Runtime {
                 span = tracing::debug_span!("observe", observations = objects.len(), names = Empty, reason = Empty);
             }
         }
-        let commit = span.in_scope(|| faults::survive(|| self.state.step(input, now())));
+        let commit = span.in_scope(|| faults::survive(|| self.state.process(input, now())));
         let mut commit = commit.unwrap_or_else(|| Commit { failed: true, ..Commit::default() });
         (commit.duration, commit.latency) = (started.elapsed(), read_at.elapsed());
         if let Some(update) = commit.updates.first().filter(|update| !span.is_disabled() && !update.changes.is_empty())
@@ -215,7 +215,7 @@ impl Runtime {
         self.save_at = (!self.state.catalog.save_copies()).then(|| Instant::now() + SAVE_PAUSE);
         // Zone copies are read when they are needed, and a reopened directory has warnings of its own.
         let event = self.inbox.status.borrow().state.as_deref().map(damage_event);
-        let known = self.state.findings_of(STATE_DIRECTORY);
+        let known = self.state.diagnostics_of(STATE_DIRECTORY);
         if let Some(event) = event.filter(|event| event.status.as_ref().is_some_and(|new| new.findings != known)) {
             self.step(Input::Source(event));
         }
@@ -263,7 +263,7 @@ impl Runtime {
             Err(error) => tracing::debug!(error = error_chain(error), "the state directory cannot be reopened yet"),
         }
         self.reopen_at = reopened.is_err().then(|| Instant::now() + REOPEN_PAUSE);
-        self.state.resume(reopened.ok().flatten());
+        self.state.reattach(reopened.ok().flatten());
         self.step(Input::Tick);
         self.save_copies();
     }

@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use mcdns_core::check::said;
+use mcdns_model::check::said;
 
 /// Different faults that are remembered; any further ones are only counted.
 const REMEMBERED: usize = 10;

@@ -6,7 +6,10 @@ use mcdns_publish::Publishing;
 use mcdns_serve::{PolicyStore, SnapshotStore};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::{Commit, Input, SourceEvent, SourceId, SourceStatus, State, Status};
+use crate::{
+    SourceId, State, Status,
+    internal::{Commit, Input, SourceEvent, SourceStatus},
+};
 
 /// Sends commands to the runtime and reads its state. Commands and views return `None` once it has stopped.
 #[derive(Debug, Clone)]
@@ -73,17 +76,17 @@ impl RuntimeHandle {
     }
 
     /// Queues an input. A stopped runtime ignores it.
-    pub fn send(&self, input: Input) {
+    pub fn submit(&self, input: Input) {
         let _ = self.requests.send(Request::Command(input, Box::new(|_, _| {})));
     }
 
-    /// Queues the status of a component that is not a [`Source`](crate::Source).
-    pub fn report(&self, component: SourceId, status: SourceStatus) {
-        self.send(Input::Source(SourceEvent::new(component, Vec::new(), Some(status))));
+    /// Queues the status of a component that is not a [`Source`](crate::internal::Source).
+    pub fn report_status(&self, component: SourceId, status: SourceStatus) {
+        self.submit(Input::Source(SourceEvent::new(component, Vec::new(), Some(status))));
     }
 
     /// Applies an input, and returns what `read` makes of its commit.
-    pub async fn command<T: Send + 'static>(
+    pub async fn execute<T: Send + 'static>(
         &self,
         input: Input,
         read: impl FnOnce(&Commit, &State) -> T + Send + 'static,

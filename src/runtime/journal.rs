@@ -3,15 +3,18 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_config::Settings;
-use mcdns_core::{
-    check::{Finding, FindingCode},
-    model::{Object, ObjectKey, Observation, Timestamp},
-    records::{Engine, Update},
+use mcdns_engine::{Engine, Update};
+use mcdns_model::{
+    Object, ObjectKey, Observation, Timestamp,
+    check::{Diagnostic, Finding, FindingCode, Reason},
 };
-use mcdns_state::{Change, History, HistoryLimits, Recovered, StateDirectory, StateError, StateWarning};
+use mcdns_state::{Change, History, HistoryLimits, StateDirectory, StateError, StateWarning, internal::Recovered};
 use serde_json::{Value, json};
 
-use crate::{RuntimeHandle, SourceEvent, SourceId, SourceStatus};
+use crate::{
+    RuntimeHandle, SourceId,
+    internal::{SourceEvent, SourceStatus},
+};
 
 /// Reports findings about the state directory.
 pub(crate) const STATE_DIRECTORY: SourceId = SourceId("state directory");
@@ -31,7 +34,7 @@ pub type OpenState = (Arc<StateDirectory>, Recovered);
 /// Opens the state directory, if the settings name one.
 pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> {
     let Some(path) = &settings.state_dir.value else { return Ok(None) };
-    let (state, recovered, warnings) = StateDirectory::open(path, settings.history.value)?;
+    let (state, recovered, warnings) = StateDirectory::recover(path, settings.history.value)?;
     warnings.iter().for_each(mcdns_catalog::log_ignored);
     Ok(Some((Arc::new(state), recovered)))
 }
@@ -39,7 +42,7 @@ pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> 
 /// The findings about everything in the state directory that could not be read.
 pub(crate) fn damage_event(state: &StateDirectory) -> SourceEvent {
     let finding = |StateWarning { file, line, reason }| {
-        Finding::new(FindingCode::Unreadable, format!("stored state is not fully readable: {reason}"))
+        Diagnostic::new(Reason::StateDamaged, format!("stored state is not fully readable: {reason}"))
             .at(&file.to_string_lossy().into(), u32::try_from(line).unwrap_or_default(), 0)
             .help("all readable state is in use; check the volume, repeat lost cordons, and restart to clear this finding")
     };
@@ -81,7 +84,7 @@ impl Journal {
     /// Writes to `state` from now on, beginning with what was observed while it was released.
     pub(crate) fn attach(&mut self, state: Arc<StateDirectory>, recovered: Recovered) {
         let unrecorded = self.unrecorded.take().into_iter().flatten();
-        state.record_observations(&unrecorded.map(|(key, object)| Observation { key, object }).collect::<Vec<_>>());
+        state.record_objects(&unrecorded.map(|(key, object)| Observation { key, object }).collect::<Vec<_>>());
         (self.history, self.notes, self.state) = (recovered.history, recovered.notes, Some(state));
     }
 
@@ -101,7 +104,7 @@ impl Journal {
             unrecorded.extend(update.accepted.iter().map(|one| (one.key.clone(), one.object.clone())));
         }
         let Some(state) = &self.state else { return };
-        state.record_observations(&update.accepted);
+        state.record_objects(&update.accepted);
         self.record_note(MEMORY_NOTE, json!(engine.memory()));
         self.record_note(CORDONS_NOTE, json!(engine.asked_cordons()));
     }

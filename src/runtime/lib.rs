@@ -1,14 +1,18 @@
 //! The event loop of `run` and `serve`, and the only owner of the engine.
 //!
 //! ```text
-//!   Source ── SourceEvent ──► State::step(Input, now) ── Commit ──► Subscriber
+//!   Source ── SourceEvent ──► State::process(Input, now) ── Commit ──► Subscriber
 //!                                   ▲        │
 //!   RuntimeHandle ── commands ──────┘        └── Status, views ──► RuntimeHandle
 //! ```
 //!
-//! [`State::step`] decides everything and reads no clock. [`Runtime`] supplies time, signals and sockets.
+//! [`State::process`] decides everything and reads no clock. [`Runtime`] supplies time, signals and sockets.
+
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
 mod commit;
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod event_loop;
 pub mod faults;
 mod handle;
@@ -25,20 +29,35 @@ mod status;
 
 use std::{error::Error, time::SystemTime};
 
-use mcdns_core::model::Timestamp;
+use mcdns_model::Timestamp;
 
-pub use commit::{Commit, Subscriber};
-pub use event_loop::{Components, Runtime};
+#[allow(deprecated, reason = "the released paths")]
+pub use compat::{
+    Change, Commit, Components, Input, OpenState, Setup, Source, SourceEvent, SourceStatus, Subscriber, open_state,
+};
+pub use event_loop::Runtime;
 pub use handle::{Inbox, RuntimeHandle};
-pub use journal::{OpenState, open_state};
+
 pub use log::{ChangeLog, log_findings};
 pub use mcdns_catalog::{Note, Published};
 pub use overlay::Overlay;
 pub use publishers::{Publishers, policy_limitations};
 pub use server::{DnsServer, Sockets, StartError};
-pub use source::{Change, InitialSync, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
-pub use state::{Input, Role, Setup, State};
+pub use source::{InitialSync, SourceId, changed, receive};
+pub use state::{Role, State};
 pub use status::Status;
+
+/// The successors of released types, for the crates of mcdns. They are no interface.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::{
+        commit::{Commit, Subscriber},
+        event_loop::Components,
+        journal::{OpenState, open_state},
+        source::{Change, Source, SourceEvent, SourceStatus},
+        state::{Input, Setup},
+    };
+}
 
 /// The current wall-clock time.
 pub fn now() -> Timestamp {

@@ -2,9 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use mcdns_core::{check::Finding, records::Update};
+use mcdns_engine::Update;
+use mcdns_model::check::Finding;
 
-use crate::{Commit, SourceId, State, Subscriber};
+use crate::{
+    SourceId, State,
+    internal::{Commit, Subscriber},
+};
 
 /// Most lines in each [`SPAN`]. A federation in which a thousand endpoints change a second would fill a disk with them.
 const LINES: u32 = 10;

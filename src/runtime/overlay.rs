@@ -5,9 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
-    model::{Object, ObjectKey, Observation},
+use mcdns_model::{
+    Object, ObjectKey, Observation,
+    check::{Diagnostic, Finding, FindingCode, Reason, Severity},
 };
 
 use crate::SourceId;
@@ -22,7 +22,7 @@ pub struct Overlay {
 
 impl Overlay {
     /// `upper` are the recovered objects of the overriding `source`, `lower` those of the others.
-    pub fn new(source: SourceId, upper: &[(ObjectKey, Arc<Object>)], lower: &[(ObjectKey, Arc<Object>)]) -> Self {
+    pub fn between(source: SourceId, upper: &[(ObjectKey, Arc<Object>)], lower: &[(ObjectKey, Arc<Object>)]) -> Self {
         Self {
             source,
             upper: upper.iter().map(|(key, _)| key.clone()).collect(),
@@ -51,12 +51,11 @@ impl Overlay {
     }
 
     /// One warning for each overridden object.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
         // The object that a companion belongs to has the warning.
-        self.upper.iter().filter(|key| self.lower.contains_key(key) && !key.is_companion()).map(|key| {
+        self.upper.iter().filter(|key| self.lower.contains_key(key) && !key.kind.is_companion()).map(|key| {
             let message = format!("is defined by two sources; the {} takes precedence", self.source.0);
-            let finding = Finding::new(FindingCode::DuplicateObject, message).about(key.to_string());
-            Finding { severity: Severity::Warning, ..finding.help("remove one of the definitions") }
+            Diagnostic::new(Reason::DuplicateSource, message).about(key).help("remove one of the definitions")
         })
     }
 }

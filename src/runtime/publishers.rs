@@ -10,13 +10,13 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_core::{
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Engine};
+use mcdns_model::{
+    DomainFact, ObjectRef, Resource, ResourceKind,
     check::{Diagnostic, Finding, FindingCode},
-    dns::OwnerName,
-    model::{DomainFact, Fact, Kind, ObjectRef},
-    plan::{GuardOptions, ManagerId, WantedName},
-    records::{EmptyLevels, Engine},
 };
+use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
     Destination, EngineView, Leadership, Publishing, ReportChanges, RoutedName, Timing, WantedSource, ZoneReport,
 };
@@ -25,7 +25,11 @@ use tokio::sync::watch;
 use self::drains::Confirmations;
 pub(crate) use self::limitations::LimitationReporter;
 pub use self::limitations::policy_limitations;
-use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, plural, sleep_until};
+use crate::{
+    RuntimeHandle, SourceId, State,
+    internal::{Commit, Input, SourceStatus, Subscriber},
+    plural, sleep_until,
+};
 
 /// How long the start waits for host names to resolve. Names that depend on an unresolved host name are left unchanged
 /// in any case; the wait avoids findings that would end a moment later.
@@ -104,11 +108,11 @@ impl Publishers {
     fn track_releases(&mut self, commit: &Commit, engine: &Engine) -> bool {
         let mut changed = false;
         let observations = commit.updates.iter().flat_map(|update| &update.accepted);
-        for domain in observations
-            .filter(|one| one.key.kind == Kind::Domain && one.key.namespace == engine.options().system_namespace)
-        {
-            match domain.object.as_ref().map(|object| &object.fact) {
-                Some(Fact::Domain(DomainFact { release: Some(release), .. })) => {
+        for domain in observations.filter(|one| {
+            one.key.kind == ResourceKind::Domain && one.key.namespace == engine.options().system_namespace
+        }) {
+            match domain.object.as_ref().map(|object| &object.resource) {
+                Some(Resource::Domain(fact)) if let Some(release) = &fact.release => {
                     self.releases.insert(domain.key.name.clone(), release.clone())
                 }
                 _ => self.releases.remove(&domain.key.name),
@@ -124,11 +128,11 @@ impl Publishers {
             let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect();
             let before = self.skipped.entry((report.publisher.clone(), report.zone.clone())).or_default();
             // A name that is still skipped may have a new reason.
-            records.extend(before.union(&now).filter_map(|name| engine.record_at(name)));
+            records.extend(before.union(&now).filter_map(|name| engine.owner_of(name)));
             *before = now;
         }
-        self.runtime.report(SourceId::PUBLISHERS, SourceStatus::with_findings(findings(reports, engine)));
-        self.runtime.send(Input::Refresh(records));
+        self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(findings(reports, engine)));
+        self.runtime.submit(Input::Refresh(records));
     }
 }
 
@@ -143,7 +147,7 @@ impl Subscriber for Publishers {
         let (domains_changed, started) = (self.track_releases(commit, engine), self.start(state));
         let Some(publishing) = self.runtime.publishing() else { return };
         if !started {
-            commit.updates.iter().for_each(|update| publishing.observed(engine, update));
+            commit.updates.iter().for_each(|update| publishing.note_update(engine, update));
         }
         if was_incomplete && unread.is_empty() {
             publishing.compare();
@@ -212,9 +216,9 @@ impl WantedSource for DesiredNames {
 
 /// Findings about the published zones, each about the zone's Domain.
 fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
-    let about = |report: &ZoneReport, finding: Finding| match engine.domain_of(&report.zone) {
+    let about = |report: &ZoneReport, finding: Diagnostic| match engine.domain_of(&report.zone) {
         Some(domain) => finding.with_subject(ObjectRef::domain(&engine.options().system_namespace, domain)),
-        None => finding.into(),
+        None => finding,
     };
     let mut findings = Vec::new();
     for report in reports {
@@ -222,7 +226,7 @@ fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
         if let Some(words) = report.last_error.as_ref().filter(|_| report.leading) {
             let message = format!("{} cannot be published to {}: {words}", report.zone, report.publisher);
             let help = "existing records stay, and mcdns retries; `mcdns plan` shows what is missing";
-            findings.push(about(report, Finding::new(FindingCode::PublisherFailing, message).help(help)));
+            findings.push(about(report, Diagnostic::new(FindingCode::PublisherFailing, message).help(help)));
         }
         for held in &report.held {
             let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.why);
@@ -231,7 +235,7 @@ fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
                  mcdns.io/release: {0}",
                 held.checksum
             );
-            findings.push(about(report, Finding::new(FindingCode::PublishHeld, message).help(help)));
+            findings.push(about(report, Diagnostic::new(FindingCode::PublishHeld, message).help(help)));
         }
         let quarantined = report.quarantined.iter().map(|one| (&one.owner, one.words.clone()));
         let skipped = |is_occluded| {
@@ -249,7 +253,7 @@ fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
             };
             let message = format!("{to}: {name} is skipped{more}: {why}");
             let help = "`mcdns plan` lists all of them; the conditions of their records say why";
-            findings.push(about(report, Finding::new(code, message).help(help)));
+            findings.push(about(report, Diagnostic::new(code, message).help(help)));
         }
     }
     findings

@@ -11,7 +11,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_config::{Fixed, Settings};
-use mcdns_core::check::{Finding, FindingCode};
+use mcdns_model::check::{Finding, FindingCode};
 use mcdns_serve::{Condition, Policy, PolicyStore, Server, TransferHistory};
 
 use crate::{error_chain, server::set_taps};

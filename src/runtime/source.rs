@@ -3,14 +3,17 @@
 use std::{future::pending, sync::Arc, time::Instant};
 
 use futures::future::BoxFuture;
-use mcdns_config::Settings;
-use mcdns_core::{
-    answer::{AuthoritativeZone, OtherZone, ZoneSigner},
-    check::{Diagnostic, zone::ZoneContents},
+use mcdns_answer::{
+    AuthoritativeZone, OtherZone, ZoneSigner,
+    assembly::ZoneContents,
     clients::{ClientOptions, GeoTable},
-    dns::OwnerName,
-    model::{HostWord, Observation},
-    records::{DynamicRecords, HoldSummary, Options},
+};
+use mcdns_config::Settings;
+use mcdns_dns::OwnerName;
+use mcdns_engine::{DynamicRecords, HoldSummary, Options};
+use mcdns_model::{
+    InventoryReport, Observation,
+    check::Diagnostic,
     traffic::{ProbeKey, ProbeResult},
 };
 use tokio::sync::{mpsc, watch};
@@ -66,7 +69,7 @@ impl SourceEvent {
 #[derive(Debug)]
 pub enum Change {
     /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
-    Objects(Vec<Observation>, Option<HostWord>),
+    Objects(Vec<Observation>, Option<InventoryReport>),
     /// Results of probes that differ from the last ones reported.
     Probes(Vec<(ProbeKey, ProbeResult)>),
     /// New options for the engine, which include static records.

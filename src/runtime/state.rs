@@ -5,25 +5,27 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_catalog::{Catalog, read_note};
-use mcdns_core::{
-    answer::PatchError,
-    check::{Diagnostic, Finding, FindingCode},
+use mcdns_answer::{
+    PatchError,
     clients::{ClientMap, ClientOptions, GeoTable},
+};
+use mcdns_catalog::{Catalog, read_note};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{
+    DeletionGuard, DrainCheckpoint, DynamicRecords, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update,
+};
+use mcdns_model::{
+    ClusterName, InventoryReport, Observation, RecordId, ResourceKind, Timestamp,
+    check::{Diagnostic, Finding, FindingCode},
     discovery::DiscoveryOptions,
-    dns::OwnerName,
-    model::{ClusterName, HostWord, Kind, Observation, RecordKey, Timestamp},
-    records::{
-        DeletionGuard, DrainCheckpoint, DynamicRecords, Engine, HoldSummary, Options, SharedHolds, TrafficOptions,
-        Update,
-    },
     traffic::{Confirmation, Drain},
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{History, HistoryLimits, StateError};
 
 use crate::{
-    Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, Status, error_chain, faults,
+    Overlay, SourceId, Status, error_chain, faults,
+    internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
     journal::{CORDONS_NOTE, Journal, MEMORY_NOTE, TRAFFIC_NOTE},
     status::SourceStatuses,
 };
@@ -50,7 +52,7 @@ pub enum Input {
     /// The role of this replica has changed.
     Role(Role),
     /// Conditions that the engine does not compute have changed, for these records or for zones.
-    Refresh(BTreeSet<RecordKey>),
+    Refresh(BTreeSet<RecordId>),
     /// Only time has passed.
     Tick,
 }
@@ -97,7 +99,7 @@ pub struct State {
     engine: Engine,
     pub(crate) catalog: Catalog,
     journal: Journal,
-    sources: SourceStatuses,
+    pub(crate) sources: SourceStatuses,
     overlay: Option<Overlay>,
     role: Role,
     /// Holds of other replicas, until the first objects of the host are read.
@@ -137,7 +139,7 @@ impl ClientInputs {
 
 impl State {
     /// Recovers the state directory, applies the first events and serves the result from `store`.
-    pub fn start(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
+    pub fn from_setup(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
         let Setup {
             options,
             traffic,
@@ -153,7 +155,8 @@ impl State {
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let mut recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
-        let defers = syncs && !recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster));
+        let defers =
+            syncs && !recovered.any(|(key, _)| matches!(key.kind, ResourceKind::Domain | ResourceKind::Cluster));
         let (computes, options) = (options.is_some(), options.unwrap_or_default());
         let mut this = Self {
             deferred_options: defers.then(|| options.clone()),
@@ -178,7 +181,7 @@ impl State {
         this.engine.set_deletion_guard(deletion_guard);
         let mut commit = Commit { initial: true, ..Commit::default() };
         if let Some((state, mut recovered)) = state {
-            this.catalog.recover(state.clone(), &mut recovered);
+            this.catalog.recover_from(state.clone(), &mut recovered);
             if computes {
                 this.recover_engine(&mut recovered, now, &mut commit);
             }
@@ -196,7 +199,7 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if computes {
-            this.compute(now, &mut commit, |engine| engine.observe(&first, Some(now)));
+            this.compute(now, &mut commit, |engine| engine.load(&first, Some(now)));
         }
         this.advance(now, &mut commit);
         this.collect_traffic(now, &mut commit);
@@ -204,7 +207,7 @@ impl State {
     }
 
     /// Applies an input and everything that is due at `now`, and serves the result.
-    pub fn step(&mut self, input: Input, now: Timestamp) -> Commit {
+    pub fn process(&mut self, input: Input, now: Timestamp) -> Commit {
         let mut commit = Commit::default();
         match input {
             Input::Source(mut event) => {
@@ -212,22 +215,22 @@ impl State {
                 self.apply_event(event, now, &mut commit);
             }
             Input::Cordon(cluster, cordoned) => {
-                if !self.engine.clusters().any(|(known, _)| *known == cluster) {
+                if !self.engine.cluster_states().any(|(known, _)| *known == cluster) {
                     return commit;
                 }
-                self.compute(now, &mut commit, |engine| engine.ask_cordon(&cluster, cordoned, Some(now)));
+                self.compute(now, &mut commit, |engine| engine.request_cordon(&cluster, cordoned, Some(now)));
             }
             Input::Drain(name, drain) => {
-                self.compute(now, &mut commit, |engine| engine.request_drain(&name, drain, Some(now)));
+                self.compute(now, &mut commit, |engine| engine.set_local_drain(&name, drain, Some(now)));
             }
             Input::ConfirmDrain(checkpoint, confirmation) => {
-                self.compute(now, &mut commit, |engine| engine.confirm_drain(&checkpoint, confirmation, now));
+                self.compute(now, &mut commit, |engine| engine.confirm_checkpoint(&checkpoint, confirmation, now));
             }
             Input::Release(checksum) => {
                 if !self.engine.holds().iter().any(|hold| hold.checksum == checksum) {
                     return commit;
                 }
-                self.compute(now, &mut commit, |engine| engine.release_hold(&checksum, Some(now)).unwrap_or_default());
+                self.compute(now, &mut commit, |engine| engine.release(&checksum, Some(now)).unwrap_or_default());
             }
             Input::SharedHolds(shared) => self.shared_holds = Some(shared),
             Input::Role(role) => self.role = role,
@@ -330,29 +333,28 @@ impl State {
     }
 
     /// The findings that a source last reported.
-    pub fn findings_of(&self, source: SourceId) -> &[Diagnostic] {
+    pub fn diagnostics_of(&self, source: SourceId) -> &[Diagnostic] {
         self.sources.findings(source)
     }
 
     /// The findings of everything except the engine.
-    pub fn source_findings(&self) -> impl Iterator<Item = &Diagnostic> {
+    pub fn source_diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
         let others = self.sources.by_id.iter().filter(|(id, _)| **id != SourceId::ENGINE);
         others.flat_map(|(_, status)| &status.findings)
     }
 
     /// All current findings, sorted. This visits all records.
-    pub fn findings(&self) -> Vec<Finding> {
-        let mut all: Vec<_> =
-            self.source_findings().cloned().chain(self.engine_findings()).map(Finding::from).collect();
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+        let mut all: Vec<_> = self.source_diagnostics().cloned().chain(self.engine_findings()).collect();
         all.sort();
         all
     }
 
     fn engine_findings(&self) -> Vec<Diagnostic> {
-        let mut findings = self.engine.diagnostics();
+        let mut findings = self.engine.diagnose();
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
-        findings.extend(self.engine.client_findings(&self.clients.options).into_iter().map(Into::into));
-        findings.extend(self.overlay.iter().flat_map(Overlay::findings).map(Into::into));
+        findings.extend(self.engine.diagnose_clients(&self.clients.options));
+        findings.extend(self.overlay.iter().flat_map(Overlay::findings));
         findings
     }
 
@@ -364,7 +366,7 @@ impl State {
     }
 
     /// Continues after a failed handover, with the state directory if it could be reopened already.
-    pub fn resume(&mut self, reopened: Option<OpenState>) {
+    pub fn reattach(&mut self, reopened: Option<OpenState>) {
         self.paused = false;
         if let Some((state, recovered)) = reopened {
             self.catalog.attach(state.clone(), recovered.serials.clone());
@@ -373,7 +375,12 @@ impl State {
         }
     }
 
-    fn recover_engine(&mut self, recovered: &mut mcdns_state::Recovered, now: Timestamp, commit: &mut Commit) {
+    fn recover_engine(
+        &mut self,
+        recovered: &mut mcdns_state::internal::Recovered,
+        now: Timestamp,
+        commit: &mut Commit,
+    ) {
         if let Some(memory) = read_note(&recovered.notes, MEMORY_NOTE) {
             self.engine.remember(memory);
         }
@@ -383,7 +390,7 @@ impl State {
         self.engine.preset_cordons(read_note(&recovered.notes, CORDONS_NOTE).unwrap_or_default());
         if !objects.is_empty() {
             // These are no news from the host, which would end the cordons.
-            self.compute(now, commit, |engine| engine.observe_with(&objects, &HostWord::default(), Some(now)));
+            self.compute(now, commit, |engine| engine.apply(&objects, &InventoryReport::default(), Some(now)));
         }
     }
 
@@ -408,25 +415,25 @@ impl State {
 
     fn apply(&mut self, source: SourceId, change: Change, now: Timestamp, commit: &mut Commit) {
         match change {
-            Change::Objects(observations, word) => {
+            Change::Objects(observations, report) => {
                 // The first objects of the host make this replica ready, so held names must come with them.
-                if let Some(shared) = self.shared_holds.take_if(|_| word.is_some() && !observations.is_empty()) {
+                if let Some(shared) = self.shared_holds.take_if(|_| report.is_some() && !observations.is_empty()) {
                     self.engine.adopt_holds_with_next_batch(shared);
                 }
-                self.compute(now, commit, |engine| match &word {
-                    Some(word) => engine.observe_with(&observations, word, Some(now)),
-                    None => engine.observe(&observations, Some(now)),
+                self.compute(now, commit, |engine| match &report {
+                    Some(report) => engine.apply(&observations, report, Some(now)),
+                    None => engine.load(&observations, Some(now)),
                 });
                 // Held and overridden observations change no name, but cause findings.
                 if !observations.is_empty() || self.overlay.is_some() {
                     self.schedule_review(now);
                 }
             }
-            Change::Probes(results) => self.compute(now, commit, |engine| engine.observe_probes(results, Some(now))),
+            Change::Probes(results) => self.compute(now, commit, |engine| engine.apply_probes(results, Some(now))),
             Change::Options(options) => {
                 self.deferred_options = self.deferred_options.is_some().then(|| (*options).clone());
                 let options = withhold_zones(*options, self.deferred_options.is_some());
-                self.compute(now, commit, |engine| engine.set_options(options, Some(now)));
+                self.compute(now, commit, |engine| engine.replace_options(options, Some(now)));
             }
             Change::ClientOptions(options) => {
                 (self.clients.options, self.clients.is_changed, self.clients.built_at) = (*options, true, None);
@@ -451,7 +458,7 @@ impl State {
             Change::Holds(holds) => drop(self.source_holds.insert(source, holds)),
             Change::ExternalZones(zones) => self.catalog.set_external_zones(&mut self.engine, zones),
             Change::DynamicRecords(apex, records) => {
-                self.compute(now, commit, |engine| engine.set_dynamic_records(&apex, &records));
+                self.compute(now, commit, |engine| engine.replace_dynamic_records(&apex, &records));
                 self.schedule_review(now);
             }
             Change::Signer(apex, signer) => {
@@ -468,7 +475,7 @@ impl State {
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
-        report(self.catalog.commit(&mut self.engine, &mut update, lag, now), commit);
+        report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
         if !update.changes.is_empty() || update.all_records || holds != self.engine.holds_revision() {
             self.schedule_review(now);
@@ -480,22 +487,22 @@ impl State {
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
-            self.compute(now, commit, |engine| engine.adopt_holds(shared, Some(now)));
+            self.compute(now, commit, |engine| engine.adopt_shared_holds(shared, Some(now)));
         }
         if sync.names && self.is_incomplete() && !self.engine.awaits_restore() {
             self.catalog.set_complete(&mut self.engine);
         }
         if let Some(options) = self.deferred_options.take_if(|_| sync.zones).filter(|options| !options.zones.is_empty())
         {
-            self.compute(now, commit, |engine| engine.set_options(options, Some(now)));
+            self.compute(now, commit, |engine| engine.replace_options(options, Some(now)));
         }
         if self.engine_deadline(now).is_some_and(|at| at <= now) {
-            self.compute(now, commit, |engine| engine.observe(&[], Some(now)));
+            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
         }
         self.awaits_addresses &= !sync.names || self.has_no_address();
         if self.review_deadline(now).is_some_and(|at| at <= now) {
             (self.review_at, commit.review) = (None, true);
-            self.records = self.engine.record_keys().count();
+            self.records = self.engine.record_ids().count();
             self.sources.set(SourceId::ENGINE, SourceStatus::with_findings(self.engine_findings()), commit);
         }
         if self.writes_serials() {
@@ -506,7 +513,7 @@ impl State {
     /// Adds the changes of probes, policies and drains to a commit, records what must survive a restart, and rebuilds
     /// the client map when that is due.
     fn collect_traffic(&mut self, now: Timestamp, commit: &mut Commit) {
-        commit.traffic = self.engine.take_traffic_changes();
+        commit.traffic = self.engine.take_traffic_update();
         if commit.traffic.memory {
             self.journal.record_traffic(&self.engine);
         }

@@ -2,17 +2,18 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
-use mcdns_core::{
-    check::{Diagnostic, Severity},
-    records::HoldSummary,
-};
+use mcdns_engine::HoldSummary;
+use mcdns_model::check::{Diagnostic, Severity};
 use mcdns_serve::Condition;
 use mcdns_state::StateDirectory;
 
-use crate::{Commit, InitialSync, SourceId, SourceStatus};
+use crate::{
+    InitialSync, SourceId,
+    internal::{Commit, SourceStatus},
+};
 
 /// A summary as of the last step, which can be read without waiting for the engine.
 #[derive(Debug, Clone, Default)]
@@ -37,6 +38,8 @@ pub struct Status {
 
 #[derive(Debug, Default)]
 pub(crate) struct SourceStatuses {
+    #[allow(deprecated, reason = "the released methods lend these out")]
+    pub(crate) released_findings: OnceLock<BTreeMap<SourceId, Vec<mcdns_model::compat::Diagnostic>>>,
     pub(crate) by_id: BTreeMap<SourceId, SourceStatus>,
     pub(crate) counts: BTreeMap<Severity, usize>,
 }
@@ -44,6 +47,7 @@ pub(crate) struct SourceStatuses {
 impl SourceStatuses {
     /// Replaces a status, and adds what changed to `commit`. Returns true if the findings changed.
     pub(crate) fn set(&mut self, source: SourceId, status: SourceStatus, commit: &mut Commit) -> bool {
+        self.released_findings.take();
         let slot = self.by_id.entry(source).or_default();
         let before = std::mem::replace(slot, status).findings;
         if before == slot.findings {

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 
 /// Length of the prefix in front of an IPv4 address mapped into IPv6 (RFC 4291 section 2.5.5.2).
 const MAPPED: u8 = 96;

@@ -5,10 +5,8 @@
 mod packed;
 mod written;
 
-use mcdns_core::{
-    answer::{EncodedRrset, QueryName, RecordRef, Window},
-    dns::{RecordType, Ttl},
-};
+use mcdns_answer::{EncodedRrset, QueryName, RecordRef, Window};
+use mcdns_dns::{RecordType, Ttl};
 
 use crate::{
     edns::ReplyOptions,

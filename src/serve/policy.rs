@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 
 use crate::{access::AccessList, edns::CookieSecrets, notify::Secondary, rate_limit::RateLimit, tsig::KeyRing};
 

@@ -30,7 +30,7 @@ use std::{
     time::Instant,
 };
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 use crate::{
     request::{HEADER, number, skip_name},

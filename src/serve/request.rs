@@ -1,6 +1,7 @@
 //! Reading a query: header, question and EDNS (RFC 1035 section 4.1, RFC 6891).
 
-use mcdns_core::{answer::QueryName, dns::RecordType};
+use mcdns_answer::QueryName;
+use mcdns_dns::RecordType;
 
 use crate::{edns, wire::RECORD_HEAD};
 

@@ -13,7 +13,7 @@
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::{ArcSwap, Cache, Guard};
-use mcdns_core::answer::{Generation, Snapshot};
+use mcdns_answer::{Generation, Snapshot};
 
 use crate::{transfer::TransferHistory, update::UpdateQueue};
 

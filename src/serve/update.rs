@@ -11,7 +11,7 @@ use std::{
     time::Instant,
 };
 
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_dns::{OwnerName, RecordType};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Numbers of the wire format that more than one module needs (RFC 1035 section 4.1, RFC 6891 section 6.1).
 
-pub(crate) use mcdns_core::dns::MAX_NAME;
+pub(crate) use mcdns_dns::MAX_NAME;
 
 /// Type, class, TTL and RDLENGTH of a record.
 pub(crate) const RECORD_HEAD: usize = 10;

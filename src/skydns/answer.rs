@@ -2,10 +2,8 @@
 
 use std::{collections::HashSet, hash::Hash, net::IpAddr};
 
-use mcdns_core::{
-    answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, Records, Verdict},
-    dns::{OwnerName, RecordType, Ttl},
-};
+use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, Records, Verdict};
+use mcdns_dns::{OwnerName, RecordType, Ttl};
 
 use crate::{
     key::strip,
@@ -54,7 +52,7 @@ struct Alias<'n, 'a> {
     record_type: RecordType,
 }
 
-/// Answers a question; see [`OtherZone::answer`](mcdns_core::answer::OtherZone::answer).
+/// Answers a question; see [`OtherZone::answer`](mcdns_answer::OtherZone::answer).
 pub(crate) fn answer(
     zone: &SkyDnsZone,
     keys: &Keys,

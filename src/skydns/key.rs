@@ -11,7 +11,7 @@
 //! A label is written as CoreDNS writes it: printable octets unchanged, some with a backslash, others as `\DDD`. A
 //! label with a slash has no key of its own.
 
-use mcdns_core::dns::{NameError, OwnerName, RecordType};
+use mcdns_dns::{NameError, OwnerName, RecordType};
 use thiserror::Error;
 
 use crate::service::Service;

@@ -11,10 +11,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    answer::Records,
-    dns::{RecordType, Ttl},
-};
+use mcdns_answer::Records;
+use mcdns_dns::{RecordType, Ttl};
 
 use crate::{
     key::Path,
@@ -253,7 +251,7 @@ mod tests {
         (1_u64..).map(move |index| usize::try_from(number(index) % (1 << 20)).expect("a small number"))
     }
 
-    fn name(text: &str) -> mcdns_core::dns::OwnerName {
+    fn name(text: &str) -> mcdns_dns::OwnerName {
         text.parse().expect("a name")
     }
 

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use thiserror::Error;
 
 /// Bits per label of `in-addr.arpa` (RFC 1035 section 3.5) and `ip6.arpa` (RFC 3596 section 2.5).

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::dns::{NameError, OwnerName};
+use mcdns_dns::{NameError, OwnerName};
 use thiserror::Error;
 
 use crate::{

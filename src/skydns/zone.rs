@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    answer::{Elsewhere, OtherQuestion, OtherZone, Records, Soa, Verdict},
-    dns::{NameError, OwnerName, Serial},
-};
+use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone, Records, Verdict};
+use mcdns_dns::{NameError, OwnerName, Serial, Soa};
 
 use crate::{answer, store::Keys};
 

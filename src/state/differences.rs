@@ -8,10 +8,8 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    answer::{Soa, ZoneDifference},
-    dns::{OwnerName, Rrset},
-};
+use mcdns_answer::ZoneDifference;
+use mcdns_dns::{OwnerName, Rrset, Soa};
 use serde::{Deserialize, Serialize};
 
 use crate::{digits, history::compact, lines::Format, segments::Kind};
@@ -111,7 +109,7 @@ impl From<Published> for Line {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::dns::{RecordType, Serial};
+    use mcdns_dns::{RecordType, Serial};
 
     use super::*;
     use crate::{HistoryLimits, StateDirectory};
@@ -141,7 +139,8 @@ mod tests {
     }
 
     fn recovered(directory: &std::path::Path) -> (StateDirectory, BTreeMap<OwnerName, Chain>, usize) {
-        let (state, recovered, warnings) = StateDirectory::open(directory, HistoryLimits::default()).expect("opened");
+        let (state, recovered, warnings) =
+            StateDirectory::recover(directory, HistoryLimits::default()).expect("opened");
         (state, recovered.differences, warnings.len())
     }
 

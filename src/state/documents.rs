@@ -2,7 +2,8 @@
 
 use std::{fs::File, io, path::PathBuf, sync::PoisonError};
 
-use mcdns_core::{bounded, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::bounded;
 
 use crate::{StateDirectory, files, zones};
 

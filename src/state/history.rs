@@ -9,10 +9,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType, Rrset, Ttl},
-    model::Timestamp,
-};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
+use mcdns_model::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::{lines::Format, segments::Kind, writer::Queue};

@@ -1,11 +1,11 @@
 //! The state directory: what this program must still know after a restart.
 //!
 //! ```text
-//!   StateDirectory::open ──► Recovered { objects, notes, serials, history, differences }    what was known
+//!   StateDirectory::recover ──► Recovered { objects, notes, serials, history, differences }    what was known
 //!          │
-//!          ├── record_observations, record_note ──┐
+//!          ├── record_objects, record_note ──┐
 //!          │             History::record ─────────┴─► queue ──► writer thread ──► journal ──► checkpoint
-//!          ├── commit_observations ──► the same way, but the caller waits, and a failure leaves nothing behind
+//!          ├── commit_objects ──► the same way, but the caller waits, and a failure leaves nothing behind
 //!          └── Serials::advance ──► synced before a serial beyond the reservation is handed out
 //! ```
 //!
@@ -23,18 +23,24 @@
 //! Invariants:
 //!
 //! * The caller never waits for the disk, except in [`Serials`] once in a thousand changes, for
-//!   [copies of zones](StateDirectory::write_zone), and where it [asks to](StateDirectory::commit_observations).
+//!   [copies of zones](StateDirectory::write_zone), and where it [asks to](StateDirectory::commit_objects).
 //! * What was recorded is on disk within a second, at a cost that follows the change, not the size of the whole.
 //! * Damage costs only the damaged lines. It is reported and never keeps the program from starting.
 //! * A file of a newer format is reported, and is never changed, moved or deleted.
 //! * A disk that fails is reported once, tried again, and never keeps the program from serving.
 //! * The only secrets here are DNSSEC keys. Every file is accessible to this user only.
 
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
+
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod differences;
 mod digits;
 mod documents;
 mod files;
 mod history;
+#[doc(hidden)]
+pub mod internal;
 mod lines;
 mod lock;
 mod observations;
@@ -58,18 +64,17 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    answer::AuthoritativeZone,
-    dns::{OwnerName, Serial},
-    model::{Object, ObjectKey, Observation},
-};
-use thiserror::Error;
-
+use mcdns_answer::AuthoritativeZone;
+use mcdns_dns::{OwnerName, Serial};
+use mcdns_model::{Object, ObjectKey, Observation};
 use observations::ObservationFiles;
 use segments::Segments;
 use status::StatusBoard;
+use thiserror::Error;
 use writer::{Queue, Writer};
 
+#[allow(deprecated, reason = "the released paths")]
+pub use compat::Recovered;
 pub use differences::{Chain, Published};
 pub use history::{Change, History, HistoryLimits};
 pub use serials::Serials;
@@ -127,21 +132,6 @@ pub struct StateWarning {
     pub reason: String,
 }
 
-/// What was known when the program ended.
-#[derive(Debug)]
-pub struct Recovered {
-    /// Every object as last observed, sorted by key.
-    pub objects: Vec<(ObjectKey, Arc<Object>)>,
-    /// Notes by key.
-    pub notes: BTreeMap<String, serde_json::Value>,
-    /// Serials of zones; writes its changes to disk by itself.
-    pub serials: Arc<Serials>,
-    /// Change history; writes its changes to disk by itself.
-    pub history: Arc<History>,
-    /// What was published of every zone; see [`StateDirectory::record_difference`].
-    pub differences: BTreeMap<OwnerName, Chain>,
-}
-
 /// A state directory in use. Dropping it writes pending changes, but only [`StateDirectory::shutdown`] is a clean end.
 #[derive(Debug)]
 pub struct StateDirectory {
@@ -154,7 +144,10 @@ pub struct StateDirectory {
 
 impl StateDirectory {
     /// Locks the directory (created if missing, accessible to this user only) and reads what is in it.
-    pub fn open(path: &Path, limits: HistoryLimits) -> Result<(Self, Recovered, Vec<StateWarning>), StateError> {
+    pub fn recover(
+        path: &Path,
+        limits: HistoryLimits,
+    ) -> Result<(Self, internal::Recovered, Vec<StateWarning>), StateError> {
         files::create_directory(path).map_err(|source| StateError::Create { path: path.to_owned(), source })?;
         let lock = Arc::new(Mutex::new(Some(lock::acquire(path)?)));
         let mut warnings = Vec::new();
@@ -191,7 +184,7 @@ impl StateDirectory {
         };
         let thread = thread::Builder::new().name("mcdns-state".to_owned()).spawn(move || writer.run());
         let writer = Mutex::new(Some(thread.map_err(StateError::Thread)?));
-        let recovered = Recovered {
+        let recovered = internal::Recovered {
             objects: known.objects,
             notes: known.notes,
             serials: serials.clone(),
@@ -202,12 +195,12 @@ impl StateDirectory {
     }
 
     /// Stores these observations; a later one with the same key replaces the earlier. Does not wait for the disk.
-    pub fn record_observations(&self, observations: &[Observation]) {
+    pub fn record_objects(&self, observations: &[Observation]) {
         self.queue.push_observations(observations);
     }
 
     /// Stores these observations and waits until they are durable. After an error, none of them is or will be stored.
-    pub fn commit_observations(&self, observations: &[Observation]) -> Result<(), StateError> {
+    pub fn commit_objects(&self, observations: &[Observation]) -> Result<(), StateError> {
         let failed = |reason| StateError::NotWritten { path: self.path.clone(), reason };
         let mut lines = Vec::new();
         for Observation { key, object } in observations {

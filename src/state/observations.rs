@@ -23,7 +23,7 @@ use std::{
     },
 };
 
-use mcdns_core::model::{Object, ObjectKey, Scope};
+use mcdns_model::{Object, ObjectKey, Scope, stored::StoredObject};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
@@ -48,7 +48,7 @@ const CONTINUES: &str = "continues-checkpoint";
 #[derive(Serialize)]
 enum Written<'a> {
     #[serde(rename = "object")]
-    Object(&'a ObjectKey, Option<&'a Object>),
+    Object(&'a ObjectKey, Option<Box<StoredObject>>),
     #[serde(rename = "note")]
     Note(&'a str, &'a serde_json::Value),
 }
@@ -57,7 +57,7 @@ enum Written<'a> {
 #[derive(Deserialize)]
 enum Read {
     #[serde(rename = "object")]
-    Object(ObjectKey, Option<Arc<Object>>),
+    Object(ObjectKey, Option<Box<StoredObject>>),
     #[serde(rename = "note")]
     Note(String, serde_json::Value),
 }
@@ -84,7 +84,7 @@ pub(crate) fn push_observation(
     key: &ObjectKey,
     object: Option<&Object>,
 ) -> Result<(), serde_json::Error> {
-    lines::push_line(buffer, &Written::Object(key, object))
+    lines::push_line(buffer, &Written::Object(key, object.map(|object| Box::new(object.into()))))
 }
 
 /// Appends the line of a note; a null value removes it.
@@ -422,7 +422,8 @@ impl Known {
         let json = lines::json_of(raw).ok_or("the checksum is wrong")?;
         match serde_json::from_slice(json).map_err(|error| error.to_string())? {
             Read::Object(mut key, Some(object)) => {
-                if !object.fact.fits(key.kind) {
+                let object = object.open(&key);
+                if !object.resource.fits(key.kind) {
                     return Err(format!("its contents do not fit {key}"));
                 }
                 if let Scope::Member(cluster) = &mut key.scope {

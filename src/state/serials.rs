@@ -22,7 +22,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_core::dns::{OwnerName, Serial};
+use mcdns_dns::{OwnerName, Serial};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -7,7 +7,7 @@ use std::{
     time::SystemTime,
 };
 
-use mcdns_core::model::Timestamp;
+use mcdns_model::Timestamp;
 use serde::Serialize;
 
 use crate::StateWarning;

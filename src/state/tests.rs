@@ -8,8 +8,8 @@ use std::{
     time::Instant,
 };
 
-use mcdns_core::model::{
-    ClusterName, Endpoint, EndpointsFact, Fact, HostAddressesFact, Kind, LoadBalancerItem, NodeFact, Scope,
+use mcdns_model::{
+    ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NodeFact, Resource, ResourceKind, Scope,
 };
 use proptest::prelude::*;
 
@@ -21,8 +21,8 @@ const LONG: Duration = Duration::from_mins(1);
 
 type State = BTreeMap<ObjectKey, Arc<Object>>;
 
-fn open(path: &Path) -> (StateDirectory, Recovered, Vec<StateWarning>) {
-    StateDirectory::open(path, HistoryLimits::default()).expect("the directory opens")
+fn open(path: &Path) -> (StateDirectory, internal::Recovered, Vec<StateWarning>) {
+    StateDirectory::recover(path, HistoryLimits::default()).expect("the directory opens")
 }
 
 /// An object of one of several kinds; `content` makes its versions differ.
@@ -30,20 +30,20 @@ fn observation(number: u8, content: Option<u16>) -> Observation {
     let cluster: ClusterName = format!("cluster{}", number % 3).into();
     let name = format!("object-{number}");
     let key = match number % 4 {
-        0 => ObjectKey::member(&cluster, Kind::Service, "shop", &name),
-        1 => ObjectKey::member(&cluster, Kind::EndpointSlice, "shop", &name),
-        2 => ObjectKey::member(&cluster, Kind::Node, "", &name),
+        0 => ObjectKey::member(&cluster, ResourceKind::Service, "shop", &name),
+        1 => ObjectKey::member(&cluster, ResourceKind::EndpointSlice, "shop", &name),
+        2 => ObjectKey::member(&cluster, ResourceKind::Node, "", &name),
         _ => ObjectKey::host_addresses(&name),
     };
     let fact = |content: u16| match number % 4 {
-        0 => Fact::LoadBalancer(vec![LoadBalancerItem { ip: None, hostname: Some(format!("h{content}").into()) }]),
-        1 => Fact::Endpoints(EndpointsFact {
+        0 => Resource::LoadBalancer(vec![LoadBalancerItem { ip: None, hostname: Some(format!("h{content}").into()) }]),
+        1 => Resource::Endpoints(EndpointsFact {
             service: "web".into(),
             endpoints: vec![Endpoint { address: Some([10, 0, 0, 1].into()), ready: true }; usize::from(content % 5)]
                 .into(),
         }),
-        2 => Fact::Node(NodeFact { region: Some(format!("region\n{content}").into()), availability_zone: None }),
-        _ => Fact::HostAddresses(HostAddressesFact { addresses: Vec::new(), ttl: Some(content.into()) }),
+        2 => Resource::Node(NodeFact { region: Some(format!("region\n{content}").into()), availability_zone: None }),
+        _ => Resource::HostAddresses(HostAddressesFact { addresses: Vec::new(), ttl: Some(content.into()) }),
     };
     Observation { key, object: content.map(|content| Arc::new(Object::new(fact(content)))) }
 }
@@ -79,7 +79,7 @@ fn what_was_recorded_is_known_after_a_kill() {
         let observations: Vec<_> =
             (0..20).map(|number| observation(number, (u16::from(number) % 3 != run).then_some(run))).collect();
         apply(&mut expected, &observations);
-        state.record_observations(&observations);
+        state.record_objects(&observations);
         state.record_note("unready-since/east", serde_json::json!(run));
         state.record_note(&format!("gone-{run}"), serde_json::json!({"a": 1}));
         state.record_note(&format!("gone-{run}"), serde_json::Value::Null);
@@ -102,7 +102,7 @@ fn what_was_recorded_is_known_after_a_kill() {
 fn what_is_recorded_reaches_the_disk_without_being_asked() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
-    state.record_observations(&[observation(1, Some(1))]);
+    state.record_objects(&[observation(1, Some(1))]);
     wait_for("writing", || state.status().written_at.is_some());
     assert_eq!(state.status().waiting, 0);
     assert!(state.status().is_healthy());
@@ -115,7 +115,7 @@ fn the_directory_is_private_and_has_one_user() {
     let (state, ..) = open(&path);
     assert_eq!(fs::metadata(&path).expect("metadata").permissions().mode() & 0o777, 0o700);
     assert_eq!(fs::metadata(path.join("lock")).expect("metadata").permissions().mode() & 0o777, 0o600);
-    let error = StateDirectory::open(&path, HistoryLimits::default()).expect_err("locked");
+    let error = StateDirectory::recover(&path, HistoryLimits::default()).expect_err("locked");
     assert!(error.to_string().ends_with(&format!("is in use by process {}", std::process::id())), "{error}");
     state.shutdown().expect("a clean end");
     open(&path);
@@ -126,7 +126,7 @@ fn a_path_that_is_no_directory_is_refused_with_its_name() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("file");
     fs::write(&path, "").expect("written");
-    let error = StateDirectory::open(&path, HistoryLimits::default()).expect_err("no directory");
+    let error = StateDirectory::recover(&path, HistoryLimits::default()).expect_err("no directory");
     assert!(error.to_string().contains(&path.display().to_string()), "{error}");
 }
 
@@ -139,7 +139,7 @@ fn serials_and_history_survive_a_clean_end() {
     recovered.history.record(history::tests::change("a.example.com", 3));
     state.shutdown().expect("a clean end");
     // What is recorded after the end goes nowhere, and waits nowhere.
-    state.record_observations(&[observation(0, Some(1))]);
+    state.record_objects(&[observation(0, Some(1))]);
     assert_eq!(state.status().waiting, 0);
     state.shutdown().expect("nothing to do");
     let (_state, recovered, _) = open(directory.path());
@@ -154,7 +154,7 @@ fn damage_at_any_octet_costs_a_part_and_never_the_start() {
     let first: Vec<_> = (0..4).map(|number| observation(number, Some(1))).collect();
     let second: Vec<_> = (0..2).map(|number| observation(number, Some(2))).collect();
     for observations in [&first, &second] {
-        state.record_observations(observations);
+        state.record_objects(observations);
         state.flush(LONG).expect("flushed");
     }
     drop(state);
@@ -214,9 +214,9 @@ fn a_file_of_a_newer_format_is_reported_and_left_intact() {
         assert_eq!(state.status().problems.len(), 1, "{name}");
         recovered.serials.serial_at_start(&apex, 1, 5000);
         recovered.history.record(history::tests::change("a.example.com", 3));
-        state.record_observations(&[observation(0, Some(1))]);
+        state.record_objects(&[observation(0, Some(1))]);
         let is_writable = format != "mcdns-observations";
-        assert_eq!(state.commit_observations(&[observation(1, Some(1))]).is_ok(), is_writable, "{name}");
+        assert_eq!(state.commit_objects(&[observation(1, Some(1))]).is_ok(), is_writable, "{name}");
         assert_eq!(state.flush(LONG).is_ok(), is_writable, "{name}");
         state.shutdown().expect("the newer release can take over");
         assert_eq!(fs::read(directory.path().join(name)).expect("still there"), content, "{name}");
@@ -231,16 +231,16 @@ fn a_commit_is_on_disk_when_it_returns_and_a_failed_one_never_is() {
     let stored = || ObservationFiles::recover(&path, &mut Vec::new()).1.objects.into_iter().collect::<State>();
     let mut expected = State::new();
     apply(&mut expected, &[observation(0, Some(2))]);
-    state.record_observations(&[observation(0, Some(1))]);
-    state.commit_observations(&[observation(0, Some(2))]).expect("stored");
+    state.record_objects(&[observation(0, Some(1))]);
+    state.commit_objects(&[observation(0, Some(2))]).expect("stored");
     assert_eq!(stored(), expected);
 
     fs::remove_dir_all(&path).expect("removed");
     fs::write(&path, "").expect("written");
-    state.commit_observations(&[observation(0, None), observation(1, Some(1))]).expect_err("no directory");
+    state.commit_objects(&[observation(0, None), observation(1, Some(1))]).expect_err("no directory");
     fs::remove_file(&path).expect("removed");
     state.shutdown().expect("a clean end");
-    state.commit_observations(&[observation(2, Some(1))]).expect_err("closed");
+    state.commit_objects(&[observation(2, Some(1))]).expect_err("closed");
     state.flush(LONG).expect_err("closed");
     assert_eq!(stored(), expected);
 }
@@ -249,8 +249,8 @@ fn a_commit_is_on_disk_when_it_returns_and_a_failed_one_never_is() {
 fn a_fact_that_does_not_fit_its_key_is_left_out() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut content = lines::Format { name: "mcdns-observations", version: 1 }.header(0);
-    let object = Object::new(Fact::Member);
-    let key = ObjectKey::host(Kind::Domain, "system", "example");
+    let object = Object::new(Resource::Member);
+    let key = ObjectKey::host(ResourceKind::Domain, "system", "example");
     observations::push_observation(&mut content, &key, Some(&object)).expect("serialised");
     lines::push_line(&mut content, &serde_json::json!({"object": [1, 2]})).expect("serialised");
     lines::push_line(&mut content, &serde_json::json!({"later": true})).expect("serialised");
@@ -264,7 +264,7 @@ fn a_fact_that_does_not_fit_its_key_is_left_out() {
 fn damaged_lines_are_gone_after_the_next_checkpoint() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
-    state.record_observations(&[observation(0, Some(1)), observation(1, Some(1))]);
+    state.record_objects(&[observation(0, Some(1)), observation(1, Some(1))]);
     state.shutdown().expect("a clean end");
     let mut journal = File::options().append(true).open(directory.path().join(JOURNAL)).expect("opened");
     journal.write_all(b"00000000 {}\nhalf a li").expect("written");
@@ -288,11 +288,11 @@ fn a_journal_that_outgrows_its_checkpoint_becomes_one() {
         observations.push(observation(200, round.is_multiple_of(2).then_some(round)));
         apply(&mut expected, &observations);
         // Large objects, so that few rounds are enough.
-        let mut large = Object::new(Fact::Member);
+        let mut large = Object::new(Resource::Member);
         large.uid = Some("x".repeat(100_000).into());
         let large = Observation { key: ObjectKey::observed_member(&"east".into()), object: Some(Arc::new(large)) };
-        state.record_observations(&observations);
-        state.record_observations(std::slice::from_ref(&large));
+        state.record_objects(&observations);
+        state.record_objects(std::slice::from_ref(&large));
         apply(&mut expected, &[large]);
         state.flush(LONG).expect("flushed");
         state.status().checkpoints >= 2
@@ -317,13 +317,13 @@ fn a_directory_that_is_deleted_under_us_is_written_anew_in_full() {
         apply(&mut expected, &[observation(number, Some(1))]);
     }
     let all: Vec<_> = (0..10).map(|number| observation(number, Some(1))).collect();
-    state.record_observations(&all);
+    state.record_objects(&all);
     state.flush(LONG).expect("flushed");
     fs::remove_dir_all(&path).expect("removed");
     // While a file stands in its place nothing can be written, and the state says so.
     fs::write(&path, "").expect("written");
     let newer = [observation(3, Some(9)), observation(4, None)];
-    state.record_observations(&newer);
+    state.record_objects(&newer);
     apply(&mut expected, &newer);
     let error = state.flush(LONG).expect_err("nothing can be written");
     assert!(matches!(&error, StateError::NotWritten { reason, .. } if reason.contains(JOURNAL)), "{error}");
@@ -331,7 +331,7 @@ fn a_directory_that_is_deleted_under_us_is_written_anew_in_full() {
     fs::remove_file(&path).expect("removed");
     wait_for("writing", || state.flush(LONG).is_ok());
     assert!(state.status().is_healthy(), "{:?}", state.status());
-    assert!(StateDirectory::open(&path, HistoryLimits::default()).is_err(), "the lock is held again");
+    assert!(StateDirectory::recover(&path, HistoryLimits::default()).is_err(), "the lock is held again");
     state.shutdown().expect("a clean end");
     let (_state, recovered, warnings) = open(&path);
     assert_eq!(warnings, []);
@@ -349,7 +349,7 @@ fn a_directory_full_of_obstacles_still_serves_what_it_can() {
     let (state, recovered, warnings) = open(directory.path());
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(recovered.objects.is_empty());
-    state.record_observations(&[observation(0, Some(1))]);
+    state.record_objects(&[observation(0, Some(1))]);
     state.flush(LONG).expect("flushed");
 }
 
@@ -407,7 +407,7 @@ proptest! {
 fn names_shared_by_many_keys_are_one_text_in_memory() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
-    state.record_observations(&[observation(0, Some(1)), observation(12, Some(1))]);
+    state.record_objects(&[observation(0, Some(1)), observation(12, Some(1))]);
     state.shutdown().expect("a clean end");
     let (_state, recovered, _) = open(directory.path());
     let [(first, _), (second, _)] = &recovered.objects[..] else { panic!("two objects") };

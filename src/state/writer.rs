@@ -20,7 +20,7 @@ use std::{
 };
 
 use mcdns_backoff::Backoff;
-use mcdns_core::model::{Object, ObjectKey, Observation};
+use mcdns_model::{Object, ObjectKey, Observation};
 
 use crate::{
     Change, Published, StateStatus, lock,

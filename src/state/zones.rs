@@ -21,12 +21,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Snapshot, Zone},
-    check::zone,
-    dns::{OwnerName, Serial, master},
-    records::zone_digest,
-};
+use mcdns_answer::{AuthoritativeZone, Snapshot, Zone, assembly, master};
+use mcdns_dns::{OwnerName, Serial};
+use mcdns_engine::zone_digest;
 
 use crate::{StateWarning, files, lines::Refusal};
 
@@ -191,7 +188,7 @@ fn read_whole(path: &Path, apex: &OwnerName) -> Result<Option<(Arc<Authoritative
     let name: Arc<str> = path.display().to_string().into();
     let (records, _) = master::read(&text, &name, apex, &mut master::refuse_includes);
     drop(text);
-    let zone = zone::assemble(apex, records).0.and_then(|contents| Snapshot::default().with_zone(&contents).ok());
+    let zone = assembly::assemble(apex, records).0.and_then(|contents| Snapshot::default().with_zone(&contents).ok());
     let zone = zone.as_ref().and_then(|snapshot| snapshot.zone(apex)).and_then(Zone::authoritative).map(Arc::clone);
     match zone {
         Some(zone) if zone.soa().serial == serial && zone_digest(&zone) == digest => Ok(Some((zone, digest))),
@@ -225,14 +222,14 @@ mod tests {
         let apex = OwnerName::parse(apex).expect("a name");
         let text = format!("@ 60 IN SOA ns1 hostmaster 7 3600 600 604800 30\n@ 60 IN NS ns1\n{records}");
         let (records, _) = master::read(&text, &"zone".into(), &apex, &mut master::refuse_includes);
-        let contents = zone::assemble(&apex, records).0.expect("a zone");
+        let contents = assembly::assemble(&apex, records).0.expect("a zone");
         let snapshot = Snapshot::default().with_zone(&contents).expect("a snapshot");
         let Some(Zone::Authoritative(zone)) = snapshot.zone(&apex) else { panic!("no zone") };
         Arc::clone(zone)
     }
 
     fn state(directory: &Path) -> StateDirectory {
-        StateDirectory::open(directory, HistoryLimits::default()).expect("opened").0
+        StateDirectory::recover(directory, HistoryLimits::default()).expect("opened").0
     }
 
     const RECORDS: &str = "ns1 60 IN A 192.0.2.1\n*.w 60 IN TXT \"a\\\"b;\\200\" \"\"\nd 60 IN NS x.d\nx.d 5 IN AAAA ::1\n\

@@ -6,10 +6,8 @@
 use std::{collections::BTreeSet, fmt::Write as _, net::IpAddr, time::Duration};
 
 use aws_sdk_route53::types::{HealthCheckConfig, HealthCheckType};
-use mcdns_core::{
-    dns::OwnerName,
-    traffic::{HealthCheck, Protocol},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::traffic::{HealthCheck, Protocol};
 
 /// The intervals that Route 53 offers, in seconds (API reference, `HealthCheckConfig`, as are the next two).
 const FAST: i32 = 10;

@@ -22,10 +22,8 @@ use std::{
 };
 
 use aws_sdk_route53::types::{HealthCheck, ResourceRecordSet};
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Change, CurrentZone, Group, RecordSet},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Change, CurrentZone, Group, RecordSet};
 use mcdns_publish::{Batch, Leadership, Outcome, PublishError};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason};
 
 use super::{
     Subject, Trouble,
@@ -379,7 +377,7 @@ async fn a_refused_name_keeps_nobody_else_from_being_published(subject: &dyn Sub
     ensure(step.calls == 0, || "the culprit is tried again before its time".to_owned())?;
     subject.poison(&culprit, false);
     writer.wait(61);
-    let due = writer.zone.due(mcdns_core::model::Timestamp(i64::MAX));
+    let due = writer.zone.due(mcdns_model::Timestamp(i64::MAX));
     let step = writer.step(&wishes, Scope::Names(due)).await;
     ensure(step.done == 1 && writer.zone.quarantine().is_empty(), || format!("{step:?}"))?;
     writer.converge(&wishes).await.map(|_| ())

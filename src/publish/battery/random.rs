@@ -1,6 +1,6 @@
 //! Random zones, the same for the same seed.
 
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_dns::{OwnerName, RecordType};
 
 use super::world::{Wishes, wish};
 

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    model::Routing,
-    plan::{RoutedSet, WantedName},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::Routing;
+use mcdns_plan::{RoutedSet, WantedName};
 
 use super::{Wishes, wish};
 use crate::{RoutedName, WantedSource};

@@ -2,11 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType, Rrset, parse_rdata_text},
-    model::Timestamp,
-    plan::{ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_text},
-};
+use mcdns_dns::{OwnerName, RecordType, Rrset, parse_rdata_text};
+use mcdns_model::Timestamp;
+use mcdns_plan::{ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_text};
 use tokio::sync::watch;
 
 use super::Subject;
@@ -92,7 +90,7 @@ impl<'a> Writer<'a> {
         let (leading, leads) = watch::channel(true);
         let publisher = subject.publisher(&manager);
         // The guard allows any loss: the cases delete names on purpose, and it has tests of its own.
-        let guard = mcdns_core::plan::GuardOptions { percent: 100, ..Default::default() };
+        let guard = mcdns_plan::GuardOptions { percent: 100, ..Default::default() };
         let zone = PublishedZone::new(publisher, manager.clone(), subject.apex(), options, guard, Arc::new(leads));
         Ok(Self { subject, manager, zone, leading, options, now: Timestamp(0) })
     }
@@ -172,7 +170,7 @@ impl<'a> Writer<'a> {
             }
         }
         let zone = answer.map_err(|error| error.to_string())?;
-        let standing = zone.names.get(owner).filter(|one| one.ownership == mcdns_core::plan::Ownership::Ours);
+        let standing = zone.names.get(owner).filter(|one| one.ownership == mcdns_plan::Ownership::Ours);
         Ok(standing.map(|standing| lines(standing.group.sets())).unwrap_or_default())
     }
 }

@@ -5,7 +5,7 @@
 //!   _owner-a.www.example.com    TXT  "heritage=external-dns,external-dns/owner=prod"
 //! ```
 //!
-//! The value is that of external-dns with the [`ManagerId`](mcdns_core::plan::ManagerId) as owner, so that an
+//! The value is that of external-dns with the [`ManagerId`](mcdns_plan::ManagerId) as owner, so that an
 //! external-dns beside mcdns treats the record as somebody else's. By default, the name gets an extra label in front,
 //! the only form that works at the apex, for wildcards and for labels of 63 octets; it is what external-dns writes with
 //! `--txt-prefix=_owner-%{record_type}. --txt-wildcard-replacement=_wildcard`. If that would be too long for a name, it
@@ -16,7 +16,7 @@
 //! are only decoded for marks whose record is gone.
 //!
 //! A mark is never deleted by the value it would have now, since an encrypted value is different each time: a
-//! [`Mark`](mcdns_core::plan::Mark) contains what is stored.
+//! [`Mark`](mcdns_plan::Mark) contains what is stored.
 
 mod naming;
 mod registry;

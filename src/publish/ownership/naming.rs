@@ -2,7 +2,7 @@
 //!
 //! Everything here is text in presentation format without the final dot, because an affix may be part of a label.
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 use thiserror::Error;
 
 /// Stands for the record type in an affix.

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType, Ttl},
-    model::Routing,
-    plan::{Content, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet, Standing},
-};
+use mcdns_dns::{OwnerName, RecordType, Ttl};
+use mcdns_model::Routing;
+use mcdns_plan::{Content, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet, Standing};
 use sha2::{Digest, Sha256};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use mcdns_core::plan::ManagerId;
+use mcdns_plan::ManagerId;
 use serde::Deserialize;
 
 use super::{Naming, Seal, TxtRegistry};
@@ -62,7 +62,8 @@ impl TxtSettings {
 mod tests {
     use std::path::Path;
 
-    use mcdns_core::{dns::OwnerName, plan::Group};
+    use mcdns_dns::OwnerName;
+    use mcdns_plan::Group;
 
     use super::*;
 
@@ -72,7 +73,7 @@ mod tests {
 
     fn place(settings: &TxtSettings) -> String {
         let name = |text| OwnerName::parse(text).expect("a name");
-        let set = mcdns_core::plan::RecordSet::data(mcdns_core::dns::RecordType::A, 60, [vec![192, 0, 2, 1].into()]);
+        let set = mcdns_plan::RecordSet::data(mcdns_dns::RecordType::A, 60, [vec![192, 0, 2, 1].into()]);
         let group = Group::new(name("*.www.example.com"), [set]);
         let marks = registry(settings).expect("a registry").marks(&name("example.com"), &group).expect("marks");
         marks[0].owner.to_string()

@@ -8,11 +8,9 @@
 
 use std::{collections::BTreeSet, future::Future};
 
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{CurrentZone, Plan},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{CurrentZone, Plan};
 
 use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed};
 use crate::{PublishError, Publisher, ReadName, Retry};

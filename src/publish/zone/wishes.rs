@@ -5,12 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType, Rrset, display_rdata},
-    plan::{
-        CurrentZone, Desired, Group, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName,
-        plan_with_omissions, type_family,
-    },
+use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
+use mcdns_plan::{
+    CurrentZone, Desired, Group, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName, plan_with_omissions,
+    type_family,
 };
 
 use super::{
@@ -232,7 +230,7 @@ impl PublishedZone {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::dns::parse_rdata_text;
+    use mcdns_dns::parse_rdata_text;
 
     use super::*;
 

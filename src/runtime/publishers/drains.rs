@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    records::{DrainCheckpoint, Engine},
-    traffic::Confirmation,
-};
+use mcdns_engine::{DrainCheckpoint, Engine};
+use mcdns_model::traffic::Confirmation;
 use mcdns_publish::{Leadership, Publishing};
 use tokio::task::AbortHandle;
 
-use crate::{Input, RuntimeHandle};
+use crate::{RuntimeHandle, internal::Input};
 
 /// One waiting task for each checkpoint.
 #[derive(Default)]
@@ -34,7 +32,7 @@ impl Confirmations {
                 leadership.until(true).await;
                 let fixed_ttl = in_force.await;
                 tracing::info!(drain = %confirmed.name, "the publishers hold the current step of the drain");
-                runtime.send(Input::ConfirmDrain(confirmed, Confirmation { fixed_ttl }));
+                runtime.submit(Input::ConfirmDrain(confirmed, Confirmation { fixed_ttl }));
             });
             self.0.push((checkpoint, task.abort_handle()));
         }

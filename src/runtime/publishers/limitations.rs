@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{model::NamespacedName, records::Engine};
+use mcdns_engine::Engine;
+use mcdns_model::NamespacedName;
 use mcdns_publish::Limitation;
 use mcdns_serve::{AccessRule, PolicyStore, ZonePolicy};
 
-use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber};
+use crate::{
+    RuntimeHandle, SourceId, State,
+    internal::{Commit, Input, SourceStatus, Subscriber},
+};
 
 const SOURCE: SourceId = SourceId("policy outputs");
 
@@ -32,9 +36,9 @@ fn limitations(
     has_dns_endpoints: bool,
     policy: &NamespacedName,
 ) -> BTreeSet<Limitation> {
-    let Some(spec) = engine.policy_spec(policy) else { return BTreeSet::new() };
+    let Some(governing) = engine.policy(policy) else { return BTreeSet::new() };
     let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (apex, more) in engine.governed_records(policy).iter().flat_map(|record| engine.names_of_record(record)) {
+    for (apex, more) in engine.records_governed_by(policy).iter().flat_map(|record| engine.names_by_zone(record)) {
         names.entry(apex).or_default().extend(more);
     }
     let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();
@@ -45,7 +49,7 @@ fn limitations(
     let outputs = [("DNSEndpoints", has_dns_endpoints && !names.is_empty()), ("zone transfers", is_transferred)];
     for (output, _) in outputs.into_iter().filter(|(_, is_used)| *is_used) {
         let limitation = |message| Limitation { policy: policy.clone(), output: output.to_owned(), message };
-        limitations.extend(spec.static_limitation().map(limitation));
+        limitations.extend(governing.spec.static_limitation().map(limitation));
     }
     limitations
 }
@@ -85,9 +89,9 @@ impl Subscriber for LimitationReporter {
             return;
         }
         let changed = all.symmetric_difference(&self.reported).map(|limitation| &limitation.policy);
-        let records = changed.filter_map(|name| Some(engine.policy_spec(name)?.records(&name.namespace))).flatten();
-        self.runtime.send(Input::Refresh(records.collect()));
-        self.runtime.report(SOURCE, SourceStatus::with_findings(all.iter().map(Limitation::finding)));
+        let records = changed.filter_map(|name| Some(engine.policy(name)?.records())).flatten();
+        self.runtime.submit(Input::Refresh(records.collect()));
+        self.runtime.report_status(SOURCE, SourceStatus::with_findings(all.iter().map(Limitation::diagnostic)));
         self.reported = all;
     }
 }

@@ -70,7 +70,7 @@ pub struct Totals {
     /// Over QUIC.
     pub quic: TransportTotals,
     /// Answers of each zone over all transports, by
-    /// [`AuthoritativeZone::tag`](mcdns_core::answer::AuthoritativeZone::tag).
+    /// [`AuthoritativeZone::tag`](mcdns_answer::AuthoritativeZone::tag).
     pub zones: BTreeMap<u64, ZoneTotals>,
     /// Answers of zones for which a thread's table had no room.
     pub other_zones: ZoneTotals,
@@ -357,7 +357,7 @@ fn sums<const N: usize>(threads: &[Arc<Cells>], row: fn(&Cells) -> &[AtomicU64; 
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::dns::RecordType;
+    use mcdns_dns::RecordType;
 
     use super::*;
 

@@ -9,7 +9,8 @@ use std::{
     },
 };
 
-use mcdns_core::{answer::EncodedPool, model::ClusterName};
+use mcdns_answer::EncodedPool;
+use mcdns_model::ClusterName;
 
 use super::step;
 

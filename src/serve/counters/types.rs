@@ -1,6 +1,6 @@
 //! Counts questions by RR type, individually for the usual types.
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 /// Number of cells.
 pub(super) const TYPES: usize = LISTED.len() + 2;

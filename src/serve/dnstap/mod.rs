@@ -26,18 +26,17 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use frames::{Control, HandshakeError, control, put_data};
 use mcdns_backoff::Backoff;
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 use prost::Message as _;
+use wire::{Envelope, EnvelopeKind, Exchanged, Kind, SocketProtocol};
 
 use crate::{
     client::Client,
     respond::Answer,
     taps::{Ended, Feed, FeedCounts, LOOK, Next, Outcome, Outlet, Pour, Sink, TapError, feed},
 };
-
-use frames::{Control, HandshakeError, control, put_data};
-use wire::{Envelope, EnvelopeKind, Exchanged, Kind, SocketProtocol};
 
 /// Time for a receiver to accept what is written, and to answer in a handshake.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -27,12 +27,12 @@ use std::{
     time::Instant,
 };
 
-use mcdns_core::{
-    answer::{Entry, Levels, Patch, Snapshot, Soa, ZonePatch},
+use mcdns_answer::{
+    Entry, Levels, Patch, Snapshot, ZonePatch,
     clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
-    dns::{OwnerName, RecordType, Rrset, Serial},
-    traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
 };
+use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
+use mcdns_model::traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName};
 use mcdns_serve::{Answer, Client, Counters, Policy, Responder, SnapshotStore, Transport};
 
 const APEX: &str = "example.com";

@@ -14,14 +14,12 @@ use std::{
     thread,
 };
 
-use mcdns_core::{
-    answer::Snapshot,
-    check::zone::{apex_of, assemble},
-    dns::{
-        OwnerName,
-        master::{read, refuse_includes},
-    },
+use mcdns_answer::{
+    Snapshot,
+    assembly::{apex_of, assemble},
+    master::{read, refuse_includes},
 };
+use mcdns_dns::OwnerName;
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 
 fn main() -> io::Result<()> {

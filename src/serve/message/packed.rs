@@ -5,7 +5,8 @@
 //! labels. Only types of RFC 1035 allow that (RFC 3597 section 4). CNAME is left out: its target is read from the message as
 //! the next name of the chain.
 
-use mcdns_core::{answer::EncodedRrset, dns::RecordType};
+use mcdns_answer::EncodedRrset;
+use mcdns_dns::RecordType;
 
 use super::{Message, Owner, Section, pointer_to};
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use mcdns_core::dns::{RecordType, Ttl};
+use mcdns_dns::{RecordType, Ttl};
 
 use super::{Message, ONE_QUESTION, Section, pointer_to};
 use crate::{

@@ -8,10 +8,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    answer::Soa,
-    dns::{OwnerName, RecordType},
-};
+use mcdns_dns::{OwnerName, RecordType, Soa};
 use thiserror::Error;
 use tokio::{
     net::UdpSocket,

@@ -33,10 +33,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    answer::{Soa, Zone},
-    dns::OwnerName,
-};
+use exchange::{Failure, Told, tell};
+use mcdns_answer::Zone;
+use mcdns_dns::{OwnerName, Soa};
 use tokio::{
     runtime,
     sync::{Semaphore, watch},
@@ -48,8 +47,6 @@ use crate::{
     policy::{Policy, PolicyStore},
     store::SnapshotStore,
 };
-
-use exchange::{Failure, Told, tell};
 
 /// How often the serials in force are checked.
 const LOOK: Duration = Duration::from_millis(200);

@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, io::Write as _};
 
 use jiff::Timestamp;
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 use super::{Answered, Entry, LineFormat};
 use crate::{rcode::rcode_name, request::HEADER};

@@ -10,10 +10,8 @@
 //! section 3). The target of an alias is always in the message in full, so that it can be read from there and be the owner
 //! of what follows.
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone},
-    dns::RecordType,
-};
+use mcdns_answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone};
+use mcdns_dns::RecordType;
 
 use super::Scratch;
 use crate::{

@@ -3,6 +3,8 @@
 //! Off unless the settings provide an answer. As in NSD, only TXT and ANY are answered, and all other names are
 //! REFUSED.
 
+use mcdns_dns::RecordType;
+
 use super::{Answer, Reply, Responder, unusual::Request};
 use crate::{
     edns::{self, ReplyOptions},
@@ -10,7 +12,6 @@ use crate::{
     rcode::{NOERROR, REFUSED},
     request::Parts,
 };
-use mcdns_core::dns::RecordType;
 
 impl Responder {
     /// Answers a question of class CH.

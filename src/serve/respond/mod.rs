@@ -25,10 +25,11 @@ mod viewed;
 
 use std::{net::IpAddr, sync::Arc};
 
-use mcdns_core::{
-    answer::{QueryName, Records, Requester, Snapshot},
-    dns::RecordType,
-};
+use chain::Chain;
+use mcdns_answer::{QueryName, Records, Requester, Snapshot};
+use mcdns_dns::RecordType;
+use steered::Steering;
+use unusual::Request;
 
 use crate::{
     client::{Client, Transport},
@@ -43,10 +44,6 @@ use crate::{
     update::{PendingUpdate, UpdateQueue},
     wire::{OPCODE, QR},
 };
-
-use chain::Chain;
-use steered::Steering;
-use unusual::Request;
 
 /// Largest message over streams, in octets (RFC 1035 section 4.2.2).
 const STREAM_PAYLOAD: usize = 65_535;
@@ -75,7 +72,7 @@ pub struct Reply<'a> {
     pub truncated: bool,
     /// The type in the question; 0 if no question could be read.
     pub record_type: RecordType,
-    /// The zone that the name belongs to, as [`AuthoritativeZone::tag`](mcdns_core::answer::AuthoritativeZone::tag); 0
+    /// The zone that the name belongs to, as [`AuthoritativeZone::tag`](mcdns_answer::AuthoritativeZone::tag); 0
     /// if there is none.
     pub zone: u64,
     /// Identifies the RRset that answers (the last of a chain; the name servers of a referral) among all current ones;

@@ -6,13 +6,11 @@
 
 use std::net::IpAddr;
 
-use mcdns_core::{
-    answer::{
-        AuthoritativeZone, Chosen, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef,
-        Records, Requester, Snapshot, Verdict, Window, Zone,
-    },
-    dns::{RecordType, Ttl},
+use mcdns_answer::{
+    AuthoritativeZone, Chosen, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef,
+    Records, Requester, Snapshot, Verdict, Window, Zone,
 };
+use mcdns_dns::{RecordType, Ttl};
 
 use super::{
     Scratch,

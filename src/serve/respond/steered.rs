@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Chooser, Chosen, EncodedRrset, Negative, Outcome, Requester, Snapshot, Steered},
-    dns::RecordType,
-};
+use mcdns_answer::{AuthoritativeZone, Chooser, Chosen, EncodedRrset, Negative, Outcome, Requester, Snapshot, Steered};
+use mcdns_dns::RecordType;
 
 use super::{
     Scratch,

@@ -1,6 +1,6 @@
 //! Queries that are plain except for a client subnet option, as resolvers send them to steered names.
 
-use mcdns_core::answer::{Chosen, Requester, Zone};
+use mcdns_answer::{Chosen, Requester, Zone};
 
 use super::{Answer, Chain, Reply, Request, Responder};
 use crate::{

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Zone, ZoneDifference},
-    dns::{RecordType, Serial},
-};
+use mcdns_answer::{AuthoritativeZone, Zone, ZoneDifference};
+use mcdns_dns::{RecordType, Serial};
 
 use super::{Answer, Reply, Responder, unusual::Request};
 use crate::{
@@ -171,7 +169,7 @@ impl Responder {
 
     /// The name in the question, for log lines.
     fn name_shown(&self) -> String {
-        mcdns_core::dns::OwnerName::from_wire(self.name.as_wire()).map_or_else(|_| String::new(), |name| name.fqdn())
+        mcdns_dns::OwnerName::from_wire(self.name.as_wire()).map_or_else(|_| String::new(), |name| name.fqdn())
     }
 }
 

@@ -13,10 +13,8 @@
 //! If the request has an OPT record, so has the answer (RFC 6891 section 7); the question is repeated if it could be
 //! read.
 
-use mcdns_core::{
-    answer::{Requester, Snapshot},
-    dns::RecordType,
-};
+use mcdns_answer::{Requester, Snapshot};
+use mcdns_dns::RecordType;
 
 use super::{Answer, Chain, Reply, Responder, is_for_itself};
 use crate::{

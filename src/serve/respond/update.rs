@@ -1,6 +1,6 @@
 //! Admits dynamic updates (RFC 2136), and hands them on. Their answer comes later.
 
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_dns::{OwnerName, RecordType};
 
 use super::{Answer, Responder, unusual::Request};
 use crate::{

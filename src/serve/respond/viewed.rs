@@ -2,10 +2,8 @@
 
 use std::net::IpAddr;
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, ClientView, Requester, Views},
-    dns::RecordType,
-};
+use mcdns_answer::{AuthoritativeZone, ClientView, Requester, Views};
+use mcdns_dns::RecordType;
 
 use super::chain::{Chain, Step};
 use crate::{rcode::SERVFAIL, request::HEADER};

@@ -201,7 +201,7 @@ fn read(files: &CertificateFiles) -> Result<CertifiedKey, CertificateError> {
 
 fn octets(file: &Path) -> Result<Vec<u8>, CertificateError> {
     fs::File::open(file)
-        .and_then(mcdns_core::bounded::pem)
+        .and_then(mcdns_model::bounded::pem)
         .map_err(|source| CertificateError::Read { file: file.to_owned(), source })
 }
 

@@ -1,6 +1,6 @@
 //! Reads the records of a message for what a transport itself needs to know.
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 use crate::{
     request::{HEADER, number, skip_name},

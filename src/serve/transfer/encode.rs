@@ -4,7 +4,7 @@
 //! labels and a pointer. Names written earlier in the same message are pointed to; they are remembered in a table with
 //! one place per hash, so that a record costs the same in a zone of any size.
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 use crate::{request::HEADER, wire::FARTHEST};
 

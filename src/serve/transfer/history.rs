@@ -26,10 +26,8 @@ use std::{
     },
 };
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Soa, ZoneDifference},
-    dns::{OwnerName, Serial},
-};
+use mcdns_answer::{AuthoritativeZone, ZoneDifference};
+use mcdns_dns::{OwnerName, Serial, Soa};
 
 use super::PublishedZones;
 

@@ -22,16 +22,13 @@ mod records;
 
 use std::{fmt, sync::Arc};
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, ZoneDifference},
-    dns::Serial,
-};
-
-use crate::{clock::Clock, request::HEADER, tsig::Signer, wire::AA};
-
 use encode::Names;
 use history::Permit;
+use mcdns_answer::{AuthoritativeZone, ZoneDifference};
+use mcdns_dns::Serial;
 use records::Records;
+
+use crate::{clock::Clock, request::HEADER, tsig::Signer, wire::AA};
 
 pub(crate) use history::Given;
 pub use history::{TransferHistory, TransferLimits, TransferTotals};

@@ -8,7 +8,8 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-use mcdns_core::{answer::AuthoritativeZone, dns::OwnerName};
+use mcdns_answer::AuthoritativeZone;
+use mcdns_dns::OwnerName;
 
 /// The published generation of every zone that has its own. A transfer request takes a lock for as long as it takes to
 /// copy a pointer; nothing else does.

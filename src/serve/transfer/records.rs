@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Soa, ZoneCursor, ZoneDifference},
-    dns::{OwnerName, RecordType, Rrset, Ttl, record_ttl},
-};
+use mcdns_answer::{AuthoritativeZone, ZoneCursor, ZoneDifference};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, record_ttl};
 
 use crate::request::CLASS_IN;
 

@@ -27,7 +27,7 @@ mod tests;
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use thiserror::Error;
 
 pub use algorithm::{Algorithm, UnknownAlgorithm};

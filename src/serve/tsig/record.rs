@@ -1,6 +1,6 @@
 //! The TSIG record (RFC 8945 section 4.2), and which parts of a message are digested (section 4.3).
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 
 use super::algorithm::MacOctets;
 use crate::{

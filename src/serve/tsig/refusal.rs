@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 
 use super::{
     Signer,

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use thiserror::Error;
 
 use super::{

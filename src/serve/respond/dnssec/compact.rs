@@ -1,9 +1,7 @@
 //! The NSEC record of a compact denial of existence (RFC 9824).
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, QueryName, Snapshot},
-    dns::RecordType,
-};
+use mcdns_answer::{AuthoritativeZone, QueryName, Snapshot};
+use mcdns_dns::RecordType;
 
 use crate::wire::MAX_NAME;
 
@@ -84,7 +82,7 @@ fn next_beside(name: &QueryName, apex: usize) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::dns::{OwnerName, display_rdata};
+    use mcdns_dns::{OwnerName, display_rdata};
     use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
 
     use super::*;

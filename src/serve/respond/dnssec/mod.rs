@@ -9,10 +9,9 @@ mod compact;
 
 use std::{ops::Range, time::Instant};
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Claim, EncodedRrset, QueryName, RecordRef, Snapshot, Zone, ZoneSigner},
-    dns::{OwnerName, RecordType, Ttl},
-};
+use cache::{SignatureCache, Signatures};
+use mcdns_answer::{AuthoritativeZone, Claim, EncodedRrset, QueryName, RecordRef, Snapshot, Zone, ZoneSigner};
+use mcdns_dns::{OwnerName, RecordType, Ttl};
 
 use super::{Scratch, chain::Chain};
 use crate::{
@@ -21,7 +20,6 @@ use crate::{
     rcode::{FORMERR, NOERROR, NXDOMAIN, SERVFAIL, YXDOMAIN},
     request::{HEADER, Question},
 };
-use cache::{SignatureCache, Signatures};
 
 /// Half the bytes that one responder keeps for the signatures of records, and for those of denials.
 const RECORD_CACHE: usize = 4 << 20;

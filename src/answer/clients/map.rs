@@ -1,0 +1,183 @@
+//! The location of each client address.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use hashbrown::HashMap;
+use ipnet::IpNet;
+use mcdns_model::{ClusterName, traffic::Location};
+
+use super::{
+    ClientNetwork, ClientOptions, Coordinates, GeoTable, Proximity, Site,
+    geography::{AWS_REGIONS, Point},
+    ranges::Ranges,
+    stable_hash,
+};
+
+/// Locates clients: by the longest prefix among the known networks, otherwise by the geolocation database.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct ClientMap {
+    /// Indices into `places`.
+    ranges: Ranges,
+    places: Vec<Place>,
+    /// The networks behind `ranges`, for explanations.
+    networks: Vec<IpNet>,
+    geoip: Option<Arc<GeoTable>>,
+    /// By the hash of the name.
+    regions: HashMap<u64, Point, foldhash::fast::RandomState>,
+}
+
+/// A cluster, as a place where clients can be.
+#[derive(Debug, Clone, Default)]
+pub struct Member {
+    /// Where it is.
+    pub location: Location,
+    /// The addresses and pod networks of its Nodes, each with the Node's availability zone.
+    pub networks: Vec<(IpNet, Option<Box<str>>)>,
+}
+
+/// A location that networks are in.
+#[derive(Debug, Clone, PartialEq)]
+struct Place {
+    location: Location,
+    is_configured: bool,
+    site: Site,
+    point: Option<Point>,
+}
+
+/// What is known about one client.
+#[derive(Debug, Clone, Copy)]
+pub struct Position<'a> {
+    pub(super) map: &'a ClientMap,
+    pub(super) site: Option<&'a Site>,
+    pub(super) point: Option<Point>,
+    /// The length of the prefix whose addresses all have this position.
+    pub(crate) prefix: u8,
+}
+
+impl ClientMap {
+    /// Builds the map. Networks that overlap between members are left out, and the settings override equal ones.
+    pub fn new(options: &ClientOptions, members: &BTreeMap<ClusterName, Member>, geoip: Option<Arc<GeoTable>>) -> Self {
+        let built_in = AWS_REGIONS.map(|(name, latitude, longitude)| (name, Coordinates { latitude, longitude }));
+        let regions = built_in.into_iter().chain(options.regions.iter().map(|(name, at)| (&**name, *at)));
+        let regions = regions.map(|(name, at)| (stable_hash(name), Point::at(at))).collect();
+        let mut map = Self { geoip, regions, ..Self::default() };
+        let learned = unambiguous_networks(members).map(|network| (network, false));
+        let configured = options.networks.iter().rev().map(|network| (network.clone(), true));
+        let networks: BTreeMap<_, _> = learned.chain(configured).map(|one| (order(one.0.cidr), one)).collect();
+        let mut indices = BTreeMap::new();
+        for (network, is_configured) in networks.values() {
+            let key = (&network.cluster, &network.region, &network.availability_zone, is_configured);
+            let next = u32::try_from(indices.len()).unwrap_or(u32::MAX);
+            let index = *indices.entry(key).or_insert_with(|| {
+                let location = location_of(network, members);
+                let site = Site::of(&location);
+                let point = site.region.and_then(|region| map.point_of(region));
+                map.places.push(Place { location, is_configured: *is_configured, site, point });
+                next
+            });
+            map.ranges.push(network.cidr, index);
+            map.networks.push(network.cidr);
+        }
+        map.ranges.finish();
+        map
+    }
+
+    /// Whether the region is built in or in `clients.regions`.
+    pub fn has_coordinates(&self, region: &str) -> bool {
+        self.regions.contains_key(&stable_hash(region))
+    }
+
+    /// Says where a client is and how that is known; `None` for an unknown client.
+    pub fn describe(&self, address: IpAddr) -> Option<String> {
+        let Some(index) = self.ranges.find(address).0 else {
+            return Some(format!("{} (from clients.geoipDatabase)", self.locate(address).point?));
+        };
+        let Place { location, is_configured, .. } = &self.places[index];
+        let network = self.networks.iter().rfind(|network| network.contains(&address))?;
+        let labels = location.availability_zones.iter().map(|label| &**label).collect::<Vec<_>>().join(" or ");
+        let region = location.region.as_deref().unwrap_or_default();
+        let parts = [("cluster", &*location.cluster), ("availability zone", &labels), ("region", region)];
+        let parts = parts.iter().filter(|(_, name)| !name.is_empty()).map(|(kind, name)| format!("{kind} {name}"));
+        let source = if *is_configured { "in clients.networks" } else { "of a Node" };
+        Some(format!("{} (from {network} {source})", parts.collect::<Vec<_>>().join(", ")))
+    }
+
+    /// Returns the cluster of a client, and the length of the prefix whose addresses all have that result.
+    #[inline]
+    pub fn cluster_of(&self, address: IpAddr) -> (Option<&ClusterName>, u8) {
+        let (index, prefix) = self.ranges.find(address);
+        (index.map(|index| &self.places[index].location.cluster).filter(|cluster| !cluster.is_empty()), prefix)
+    }
+
+    /// Finds the position of a client.
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
+    pub fn locate(&self, address: IpAddr) -> Position<'_> {
+        let (index, prefix) = self.ranges.find(address);
+        if let Some(place) = index.map(|index| &self.places[index]) {
+            return Position { map: self, site: Some(&place.site), point: place.point, prefix };
+        }
+        let (point, located) = match &self.geoip {
+            Some(geoip) => geoip.find(address),
+            None => (None, 0),
+        };
+        Position { map: self, site: None, point, prefix: prefix.max(located) }
+    }
+
+    #[inline]
+    pub(super) fn point_of(&self, region: u64) -> Option<Point> {
+        self.regions.get(&region).copied()
+    }
+}
+
+impl Position<'_> {
+    /// Returns how near the nearest of a pool's sites is.
+    #[inline]
+    pub fn proximity(&self, sites: &[Site]) -> Proximity {
+        let of = |site: &Site| {
+            let distance = || Some(Proximity::between(self.point?, self.map.point_of(site.region?)?));
+            self.site.and_then(|own| own.shared_with(site)).or_else(distance).unwrap_or(Proximity::UNKNOWN)
+        };
+        sites.iter().fold(Proximity::UNKNOWN, |nearest, site| nearest.min(of(site)))
+    }
+}
+
+/// Sorts networks by address, with each one before those inside it.
+fn order(network: IpNet) -> (IpAddr, u8) {
+    (network.network(), network.prefix_len())
+}
+
+/// Completes a network's location from that of its cluster.
+fn location_of(network: &ClientNetwork, members: &BTreeMap<ClusterName, Member>) -> Location {
+    let member = network.cluster.as_ref().and_then(|cluster| members.get(cluster));
+    let mut location = member.map(|member| member.location.clone()).unwrap_or_default();
+    location.cluster = network.cluster.clone().unwrap_or_default();
+    if network.region.is_some() && network.region != location.region {
+        location.region.clone_from(&network.region);
+        location.availability_zones.clear();
+    }
+    if let Some(label) = &network.availability_zone {
+        location.availability_zones = [label.clone()].into();
+    }
+    location
+}
+
+/// Returns the networks of members that overlap none of another member.
+fn unambiguous_networks(members: &BTreeMap<ClusterName, Member>) -> impl Iterator<Item = ClientNetwork> {
+    let all = members.iter().flat_map(|(name, member)| member.networks.iter().map(move |(cidr, at)| (*cidr, name, at)));
+    let mut all: Vec<_> = all.collect();
+    all.sort_by_key(|(cidr, ..)| order(*cidr));
+    all.dedup_by_key(|(cidr, name, _)| (order(*cidr), *name));
+    let mut is_ambiguous = vec![false; all.len()];
+    let mut enclosing: Vec<usize> = Vec::new();
+    for (index, (cidr, name, _)) in all.iter().enumerate() {
+        enclosing.retain(|outer| all[*outer].0.contains(cidr));
+        for outer in enclosing.iter().filter(|outer| all[**outer].1 != *name) {
+            (is_ambiguous[*outer], is_ambiguous[index]) = (true, true);
+        }
+        enclosing.push(index);
+    }
+    all.into_iter().zip(is_ambiguous).filter(|(_, is_ambiguous)| !is_ambiguous).map(|((cidr, name, at), _)| {
+        ClientNetwork { cidr: cidr.trunc(), cluster: Some(name.clone()), region: None, availability_zone: at.clone() }
+    })
+}

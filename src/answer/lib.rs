@@ -1,0 +1,9 @@
+//! What is served: zones and their master files, the snapshot, and the lookups of the query path.
+//!
+//! This crate is internal to mcdns and no interface. Other programs use `mcdns-core`.
+
+pub mod clients;
+pub mod master;
+mod zones;
+
+pub use zones::*;

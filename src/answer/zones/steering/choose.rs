@@ -1,0 +1,287 @@
+//! Chooses one answer: stage, family, proximity, weights, `maxAddresses`, rotation.
+
+use std::net::{IpAddr, SocketAddr};
+
+use mcdns_dns::RecordType;
+use mcdns_model::traffic::{Affinity, Selection};
+
+use super::{
+    Steered,
+    draw::{GOLDEN, below, mix, score, subnet_hash},
+    encoded::{ByCluster, Candidates, EncodedName, EncodedPool, EncodedStage, record_length},
+};
+use crate::{
+    EncodedRrset, Snapshot,
+    clients::{Nearest, Position, Proximity},
+};
+
+/// Octets of an encoded A and AAAA record.
+const A_RECORD: usize = 16;
+const AAAA_RECORD: usize = 28;
+/// The buffers start with room for this many pools and octets. They grow once for a larger answer.
+const POOLS: usize = 256;
+const OCTETS: usize = 4096;
+
+/// The address that an answer is chosen for.
+#[derive(Debug, Clone, Copy)]
+pub enum Requester<'a> {
+    /// The source of the query.
+    Source(&'a SocketAddr),
+    /// The address of its client subnet option.
+    Subnet(&'a IpAddr),
+}
+
+/// The answer at a steered name.
+#[derive(Debug, Clone, Copy)]
+pub enum Chosen<'a> {
+    /// An A or AAAA RRset.
+    Addresses(Window<'a>),
+    /// A CNAME.
+    Alias(EncodedRrset<'a>),
+    /// The name has no records of the type.
+    NoData,
+}
+
+/// Consecutive records of an address RRset, which continue at its start.
+#[derive(Debug, Clone, Copy)]
+pub struct Window<'a> {
+    /// Encoded records, as in [`EncodedRrset::octets`]. The second part may be empty.
+    pub parts: [&'a [u8]; 2],
+    /// How many there are in both.
+    pub records: u16,
+}
+
+/// The state and the buffers for choosing answers; create one per thread.
+#[derive(Debug)]
+pub struct Chooser {
+    /// Draws are hashed, so that the choices in one answer, or for alternating names, are independent.
+    draws: u64,
+    /// Gives the first record of the next RRset.
+    turn: u64,
+    scope: u8,
+    nearest: Vec<usize>,
+    union: Vec<u8>,
+}
+
+impl<'a> Window<'a> {
+    /// Returns the parts that have records.
+    pub fn rrsets(self) -> impl Iterator<Item = EncodedRrset<'a>> {
+        self.parts.into_iter().filter(|part| !part.is_empty()).map(|part| EncodedRrset::new(part, count_records(part)))
+    }
+}
+
+impl Requester<'_> {
+    #[inline]
+    fn address(self) -> IpAddr {
+        match self {
+            // A dual-stack socket reports IPv4 clients as mapped addresses.
+            Self::Source(source) => source.ip().to_canonical(),
+            Self::Subnet(address) => *address,
+        }
+    }
+}
+
+impl Default for Chooser {
+    fn default() -> Self {
+        Self { draws: 0, turn: 0, scope: 0, nearest: Vec::with_capacity(POOLS), union: Vec::with_capacity(OCTETS) }
+    }
+}
+
+impl Chooser {
+    /// Returns how many leading bits of the client's address the choices since the last call have depended on.
+    #[inline]
+    pub fn take_scope(&mut self) -> u8 {
+        std::mem::take(&mut self.scope)
+    }
+
+    /// Returns an address RRset in its next order.
+    #[inline]
+    pub fn rotate<'a>(&mut self, rrset: EncodedRrset<'a>) -> Window<'a> {
+        let (octets, records) = (rrset.octets(), rrset.records());
+        let (last, first) = octets.split_at(next_turn(&mut self.turn, records) * record_length(octets));
+        Window { parts: [first, last], records }
+    }
+
+    /// Chooses the answer to a query, and passes each pool that it is taken from to `count`.
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
+    pub fn choose<'a>(
+        &'a mut self,
+        snapshot: &Snapshot,
+        steered: Steered<'a>,
+        record_type: RecordType,
+        requester: Requester<'_>,
+        mut count: impl FnMut(&EncodedPool),
+    ) -> Chosen<'a> {
+        let Some(name) = steered.0 else { return Chosen::NoData };
+        let mut selection = &name.selection;
+        let subnet = (selection.affinity == Affinity::ClientSubnet).then(|| subnet_hash(requester.address()));
+        let stage = match &*name.stages {
+            [only] => Some(only),
+            _ => name.stage_at(subnet.map_or_else(|| draw(&mut self.draws), |(hash, _)| hash)),
+        };
+        let stage = if let Some(stage) = stage {
+            stage
+        } else {
+            let Some((own, stage)) = self.stage_by_cluster(snapshot, name, requester) else { return Chosen::NoData };
+            selection = own;
+            stage
+        };
+        let Some(mut candidates) = stage.candidates(record_type) else { return Chosen::NoData };
+        // A fallback that all clients get leaves the scope to the rest of the chain.
+        if let Some((_, prefix)) = subnet.filter(|_| !stage.is_alias || name.stages.len() + candidates.pools.len() > 2)
+        {
+            self.scope = self.scope.max(prefix);
+        }
+        let (subnet, one_pool) = (subnet.map(|(hash, _)| hash), selection.one_pool || stage.is_alias);
+        let mut is_ranked = false;
+        if let Some(by_site) = &candidates.by_site {
+            let position = snapshot.clients().locate(requester.address());
+            self.scope = self.scope.max(position.prefix);
+            match by_site.nearest(&position) {
+                Nearest::All => {}
+                Nearest::Group(group) => candidates = group,
+                Nearest::Undecided => is_ranked = true,
+            }
+        }
+        let Self { draws, turn, nearest, union, .. } = self;
+        let octets: &[u8] = if is_ranked {
+            keep_nearest(&snapshot.clients().locate(requester.address()), &candidates.pools, nearest);
+            let pools = nearest.iter().map(|index| &candidates.pools[*index]);
+            let only = if one_pool { pick(pools.clone(), subnet, draws) } else { None };
+            let pools = pools.filter(|pool| only.is_none_or(|only| std::ptr::eq(only, *pool)));
+            unite(candidates, pools.inspect(|pool| count(pool)), union)
+        } else if one_pool {
+            let Some(pool) = pick(candidates.pools.iter(), subnet, draws) else { return Chosen::NoData };
+            count(pool);
+            &pool.octets
+        } else {
+            for pool in &candidates.pools {
+                count(pool);
+            }
+            &candidates.all
+        };
+        if stage.is_alias {
+            return Chosen::Alias(EncodedRrset::new(octets, 1));
+        }
+        let (length, records) = (record_length(octets), count_records(octets));
+        let kept = selection.max_addresses.map_or(records, |most| records.min(most.get()));
+        let moves = kept < records || snapshot.rotates_addresses();
+        let (last, first) = octets.split_at(if moves { next_turn(turn, records) * length } else { 0 });
+        let first = &first[..first.len().min(usize::from(kept) * length)];
+        Chosen::Addresses(Window { parts: [first, &last[..usize::from(kept) * length - first.len()]], records: kept })
+    }
+
+    /// Returns the selection and the stage at a name whose answers depend on the client's cluster.
+    #[cold]
+    #[inline(never)]
+    fn stage_by_cluster<'a>(
+        &mut self,
+        snapshot: &Snapshot,
+        name: &'a EncodedName,
+        requester: Requester<'_>,
+    ) -> Option<(&'a Selection, &'a EncodedStage)> {
+        let ByCluster { clusters, others } = name.by_cluster.as_deref()?;
+        let (cluster, prefix) = snapshot.clients().cluster_of(requester.address());
+        self.scope = self.scope.max(prefix);
+        let name = cluster.and_then(|cluster| clusters.get(cluster)).unwrap_or(others);
+        Some((&name.selection, name.stage_at(draw(&mut self.draws))?))
+    }
+}
+
+impl EncodedName {
+    /// Returns the stage for a uniform number. A client with a fixed number moves once during a drain.
+    #[inline]
+    pub(super) fn stage_at(&self, uniform: u64) -> Option<&EncodedStage> {
+        let position = below(uniform, 100);
+        self.stages.iter().find(|stage| position < u64::from(stage.end)).or(self.stages.last())
+    }
+}
+
+/// Replaces `nearest` by the indices of the nearest pools.
+pub(super) fn keep_nearest(position: &Position<'_>, pools: &[EncodedPool], nearest: &mut Vec<usize>) {
+    nearest.clear();
+    let mut best = Proximity::UNKNOWN;
+    for (index, pool) in pools.iter().enumerate() {
+        let proximity = position.proximity(&pool.sites);
+        if proximity < best {
+            best = proximity;
+            nearest.clear();
+        }
+        if proximity == best {
+            nearest.push(index);
+        }
+    }
+}
+
+/// Picks a pool by weight: for the hash of a subnet always the same one, otherwise at random.
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
+pub(super) fn pick<'a>(
+    mut pools: impl Iterator<Item = &'a EncodedPool> + Clone,
+    subnet: Option<u64>,
+    draws: &mut u64,
+) -> Option<&'a EncodedPool> {
+    if let Some(subnet) = subnet {
+        return pools.min_by_key(|pool| score(subnet, pool.hash, pool.weight));
+    }
+    let position = below(draw(draws), pools.clone().map(|pool| u64::from(pool.weight)).sum());
+    let mut end = 0;
+    pools.find(|pool| {
+        end += u64::from(pool.weight);
+        position < end
+    })
+}
+
+#[inline]
+fn draw(draws: &mut u64) -> u64 {
+    *draws = draws.wrapping_add(GOLDEN);
+    mix(*draws)
+}
+
+/// Returns an index below `records`. A plain counter would never move an RRset of two records if queries alternated
+/// between two names.
+#[inline]
+fn next_turn(turn: &mut u64, records: u16) -> usize {
+    let index = (((*turn >> 32) * u64::from(records)) >> 32) as usize;
+    *turn = turn.wrapping_add(GOLDEN);
+    index
+}
+
+/// Returns the records of some of the candidates, each once.
+#[cold]
+fn unite<'a, 'p>(
+    candidates: &Candidates,
+    pools: impl Iterator<Item = &'p EncodedPool>,
+    union: &'a mut Vec<u8>,
+) -> &'a [u8] {
+    union.clear();
+    pools.for_each(|pool| union.extend_from_slice(&pool.octets));
+    match record_length(union) {
+        _ if !candidates.overlap => {}
+        A_RECORD => dedup::<A_RECORD>(union),
+        _ => dedup::<AAAA_RECORD>(union),
+    }
+    union
+}
+
+#[inline]
+fn count_records(octets: &[u8]) -> u16 {
+    let records = if record_length(octets) == A_RECORD { octets.len() / A_RECORD } else { octets.len() / AAAA_RECORD };
+    u16::try_from(records).unwrap_or(u16::MAX)
+}
+
+/// Removes repeated records of `SIZE` octets, without allocating.
+#[cold]
+fn dedup<const SIZE: usize>(octets: &mut Vec<u8>) {
+    let (records, _) = octets.as_chunks_mut::<SIZE>();
+    records.sort_unstable();
+    let mut kept = 0;
+    for index in 0..records.len() {
+        if kept == 0 || records[index] != records[kept - 1] {
+            records[kept] = records[index];
+            kept += 1;
+        }
+    }
+    octets.truncate(kept * SIZE);
+}

@@ -1,0 +1,170 @@
+//! The pools of a steered name, prepared for queries.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::{RecordType, Rrset};
+use mcdns_model::{
+    ClusterName,
+    traffic::{AnswerPool, Selection, SteeredName},
+};
+
+use crate::{
+    EncodedRrset,
+    clients::{Site, SiteIndex, stable_hash},
+    zones::node::encode_record,
+};
+
+/// A [`SteeredName`] in the form that queries read.
+#[derive(Debug, Clone)]
+pub(super) struct EncodedName {
+    pub(super) source: Arc<SteeredName>,
+    pub(super) selection: Selection,
+    /// Empty with `by_cluster`, so that other names need no test for that.
+    pub(super) stages: Box<[EncodedStage]>,
+    pub(super) by_cluster: Option<Box<ByCluster>>,
+}
+
+/// The answers of a name that depend on the client's cluster.
+#[derive(Debug, Clone)]
+pub(super) struct ByCluster {
+    pub(super) clusters: BTreeMap<ClusterName, EncodedName>,
+    pub(super) others: EncodedName,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct EncodedStage {
+    /// The sum of the percentages of this stage and those before it.
+    pub(super) end: u32,
+    /// For A and for AAAA. The first holds the CNAMEs of an alias.
+    candidates: [Candidates; 2],
+    pub(super) is_alias: bool,
+}
+
+/// The pools of a stage that have one type.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Candidates {
+    pub(super) pools: Box<[EncodedPool]>,
+    /// The records of all pools, each once; empty if an answer has one pool.
+    pub(super) all: Box<[u8]>,
+    /// Whether two pools share a record.
+    pub(super) overlap: bool,
+    /// `None` without proximity, or with one pool.
+    pub(super) by_site: Option<Box<SiteIndex<Self>>>,
+}
+
+/// The records of one type in one pool.
+#[derive(Debug, Clone)]
+pub struct EncodedPool {
+    name: ClusterName,
+    pub(super) hash: u64,
+    pub(super) weight: u32,
+    pub(super) sites: Arc<[Site]>,
+    pub(super) octets: Arc<[u8]>,
+}
+
+impl EncodedName {
+    pub(super) fn new(source: Arc<SteeredName>) -> Self {
+        if source.by_cluster.is_empty() {
+            return Self::general(source);
+        }
+        let clusters = source.by_cluster.iter().map(|(cluster, own)| (cluster.clone(), Self::general(own.clone())));
+        let by_cluster = ByCluster { clusters: clusters.collect(), others: Self::general(source.clone()) };
+        // As with proximity, the answer depends on where the client is.
+        let selection = Selection { proximity: true, ..Selection::default() };
+        Self { source, selection, stages: Box::default(), by_cluster: Some(by_cluster.into()) }
+    }
+
+    /// Encodes the answers for the clients that have none of their own.
+    pub(super) fn general(source: Arc<SteeredName>) -> Self {
+        let mut end = 0;
+        let stages = source.stages.iter().map(|stage| {
+            end += u32::from(stage.percent);
+            let of = |record_type| Candidates::new(&stage.pools, record_type, source.selection);
+            let aliases = of(RecordType::CNAME);
+            let is_alias = !aliases.pools.is_empty();
+            let candidates =
+                if is_alias { [aliases, Candidates::default()] } else { [RecordType::A, RecordType::AAAA].map(of) };
+            EncodedStage { end, candidates, is_alias }
+        });
+        Self { selection: source.selection, stages: stages.collect(), by_cluster: None, source }
+    }
+}
+
+impl EncodedStage {
+    /// Returns the pools that can answer a query for this type. ANY gets one RRset (RFC 8482 section 4.1).
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
+    pub(super) fn candidates(&self, record_type: RecordType) -> Option<&Candidates> {
+        let index = match record_type {
+            _ if self.is_alias => 0,
+            RecordType::A => 0,
+            RecordType::AAAA => 1,
+            RecordType::ANY => usize::from(self.candidates[0].pools.is_empty()),
+            _ => return None,
+        };
+        Some(&self.candidates[index]).filter(|candidates| !candidates.pools.is_empty())
+    }
+}
+
+impl Candidates {
+    fn new(pools: &[AnswerPool], record_type: RecordType, selection: Selection) -> Self {
+        let has_type = |rrset: &&Rrset| rrset.record_type == record_type && !rrset.data().is_empty();
+        let found: Vec<_> = pools.iter().filter_map(|pool| Some((pool, pool.rrsets.iter().find(has_type)?))).collect();
+        // Any of the pools may end up in one RRset, which has one TTL.
+        let ttl = found.iter().map(|(_, rrset)| rrset.ttl).min().unwrap_or_default();
+        let encode = |(pool, rrset): &(&AnswerPool, &Rrset)| {
+            let mut octets = Vec::new();
+            rrset.data().iter().for_each(|data| encode_record(&mut octets, record_type, ttl, data));
+            EncodedPool {
+                name: pool.name.clone(),
+                hash: stable_hash(&pool.name),
+                weight: pool.weight.max(1),
+                sites: pool.locations.iter().filter(|_| selection.proximity).map(Site::of).collect(),
+                octets: octets.into(),
+            }
+        };
+        let mut all = Self::of(found.iter().map(encode).collect(), selection);
+        if selection.proximity && all.pools.len() > 1 {
+            let sites: Vec<&[Site]> = all.pools.iter().map(|pool| &*pool.sites).collect();
+            let pool = |index: &usize| all.pools[*index].clone();
+            let index = SiteIndex::new(&sites, |indices| Self::of(indices.iter().map(pool).collect(), selection));
+            all.by_site = Some(Box::new(index));
+        }
+        all
+    }
+
+    fn of(pools: Box<[EncodedPool]>, selection: Selection) -> Self {
+        let merged = pools.iter().filter(|pool| !selection.one_pool && !is_alias(&pool.octets));
+        let records = merged.flat_map(|pool| pool.octets.chunks(record_length(&pool.octets)));
+        let all: BTreeSet<&[u8]> = records.clone().collect();
+        let (overlap, all) = (all.len() < records.count(), all.into_iter().flatten().copied().collect());
+        Self { pools, all, overlap, by_site: None }
+    }
+}
+
+fn is_alias(octets: &[u8]) -> bool {
+    EncodedRrset::new(octets, 1).record_type() == RecordType::CNAME
+}
+
+/// The length of each record of an encoded A or AAAA RRset.
+#[inline]
+pub(super) fn record_length(octets: &[u8]) -> usize {
+    12 + usize::from(octets[11])
+}
+
+impl EncodedPool {
+    /// The cluster, external target or set identifier; empty for a level that falls back.
+    #[inline]
+    pub fn name(&self) -> &ClusterName {
+        &self.name
+    }
+
+    /// A hash of the name.
+    #[inline]
+    pub fn tag(&self) -> u64 {
+        self.hash
+    }
+}

@@ -1,0 +1,171 @@
+//! A persistent hash table in two levels. A change copies both levels and one of 4,096 buckets.
+
+use std::{array, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::traffic::SteeredName;
+
+use super::encoded::EncodedName;
+use crate::{QueryName, name_hash};
+
+/// Groups in the table, and buckets in a group.
+const WIDTH: usize = 64;
+
+type Group = Arc<[Bucket; WIDTH]>;
+
+/// The steered names of a snapshot. A clone is cheap.
+#[derive(Debug, Clone, Default)]
+pub struct SteeringTable {
+    /// `None` while no name is steered.
+    groups: Option<Arc<[Group; WIDTH]>>,
+    names: usize,
+    wildcards: usize,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Bucket {
+    /// Has the [`filter_bit`] of each node, so that a query for another name reads nothing else.
+    filter: u64,
+    /// Sorted by hash.
+    nodes: Arc<[(u64, Arc<Node>)]>,
+}
+
+/// A steered name, or a name above one: that exists even if the zone does not have it.
+#[derive(Debug)]
+pub(super) struct Node {
+    name: OwnerName,
+    children: usize,
+    pub(super) answers: Option<EncodedName>,
+}
+
+impl SteeringTable {
+    /// Whether no name is steered.
+    pub fn is_empty(&self) -> bool {
+        self.groups.is_none()
+    }
+
+    /// Whether a wildcard is steered.
+    #[inline]
+    pub fn has_wildcards(&self) -> bool {
+        self.wildcards > 0
+    }
+
+    /// False if the name is neither steered nor above a steered name, as for most queries.
+    #[inline]
+    pub fn may_have(&self, name: &QueryName) -> bool {
+        let hash = name.hash(0);
+        self.bucket(hash).is_some_and(|bucket| bucket.filter & filter_bit(hash) != 0)
+    }
+
+    /// Returns the answers of a name as the engine computed them.
+    pub fn get(&self, name: &OwnerName) -> Option<&Arc<SteeredName>> {
+        Some(&self.node(name)?.answers.as_ref()?.source)
+    }
+
+    /// Returns all steered names, in no particular order.
+    pub fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        let buckets = self.groups.iter().flat_map(|groups| groups.iter()).flat_map(|group| group.iter());
+        let nodes = buckets.flat_map(|bucket| bucket.nodes.iter());
+        nodes.filter(|(_, node)| node.answers.is_some()).map(|(_, node)| &node.name)
+    }
+
+    /// Sets or removes the answers of a name.
+    pub fn set(&mut self, name: OwnerName, steered: Option<Arc<SteeredName>>) {
+        let (was, is) = (usize::from(self.get(&name).is_some()), usize::from(steered.is_some()));
+        self.names = self.names + is - was;
+        if name.is_wildcard() {
+            self.wildcards = self.wildcards + is - was;
+        }
+        if self.names == 0 {
+            self.groups = None;
+            return;
+        }
+        let children = self.node(&name).map_or(0, |node| node.children);
+        self.put(Node { name, children, answers: steered.map(EncodedName::new) });
+    }
+
+    /// Returns the node whose name is `prefix` followed by `suffix`, in wire format.
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call would add a third to its cost")]
+    pub(super) fn find(&self, hash: u64, prefix: &[u8], suffix: &[u8]) -> Option<&Node> {
+        let nodes = &self.bucket(hash)?.nodes;
+        let candidates = nodes[nodes.partition_point(|(other, _)| *other < hash)..].iter();
+        let mut candidates = candidates.take_while(|(other, _)| *other == hash).map(|(_, node)| &**node);
+        candidates.find(|node| node.name.as_wire().strip_prefix(prefix) == Some(suffix))
+    }
+
+    fn node(&self, name: &OwnerName) -> Option<&Node> {
+        self.groups.as_ref().and_then(|_| self.find(name_hash(name.as_wire()), &[], name.as_wire()))
+    }
+
+    #[inline]
+    fn bucket(&self, hash: u64) -> Option<&Bucket> {
+        let (group, bucket) = position(hash);
+        Some(&self.groups.as_ref()?[group][bucket])
+    }
+
+    /// Stores a node, or removes it if it is empty, and updates the nodes above it.
+    fn put(&mut self, node: Node) {
+        let (hash, parent) = (name_hash(node.name.as_wire()), node.name.parent());
+        let groups = self.groups.get_or_insert_with(|| {
+            let empty: Group = Arc::new(array::from_fn(|_| Bucket::default()));
+            Arc::new(array::from_fn(|_| empty.clone()))
+        });
+        let (group, bucket) = position(hash);
+        let bucket = &mut Arc::make_mut(&mut Arc::make_mut(groups)[group])[bucket];
+        let mut nodes: Vec<_> = bucket.nodes.iter().filter(|(_, other)| other.name != node.name).cloned().collect();
+        let (existed, exists) = (nodes.len() < bucket.nodes.len(), node.children > 0 || node.answers.is_some());
+        if exists {
+            nodes.insert(nodes.partition_point(|(other, _)| *other < hash), (hash, Arc::new(node)));
+        }
+        let filter = nodes.iter().fold(0, |filter, (hash, _)| filter | filter_bit(*hash));
+        *bucket = Bucket { filter, nodes: nodes.into() };
+        if let Some(name) = parent.filter(|_| existed != exists) {
+            let (children, answers) = self.node(&name).map_or((0, None), |node| (node.children, node.answers.clone()));
+            self.put(Node { name, children: children + usize::from(exists) - usize::from(existed), answers });
+        }
+    }
+}
+
+#[inline]
+fn position(hash: u64) -> (usize, usize) {
+    ((hash >> 58) as usize, (hash >> 52) as usize % WIDTH)
+}
+
+#[inline]
+fn filter_bit(hash: u64) -> u64 {
+    1 << (hash % 64)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_table_has_the_steered_names_and_those_above_them(
+            changes in prop::collection::vec(("(\\*\\.)?([ab]\\.){0,2}test", any::<bool>()), 1..30),
+        ) {
+            let steered = Arc::new(SteeredName::default());
+            let changes: Vec<(OwnerName, _)> = changes.iter().map(|(name, is)| (name.parse().unwrap(), *is)).collect();
+            let (mut table, mut expected, mut versions) = (SteeringTable::default(), BTreeSet::new(), Vec::new());
+            for (name, is_set) in &changes {
+                table.set(name.clone(), is_set.then(|| steered.clone()));
+                _ = if *is_set { expected.insert(name) } else { expected.remove(name) };
+                versions.push((table.clone(), expected.clone()));
+            }
+            for (table, expected) in versions.into_iter().rev().take(3) {
+                prop_assert_eq!(&table.names().collect::<BTreeSet<_>>(), &expected);
+                prop_assert_eq!(table.is_empty(), expected.is_empty());
+                prop_assert_eq!(table.has_wildcards(), expected.iter().any(|name| name.is_wildcard()));
+                for (name, _) in &changes {
+                    prop_assert_eq!(table.node(name).is_some(), expected.iter().any(|one| one.is_at_or_below(name)));
+                }
+            }
+        }
+    }
+}

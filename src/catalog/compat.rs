@@ -1,0 +1,35 @@
+//! The released methods that have successors.
+
+use std::{mem::take, sync::Arc};
+
+use mcdns_answer::PatchError;
+use mcdns_engine::{Engine, compat::Update};
+use mcdns_model::Timestamp;
+use mcdns_state::{Recovered, StateDirectory, internal};
+
+use crate::Catalog;
+
+impl Catalog {
+    /// Like [`Catalog::recover_from`].
+    pub fn recover(&mut self, state: Arc<StateDirectory>, recovered: &mut Recovered) {
+        let (notes, differences) = (take(&mut recovered.notes), take(&mut recovered.differences));
+        let (serials, history) = (recovered.serials.clone(), recovered.history.clone());
+        let mut successor = internal::Recovered { objects: Vec::new(), notes, serials, history, differences };
+        self.recover_from(state, &mut successor);
+        (recovered.notes, recovered.differences) = (successor.notes, successor.differences);
+    }
+
+    /// Like [`Catalog::commit_update`].
+    pub fn commit(
+        &mut self,
+        engine: &mut Engine,
+        update: &mut Update,
+        lag: bool,
+        now: Timestamp,
+    ) -> Result<(), PatchError> {
+        let mut successor = (&*update).into();
+        let result = self.commit_update(engine, &mut successor, lag, now);
+        *update = successor.into();
+        result
+    }
+}

@@ -1,0 +1,149 @@
+//! The names and addresses of a Service with annotations of external-dns.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, NamespacedName, Resource, ResourceKind, WorkloadKind,
+    check::{Diagnostic, Reason},
+    discovery::{
+        AnnotatedService, Annotations, HeadlessPod, NodeAddresses, ServiceFact, ServiceType, SourceKind, targets,
+    },
+    export::{EndpointCount, Export},
+};
+
+use super::report_no_address;
+use crate::adapters::view::View;
+
+/// Which addresses of a node are published.
+#[derive(Clone, Copy)]
+enum Access {
+    Public,
+    Private,
+}
+
+pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceFact, details: &AnnotatedService) {
+    let annotations = &details.annotations;
+    let (public, internal) = (annotations.hosts("hostname"), annotations.hosts("internal-hostname"));
+    view.report_ignored(annotations);
+    if public.is_empty() && internal.is_empty() {
+        return;
+    }
+    let target = annotations.targets();
+    // A Service without a selector can exist only to carry a target.
+    let has_pods = service.kind != ServiceType::ExternalName && (target.is_none() || details.has_selector);
+    let workload = view.workload(WorkloadKind::Service);
+    let template = Export {
+        endpoints: has_pods.then(|| view.endpoints(&view.key.scope, &workload.name)),
+        ttl: view.ttl(annotations),
+        field: "metadata.annotations",
+        ..Export::new(SourceKind::Annotations, cluster.clone(), Vec::new())
+    };
+    let export = |view: &mut View<'_>, hosts: &BTreeSet<String>, addresses: Vec<LoadBalancerItem>| {
+        for host in hosts {
+            view.export_host(&workload, host, Export { addresses: addresses.clone(), ..template.clone() });
+        }
+    };
+    let all = &public | &internal;
+    match (target, service.kind) {
+        (Some(target), _) => export(view, &all, target),
+        (None, ServiceType::ExternalName) => export(view, &all, service.external_addresses()),
+        (None, ServiceType::Headless) => headless(view, annotations, &all, &template),
+        (None, kind) => {
+            export(view, &(&internal - &public), targets(&details.cluster_ips));
+            if public.is_empty() {
+                return;
+            }
+            let addresses =
+                if kind == ServiceType::NodePort { node_port(view, details) } else { service.external_addresses() };
+            if kind == ServiceType::ClusterIp && addresses.is_empty() {
+                let help = "use type LoadBalancer or NodePort, set spec.externalIPs, or annotate internal-hostname \
+                            instead of hostname";
+                report_no_address(view, kind, help);
+                export(view, &(&internal & &public), targets(&details.cluster_ips));
+            } else {
+                export(view, &public, addresses);
+            }
+        }
+    }
+}
+
+/// Returns the addresses of the nodes that accept the traffic of a `NodePort` Service.
+fn node_port(view: &mut View<'_>, details: &AnnotatedService) -> Vec<LoadBalancerItem> {
+    let mut nodes: Vec<&NodeAddresses> = if details.is_local {
+        let slices = view.slices(&view.key.scope, &view.name());
+        let names: BTreeSet<_> = slices.into_iter().flat_map(|slice| &slice.nodes).collect();
+        names.into_iter().filter_map(|name| node(view, name)).collect()
+    } else {
+        let facts = view.all(ResourceKind::NodeAddresses, &view.key.scope);
+        facts.into_iter().filter_map(|(_, fact)| as_node(fact)).collect()
+    };
+    // Nodes that are all unready have probably only lost the control plane.
+    if nodes.iter().any(|node| !node.is_unavailable) {
+        nodes.retain(|node| !node.is_unavailable);
+    }
+    let has_external = nodes.iter().any(|node| !node.external.is_empty());
+    let access =
+        view.choice(&details.annotations, "access", [("public", Access::Public), ("private", Access::Private)]);
+    let access = access.unwrap_or(if has_external { Access::Public } else { Access::Private });
+    if matches!(access, Access::Public) && !has_external && !nodes.is_empty() {
+        let finding = Diagnostic::new(Reason::NoExternalAddress, "access is public, but no node has an ExternalIP");
+        view.report(finding.field("metadata.annotations").help("remove the annotation, or annotate a target"));
+    }
+    targets(nodes.into_iter().flat_map(|node| access.addresses(node)))
+}
+
+/// Exports the ready pods of a headless Service at each host, and below it a name for each pod that has a host name.
+fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<String>, template: &Export) {
+    let workload = view.workload(WorkloadKind::Service);
+    let slices = view.slices(&view.key.scope, &workload.name);
+    if slices.iter().any(|slice| slice.ready > 0 && slice.pods.is_empty()) {
+        let finding =
+            Diagnostic::new(Reason::SliceNotHeadless, "an EndpointSlice is not labelled as headless, and is ignored");
+        view.report(finding.help("add the label service.kubernetes.io/headless to the slices of this Service"));
+    }
+    let choices = [("NodeExternalIP", Access::Public), ("HostIP", Access::Private)];
+    let access = view.choice(annotations, "endpoints-type", choices);
+    let mut all = BTreeSet::new();
+    let mut by_pod: BTreeMap<&str, BTreeSet<&Arc<str>>> = BTreeMap::new();
+    for pod in slices.into_iter().flat_map(|slice| &slice.pods) {
+        let addresses = pod_addresses(view, pod, access);
+        all.extend(addresses);
+        if let Some(hostname) = &pod.hostname {
+            by_pod.entry(hostname).or_default().extend(addresses);
+        }
+    }
+    let endpoints = Some(EndpointCount { ready: 1, total: 1 });
+    for host in hosts {
+        view.export_host(&workload, host, Export { addresses: targets(&all), ..template.clone() });
+        for (pod, addresses) in by_pod.iter().filter(|_| !host.starts_with('*')) {
+            let export = Export { addresses: targets(addresses), endpoints, ..template.clone() };
+            view.export_host(&workload, &format!("{pod}.{host}"), export);
+        }
+    }
+}
+
+/// Returns the address of a pod or, with `access`, those of its node.
+fn pod_addresses<'a>(view: &mut View<'a>, pod: &'a HeadlessPod, access: Option<Access>) -> &'a [Arc<str>] {
+    let Some(access) = access else { return std::slice::from_ref(&pod.address) };
+    pod.node.as_ref().and_then(|name| node(view, name)).map_or(&[], |node| access.addresses(node))
+}
+
+impl Access {
+    fn addresses(self, node: &NodeAddresses) -> &[Arc<str>] {
+        match self {
+            Self::Public => &node.external,
+            Self::Private => &node.internal,
+        }
+    }
+}
+
+fn node<'a>(view: &mut View<'a>, name: &str) -> Option<&'a NodeAddresses> {
+    as_node(view.get(ResourceKind::NodeAddresses, &view.key.scope, &NamespacedName::new("", name))?)
+}
+
+fn as_node(fact: &Resource) -> Option<&NodeAddresses> {
+    if let Resource::NodeAddresses(node) = fact { Some(node) } else { None }
+}

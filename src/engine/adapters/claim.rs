@@ -1,0 +1,74 @@
+//! What the adapters ask for. These values borrow from the stored objects.
+
+use std::sync::Arc;
+
+use mcdns_model::{ClusterSelection, ObjectRef, Origin, Timestamp, steering::Terms};
+
+/// A request for DNS names that lead to a workload.
+pub(crate) struct NameClaim<'a> {
+    pub(crate) source: ObjectRef,
+    pub(crate) origin: Option<&'a Origin>,
+    /// The namespace that zones must admit.
+    pub(crate) namespace: &'a str,
+    /// The oldest claim wins a contested name.
+    pub(crate) created: Option<Timestamp>,
+    pub(crate) names: Names<'a>,
+    /// The field of the source object that the names come from, for findings.
+    pub(crate) names_field: &'static str,
+    /// TTL in seconds, not yet validated; 0 selects the default.
+    pub(crate) ttl: i64,
+    /// How the names are admitted and contested.
+    pub(crate) rules: &'static ClaimRules,
+}
+
+/// How the names of a claim are admitted and contested.
+#[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the rules are independent")]
+pub(crate) struct ClaimRules {
+    /// Whether it loses a name to every claim that does not yield, whatever their ages.
+    pub(crate) yields: bool,
+    /// Whether its hosts must be in the zone of a Domain.
+    pub(crate) needs_domain: bool,
+    /// Whether it has no conflict with a record of its namespace that answers with all its addresses.
+    pub(crate) shares_names: bool,
+    /// Whether its wildcards are meant to match every name below them, as those of a route do.
+    pub(crate) has_deep_wildcards: bool,
+    /// The terms of its messages.
+    pub(crate) terms: Terms,
+}
+
+/// The names of a claim, not yet validated.
+#[derive(Clone, Copy)]
+pub(crate) enum Names<'a> {
+    /// A global name, and one name per region and availability zone.
+    Levels(NameTemplate<'a>),
+    /// Fully qualified names that all get the same addresses.
+    Hosts(&'a [String]),
+}
+
+/// The variable parts of `service.namespace.domain-ref.svc[[.availability-zone].region].apex`.
+#[derive(Clone, Copy)]
+pub(crate) struct NameTemplate<'a> {
+    pub(crate) service: &'a str,
+    /// The Domain that supplies the apex.
+    pub(crate) domain_ref: &'a Arc<str>,
+    /// A name relative to the apex that becomes a CNAME to the global name.
+    pub(crate) alias: Option<&'a str>,
+}
+
+/// The clusters that a workload is meant to run in.
+pub(crate) struct Placement<'a> {
+    pub(crate) source: ObjectRef,
+    pub(crate) origin: Option<&'a Origin>,
+    pub(crate) clusters: ClusterSelection<'a>,
+}
+
+impl<'a> Names<'a> {
+    /// Returns the template if the names have region and availability-zone levels.
+    pub(crate) fn template(self) -> Option<NameTemplate<'a>> {
+        match self {
+            Self::Levels(template) => Some(template),
+            Self::Hosts(_) => None,
+        }
+    }
+}

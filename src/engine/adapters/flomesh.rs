@@ -1,0 +1,107 @@
+//! The adapter of ErieCanal and FSM, in which a service is reached through the gateway of each cluster that exports it.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_model::{
+    ClusterName, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind,
+    check::{Diagnostic, Reason, Severity, shorten},
+    discovery::{FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind, targets},
+    export::{ClientPolicy, Export},
+    traffic::{Failover, Tier, TrafficPolicy, Weights},
+};
+
+use super::view::View;
+
+/// The weight of the local cluster, and of a target whose weight is missing or 0.
+const DEFAULT_WEIGHT: u32 = 100;
+
+pub(super) fn derive(view: &mut View<'_>, fact: &FlomeshFact) {
+    let Some(member) = view.member().filter(|_| view.options.has(SourceKind::Flomesh)) else { return };
+    match fact {
+        FlomeshFact::Gateway { .. } => {}
+        FlomeshFact::Export { rejection: Some(reason), .. } => {
+            let finding = warning(Reason::InvalidExport, format!("the export is not published: {reason}"));
+            view.report(finding.field("status.conditions").help("it is published once the controller accepts it"));
+        }
+        FlomeshFact::Export { path, .. } => export(view, member, path.as_deref()),
+        FlomeshFact::Import(gateways) => gateways.iter().for_each(|(cluster, target)| import(view, cluster, target)),
+        FlomeshFact::Policy { balancing, targets } => policy(view, member, *balancing, targets),
+    }
+}
+
+fn export(view: &mut View<'_>, member: &ClusterName, path: Option<&str>) {
+    let Ok(host) = gateway(view, member).map_err(|finding| view.report(*finding)) else { return };
+    let workload = view.workload(WorkloadKind::Service);
+    let endpoints = Some(view.endpoints(&view.key.scope, &workload.name));
+    view.export(&workload, Export { endpoints, ..Export::new(SourceKind::Flomesh, member.clone(), targets(host)) });
+    report_path(view, member, path, "spec.rules[].path");
+}
+
+/// An import has no readiness, so it only stands in for a ServiceExport that is not read.
+fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
+    let workload = view.workload(WorkloadKind::Service);
+    if view.get(ResourceKind::FlomeshExport, &Scope::Member(cluster.clone()), &workload.name).is_some() {
+        return;
+    }
+    let field = "spec.ports[].endpoints[]";
+    let Ok(host) = gateway(view, cluster).map_err(|finding| view.report(finding.field(field))) else { return };
+    view.export(&workload, Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host))));
+    report_path(view, cluster, target.path.as_deref(), field);
+}
+
+fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing, targets: &BTreeMap<ClusterName, u32>) {
+    let mut weights: BTreeMap<ClusterName, u32> = BTreeMap::new();
+    for (cluster, weight) in targets.iter().filter(|_| balancing != FlomeshBalancing::Locality) {
+        if view.cluster(cluster).is_none() {
+            let finding = Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster {}", shorten(cluster)));
+            view.report(finding.field("spec.targets[].clusterKey").help("write REGION/ZONE/GROUP/NAME of a Cluster"));
+        }
+        weights.insert(cluster.clone(), if *weight == 0 { DEFAULT_WEIGHT } else { *weight });
+    }
+    weights.insert(local.clone(), DEFAULT_WEIGHT);
+    let mut pools = Some(weights.keys().cloned().collect());
+    let mut policy = TrafficPolicy::default();
+    match balancing {
+        FlomeshBalancing::Locality => {}
+        FlomeshBalancing::ActiveActive => {
+            if targets.is_empty() {
+                pools = None;
+                weights.insert(Weights::OTHERS.into(), DEFAULT_WEIGHT);
+            }
+            policy.weights = Some(Weights::Static(weights));
+        }
+        FlomeshBalancing::FailOver => {
+            let tiers = vec![Tier { clusters: vec![local.clone()], ..Tier::default() }];
+            policy.failover = Failover { tiers, ..Failover::default() };
+        }
+    }
+    let workload = view.workload(WorkloadKind::Service);
+    let source = format!("GlobalTrafficPolicy {} in {local} ({balancing:?})", workload.name);
+    view.route_clients(&workload, local, ClientPolicy { source, policy: policy.into(), pools });
+}
+
+/// Returns `spec.gatewayHost` of a managed Cluster.
+fn gateway<'a>(view: &mut View<'a>, cluster: &ClusterName) -> Result<Option<&'a Arc<str>>, Box<Diagnostic>> {
+    let fact = match view.get(ResourceKind::FlomeshGateway, &Scope::Host, &NamespacedName::new("", cluster)) {
+        Some(Resource::Flomesh(fact)) => Some(&**fact),
+        _ => None,
+    };
+    let (problem, help) = match fact {
+        Some(FlomeshFact::Gateway { host, is_managed: true }) => return Ok(host.as_ref()),
+        Some(_) => ("is not managed", "it is used once its condition Managed is True"),
+        None => ("does not exist in the host", "a member must have the same name as its Cluster"),
+    };
+    let message = format!("the Cluster {} {problem}, so its gateway is omitted", shorten(cluster));
+    Err(Diagnostic::new(Reason::GatewayUnmanaged, message).help(help).into())
+}
+
+fn report_path(view: &mut View<'_>, cluster: &str, path: Option<&str>, field: &str) {
+    let Some(path) = path.map(shorten) else { return };
+    let message = format!("the gateway of {cluster} serves it at the path {path}, which DNS cannot convey");
+    let help = "the name is published; clients must use that path, or export the service at /";
+    view.report(warning(Reason::ExportPath, message).field(field).help(help));
+}
+
+fn warning(reason: Reason, message: String) -> Diagnostic {
+    Diagnostic::new(reason, message).with_severity(Severity::Warning)
+}

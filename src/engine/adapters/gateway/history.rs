@@ -1,0 +1,53 @@
+//! What the objects of the Gateway API keep from their previous versions, because status lags edits and can vanish.
+
+use mcdns_model::{
+    Timestamp,
+    discovery::{EarlierAttachment, Gateway, GatewayFact, ListenerSet, ParentRef, Route, RouteRules},
+};
+
+pub(in crate::adapters) fn carry_over(
+    new: &GatewayFact,
+    previous: &GatewayFact,
+    now: Option<Timestamp>,
+) -> Option<GatewayFact> {
+    match (new, previous) {
+        (GatewayFact::Gateway(new), GatewayFact::Gateway(previous)) if previous.is_programmed => {
+            Some(GatewayFact::Gateway(gateway(new, previous, now)))
+        }
+        (GatewayFact::ListenerSet(new), GatewayFact::ListenerSet(previous))
+            if new.is_behind && previous.is_accepted =>
+        {
+            Some(GatewayFact::ListenerSet(ListenerSet { is_behind: true, ..previous.clone() }))
+        }
+        (GatewayFact::Route(new), GatewayFact::Route(previous)) => route(new, previous, now).map(GatewayFact::Route),
+        _ => None,
+    }
+}
+
+fn gateway(new: &Gateway, previous: &Gateway, now: Option<Timestamp>) -> Gateway {
+    let mut merged = Gateway { is_programmed: true, ..new.clone() };
+    if new.is_behind {
+        merged.listeners.clone_from(&previous.listeners);
+    }
+    if new.addresses.is_empty() && !previous.addresses.is_empty() && now.is_some() {
+        merged.addresses.clone_from(&previous.addresses);
+        merged.addresses_lost = previous.addresses_lost.or(now);
+    }
+    merged
+}
+
+/// A parent whose status is behind keeps what it served. A removed parent does so too while another one is behind, which
+/// may be its replacement, but only for the grace period: the replacement may never answer.
+fn route(new: &Route, previous: &Route, now: Option<Timestamp>) -> Option<Route> {
+    if !new.parents.iter().any(|parent| parent.status.is_behind) {
+        return None;
+    }
+    let keep = |(parent, rules, removed): (&ParentRef, &RouteRules, Option<Timestamp>)| {
+        let removed = match new.parents.iter().find(|one| one.reference == *parent) {
+            Some(current) => current.status.is_behind.then_some(removed)?,
+            None => Some(removed.or(now)?),
+        };
+        Some(EarlierAttachment { parent: parent.clone(), rules: rules.clone(), removed })
+    };
+    Some(Route { earlier: previous.attachments().filter_map(keep).collect(), ..new.clone() })
+}

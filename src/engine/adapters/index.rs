@@ -1,0 +1,207 @@
+//! Runs the adapters that a change concerns, and keeps the discovered records of the model up to date.
+
+mod usage;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, Timestamp, check::Diagnostic,
+    discovery::DiscoveryOptions,
+};
+
+use super::{
+    ImportedNames, Imports, carry_over, derive, parent,
+    view::{Children, Dependency, Output, View},
+};
+use crate::{
+    options::Options,
+    store::{Discovered, Exported, Model},
+};
+
+/// The engine's state for discovery.
+#[derive(Debug, Default)]
+pub(crate) struct Discovery {
+    pub(crate) options: DiscoveryOptions,
+    pub(crate) imports: Imports,
+    /// By object whose adapter has produced or read anything.
+    derived: BTreeMap<ObjectKey, Derived>,
+    readers: BTreeMap<Dependency, BTreeSet<ObjectKey>>,
+    children: Children,
+    deadlines: BTreeSet<(Timestamp, ObjectKey)>,
+    /// Objects whose adapters must run, each with the object that has caused that.
+    stale: BTreeMap<ObjectKey, ObjectKey>,
+}
+
+/// What is kept of an [`Output`].
+#[derive(Debug, Default)]
+struct Derived {
+    records: Box<[(RecordId, ClusterName)]>,
+    client_policies: Box<[(RecordId, ClusterName)]>,
+    findings: Box<[Diagnostic]>,
+    dependencies: Box<[Dependency]>,
+    deadline: Option<Timestamp>,
+}
+
+impl Discovery {
+    pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadlines.first().map(|(at, _)| *at)
+    }
+
+    /// The findings of all adapters.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+        self.derived.iter().flat_map(|(key, one)| one.findings.iter().map(move |one| one.clone().with_subject(key)))
+    }
+
+    /// Adds to each new fact what it must keep from the one in the model.
+    pub(crate) fn carry_over(observations: &mut [Observation], model: &Model, now: Option<Timestamp>) {
+        for Observation { key, object } in observations {
+            if let Some(object) = object
+                && let Some((_, previous)) = model.resource_at(key)
+                && let Some(merged) = carry_over(&object.resource, previous, now)
+            {
+                *object = Arc::new(object.with_resource(merged));
+            }
+        }
+    }
+
+    /// Returns the parent of a fact in the model, for [`Discovery::note_changed`].
+    pub(crate) fn parent_of(key: &ObjectKey, model: &Model) -> Option<Arc<str>> {
+        parent(model.resource_at(key)?.1)
+    }
+
+    /// Notes a resource that has changed in the model.
+    pub(crate) fn note_changed(&mut self, key: &ObjectKey, previous_parent: Option<Arc<str>>, model: &Model) {
+        let (kind, name) = (key.kind, key.name.clone());
+        if !kind.is_discovered() {
+            return;
+        }
+        let qualified = |name| NamespacedName { namespace: key.namespace.clone(), name };
+        let group = |parent| Dependency::Children(kind, key.scope.clone(), qualified(parent));
+        let (previous, current) = (previous_parent.map(group), Self::parent_of(key, model).map(group));
+        if let Some(previous) = &previous {
+            remove(&mut self.children, previous, &name);
+        }
+        if let Some(current) = &current {
+            self.children.entry(current.clone()).or_default().insert(name.clone());
+        }
+        let own =
+            [Dependency::Object(kind, key.scope.clone(), qualified(name)), Dependency::All(kind, key.scope.clone())];
+        for dependency in own.into_iter().chain(previous).chain(current) {
+            self.invalidate(&dependency, key);
+        }
+        self.stale.insert(key.clone(), key.clone());
+    }
+
+    /// Notes a change of a cluster's inventory entry.
+    pub(crate) fn note_cluster(&mut self, key: &ObjectKey) {
+        self.invalidate(&Dependency::Cluster(key.name.clone()), key);
+    }
+
+    fn invalidate(&mut self, dependency: &Dependency, cause: &ObjectKey) {
+        for reader in self.readers.get(dependency).into_iter().flatten() {
+            self.stale.entry(reader.clone()).or_insert_with(|| cause.clone());
+        }
+    }
+
+    /// Runs the adapters that are stale or due. Returns the records that may have changed, each with the cause.
+    pub(crate) fn refresh(
+        &mut self,
+        model: &mut Model,
+        options: &Options,
+        now: Option<Timestamp>,
+    ) -> BTreeMap<RecordId, ObjectKey> {
+        let due = self.deadlines.iter().take_while(|(at, _)| now.is_none_or(|now| *at <= now));
+        self.stale.extend(due.map(|(_, key)| (key.clone(), key.clone())));
+        let mut changed = BTreeMap::new();
+        for (key, cause) in std::mem::take(&mut self.stale) {
+            let found = model.resource_at(&key).map(|(object, fact)| {
+                let (children, output) = (&self.children, Output::default());
+                let (engine_options, options) = (options, &self.options);
+                let mut view = View { key: &key, object, options, engine_options, model, children, now, output };
+                derive(&mut view, fact);
+                (Arc::clone(object), view.output)
+            });
+            let mut records = self.withdraw(&key, model);
+            if let Some((object, output)) = found {
+                records.extend(output.exports.iter().map(|(record, _)| record.clone()));
+                records.extend(output.client_policies.iter().map(|(record, ..)| record.clone()));
+                self.enter(&key, &object, output, model);
+            } else {
+                self.imports.replace(&key, ImportedNames::new());
+            }
+            changed.extend(records.into_iter().map(|record| (record, cause.clone())));
+        }
+        changed
+    }
+
+    /// Runs every adapter that waits for a time again, because the clock or the grace period has changed.
+    pub(crate) fn review_deadlines(&mut self) {
+        self.stale.extend(self.deadlines.iter().map(|(_, key)| (key.clone(), key.clone())));
+    }
+
+    fn withdraw(&mut self, key: &ObjectKey, model: &mut Model) -> Vec<RecordId> {
+        let Derived { records, client_policies, dependencies, deadline, .. } =
+            self.derived.remove(key).unwrap_or_default();
+        for dependency in &dependencies {
+            remove(&mut self.readers, dependency, key);
+        }
+        if let Some(deadline) = deadline {
+            self.deadlines.remove(&(deadline, key.clone()));
+        }
+        for (record, cluster) in &records {
+            let Some(discovered) = model.discovered.get_mut(record) else { continue };
+            discovered.remove(key, cluster);
+            if discovered.clusters.is_empty() {
+                model.discovered.remove(record);
+            }
+        }
+        for (record, cluster) in &client_policies {
+            let policies = model.client_policies.get_mut(record);
+            if policies.is_some_and(|policies| policies.remove(cluster).is_some() && policies.is_empty()) {
+                model.client_policies.remove(record);
+            }
+        }
+        records.into_iter().chain(client_policies).map(|(record, _)| record).collect()
+    }
+
+    fn enter(&mut self, key: &ObjectKey, object: &Arc<Object>, output: Output, model: &mut Model) {
+        let Output { exports, client_policies, imported, findings, mut dependencies, deadline } = output;
+        let has_result = !exports.is_empty() || !client_policies.is_empty() || !imported.is_empty();
+        self.imports.replace(key, imported);
+        if !has_result && findings.is_empty() && dependencies.is_empty() && deadline.is_none() {
+            return;
+        }
+        dependencies.sort_unstable();
+        dependencies.dedup();
+        for dependency in &dependencies {
+            self.readers.entry(dependency.clone()).or_default().insert(key.clone());
+        }
+        self.deadlines.extend(deadline.map(|deadline| (deadline, key.clone())));
+        let records = exports.iter().map(|(record, export)| (record.clone(), export.cluster.clone())).collect();
+        for (record, export) in exports {
+            let discovered = model.discovered.entry(record).or_insert_with_key(|record| Discovered {
+                domain: self.options.domain.clone(),
+                host: record.host().map(ToString::to_string),
+                clusters: BTreeMap::new(),
+            });
+            discovered.insert(Exported { key: key.clone(), object: Arc::clone(object), export });
+        }
+        let client_policies = client_policies.into_iter().map(|(record, cluster, policy)| {
+            model.client_policies.entry(record.clone()).or_default().insert(cluster.clone(), policy.into());
+            (record, cluster)
+        });
+        let client_policies = client_policies.collect();
+        let (findings, dependencies) = (findings.into(), dependencies.into());
+        self.derived.insert(key.clone(), Derived { records, client_policies, findings, dependencies, deadline });
+    }
+}
+
+/// Removes a value from a map of sets, and the set with its last value.
+fn remove<K: Ord, V: Ord>(map: &mut BTreeMap<K, BTreeSet<V>>, key: &K, value: &V) {
+    if map.get_mut(key).is_some_and(|values| values.remove(value) && values.is_empty()) {
+        map.remove(key);
+    }
+}

@@ -1,0 +1,219 @@
+//! The adapter of KubeFed.
+//!
+//! | Objects | Result |
+//! |---|---|
+//! | ServiceDNSRecord, IngressDNSRecord | [`NameClaim`] |
+//! | Service with its EndpointSlices or Endpoints; Ingress | [`Export`] |
+//! | FederatedService, FederatedIngress | [`Placement`] |
+//!
+//! KubeFed relates these objects by namespace and name, and the model stores them together. One lookup therefore gives
+//! an export, which is derived on demand and takes no memory.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, Endpoint, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordKind, Resource, ResourceKind,
+    Scope,
+    discovery::SourceKind,
+    export::{EndpointCount, Export},
+    steering::Terms,
+};
+
+use super::{ClaimRules, NameClaim, NameTemplate, Names, Placement};
+use crate::store::{IngressFacts, Model, ServiceFacts, ServiceShard};
+
+const RULES: ClaimRules = ClaimRules {
+    yields: false,
+    needs_domain: false,
+    shares_names: false,
+    has_deep_wildcards: false,
+    terms: Terms::RecordObject,
+};
+
+/// The objects that describe one application across all clusters.
+#[derive(Clone, Copy)]
+pub(super) struct Objects<'a> {
+    pub(super) name: &'a NamespacedName,
+    /// Without a record object, the others claim no names.
+    pub(super) record: Option<&'a Arc<Object>>,
+    placement: Option<&'a Object>,
+    status: Option<&'a Object>,
+    members: Members<'a>,
+}
+
+#[derive(Clone, Copy)]
+enum Members<'a> {
+    Services(&'a BTreeMap<ClusterName, ServiceShard>),
+    Ingresses(&'a BTreeMap<ClusterName, Arc<Object>>),
+}
+
+impl<'a> Objects<'a> {
+    pub(super) fn service((name, facts): (&'a NamespacedName, &'a ServiceFacts)) -> Self {
+        let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
+        Self { name, record: facts.record.as_ref(), placement, status, members: Members::Services(&facts.shards) }
+    }
+
+    pub(super) fn ingress((name, facts): (&'a NamespacedName, &'a IngressFacts)) -> Self {
+        let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
+        Self { name, record: facts.record.as_ref(), placement, status, members: Members::Ingresses(&facts.shards) }
+    }
+
+    pub(super) fn kind(self) -> RecordKind {
+        self.by_kind(RecordKind::Service, RecordKind::Ingress)
+    }
+
+    fn by_kind<T>(self, service: T, ingress: T) -> T {
+        if matches!(self.members, Members::Services(_)) { service } else { ingress }
+    }
+
+    pub(super) fn claim(self) -> Option<NameClaim<'a>> {
+        let object = self.record?;
+        let (names, names_field, ttl) = match &object.resource {
+            Resource::ServiceRecord(spec) => {
+                let (service, field) = match relative_name(&spec.external_name) {
+                    Some(name) => (name, "spec.externalName"),
+                    None => (&*self.name.name, "metadata.name"),
+                };
+                let alias = relative_name(&spec.dns_prefix);
+                (Names::Levels(NameTemplate { service, domain_ref: &spec.domain_ref, alias }), field, spec.ttl)
+            }
+            Resource::IngressRecord(spec) => (Names::Hosts(&spec.hosts), "spec.hosts", spec.ttl),
+            _ => return None,
+        };
+        let kind = self.by_kind(ResourceKind::ServiceRecord, ResourceKind::IngressRecord);
+        Some(NameClaim {
+            source: kind.key(Scope::Host, self.name).into(),
+            origin: object.origin.as_ref(),
+            namespace: &self.name.namespace,
+            created: object.created,
+            names,
+            names_field,
+            ttl,
+            rules: &RULES,
+        })
+    }
+
+    pub(super) fn placement(self) -> Option<Placement<'a>> {
+        let Object { resource: Resource::Placement(placement), origin, .. } = self.placement? else { return None };
+        let kind = self.by_kind(ResourceKind::ServicePlacement, ResourceKind::IngressPlacement);
+        let source = kind.key(Scope::Host, self.name).into();
+        Some(Placement { source, origin: origin.as_ref(), clusters: placement.selection() })
+    }
+
+    /// Derives the export of the Service or Ingress in a member.
+    pub(super) fn export(self, cluster: &ClusterName) -> Option<Export<&'a [LoadBalancerItem]>> {
+        let (object, endpoints) = match self.members {
+            Members::Services(shards) => {
+                let shard = shards.get(cluster)?;
+                (shard.service.as_ref()?, Some(count_endpoints(shard)))
+            }
+            Members::Ingresses(ingresses) => (ingresses.get(cluster)?, None),
+        };
+        let Resource::LoadBalancer(addresses) = &object.resource else { return None };
+        let spec = self.record.map(|record| &record.resource);
+        let allows_unready = matches!(spec, Some(Resource::ServiceRecord(spec)) if spec.allow_without_endpoints);
+        Some(Export { endpoints, allows_unready, ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..]) })
+    }
+
+    /// Counts the ready endpoints behind each host of an ingress record, and adds their Services to `services`.
+    pub(super) fn ready_by_host(
+        self,
+        model: &Model,
+        cluster: &ClusterName,
+        services: &mut BTreeSet<NamespacedName>,
+    ) -> Vec<(String, usize)> {
+        let Some(Resource::IngressRecord(spec)) = self.record.map(|record| &record.resource) else { return Vec::new() };
+        let rules = model.resource(ResourceKind::IngressBackends, &Scope::Member(cluster.clone()), self.name);
+        let Some((_, Resource::IngressBackends(rules))) = rules else { return Vec::new() };
+        let count = |host: &String| {
+            let host = host.trim_end_matches('.').to_ascii_lowercase();
+            let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
+            let names = [&*host, &*wildcard, ""].into_iter().find_map(|rule| rules.get(rule)).into_iter().flatten();
+            let behind: BTreeSet<_> = names.map(|name| NamespacedName::new(&self.name.namespace, name)).collect();
+            let shards = behind.iter().filter_map(|service| model.services.get(service)?.shards.get(cluster));
+            let ready = shards.map(|shard| count_endpoints(shard).ready).reduce(usize::saturating_add);
+            services.extend(behind);
+            Some((host, ready?))
+        };
+        spec.hosts.iter().filter_map(count).collect()
+    }
+
+    /// The kinds that an export is derived from. The first has its addresses.
+    pub(super) fn member_kinds(self) -> &'static [ResourceKind] {
+        self.by_kind(
+            &[ResourceKind::Service, ResourceKind::EndpointSlice, ResourceKind::Endpoints],
+            &[ResourceKind::Ingress][..],
+        )
+    }
+
+    /// The keys of the objects in the host that decide where the record has targets.
+    pub(super) fn host_inputs(self) -> Vec<ObjectKey> {
+        let kinds = self.by_kind(
+            &[ResourceKind::ServicePlacement, ResourceKind::ServiceStatus][..],
+            &[ResourceKind::IngressPlacement],
+        );
+        kinds.iter().map(|kind| kind.key(Scope::Host, self.name)).collect()
+    }
+
+    /// The keys of the objects that the export in a member is derived from.
+    pub(super) fn member_inputs(self, model: &Model, cluster: &ClusterName) -> Vec<ObjectKey> {
+        let keys = |kind: &ResourceKind| {
+            let key = kind.key(Scope::Member(cluster.clone()), self.name);
+            if *kind == ResourceKind::EndpointSlice {
+                model.slices_beside(&key, &self.name.name).collect()
+            } else {
+                vec![key]
+            }
+        };
+        self.member_kinds().iter().flat_map(keys).collect()
+    }
+
+    pub(super) fn reported(self) -> &'a [(ClusterName, Vec<LoadBalancerItem>)] {
+        match self.status.map(|object| &object.resource) {
+            Some(Resource::ServiceStatus(entries)) => entries,
+            _ => &[],
+        }
+    }
+
+    /// The members that hold any of the objects.
+    pub(super) fn clusters(self) -> BTreeSet<&'a ClusterName> {
+        match self.members {
+            Members::Services(shards) => shards.keys().collect(),
+            Members::Ingresses(ingresses) => ingresses.keys().collect(),
+        }
+    }
+
+    pub(super) fn is_in(self, cluster: &ClusterName) -> bool {
+        match self.members {
+            Members::Services(shards) => shards.contains_key(cluster),
+            Members::Ingresses(ingresses) => ingresses.contains_key(cluster),
+        }
+    }
+
+    /// Returns the `serviceName` label, which KubeFed sets in the DNSEndpoint of a record with `externalName`.
+    pub(super) fn service_label(self) -> Option<String> {
+        let is_renamed =
+            matches!(&self.record?.resource, Resource::ServiceRecord(spec) if !spec.external_name.is_empty());
+        is_renamed.then(|| self.name.name.to_string())
+    }
+}
+
+/// Counts the endpoints of a Service. EndpointSlices override the Endpoints object.
+fn count_endpoints(shard: &ServiceShard) -> EndpointCount {
+    let objects = shard.slices.values().chain(shard.endpoints.iter().filter(|_| shard.slices.is_empty()));
+    objects.fold(EndpointCount::default(), |EndpointCount { ready, total }, object| {
+        let endpoints: &[Endpoint] = if let Resource::Endpoints(all) = &object.resource { &all.endpoints } else { &[] };
+        EndpointCount {
+            ready: ready + endpoints.iter().filter(|one| one.ready).count(),
+            total: total + endpoints.len(),
+        }
+    })
+}
+
+/// Strips a trailing dot; an empty field is unset.
+fn relative_name(text: &str) -> Option<&str> {
+    (!text.is_empty()).then(|| text.strip_suffix('.').unwrap_or(text))
+}

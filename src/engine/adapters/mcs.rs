@@ -1,0 +1,51 @@
+//! The adapters of the MCS API.
+
+mod imported;
+mod zone;
+
+use mcdns_model::{check::Reason, discovery::McsFact};
+
+pub(crate) use imported::{ImportedNames, Imports};
+use mcdns_model::{
+    Resource, ResourceKind,
+    check::{Diagnostic, shorten},
+    discovery::{ServiceType, SourceKind},
+};
+
+use super::{builtin, view::View};
+
+pub(super) fn derive(view: &mut View<'_>, fact: &McsFact) {
+    match fact {
+        McsFact::Export { invalid } => export(view, invalid.as_deref()),
+        McsFact::ClusterSetIp { addresses, ports } => zone::cluster_set_ip(view, addresses, ports),
+        McsFact::Headless => zone::headless(view),
+        McsFact::Slice(slice) => zone::check_slice(view, slice),
+        McsFact::Listed => {}
+    }
+}
+
+fn export(view: &mut View<'_>, invalid: Option<&str>) {
+    let Some(cluster) = view.member().filter(|_| view.options.has(SourceKind::ServiceExports)) else { return };
+    let name = view.name();
+    let (why, field, help) = match (invalid, view.get(ResourceKind::DiscoveredService, &view.key.scope, &name)) {
+        (Some(reason), _) => (
+            format!("the condition Valid is False ({})", shorten(reason)),
+            "status.conditions",
+            "the condition's message says why the MCS controller refuses the export",
+        ),
+        (None, Some(Resource::Service(service))) if service.kind != ServiceType::ExternalName => {
+            return builtin::export_levels(view, SourceKind::ServiceExports, cluster, service);
+        }
+        (None, Some(_)) => (
+            "the MCS API excludes Services of type ExternalName".to_owned(),
+            "metadata.name",
+            "use the source `labels` for this Service",
+        ),
+        (None, None) => (
+            format!("the cluster has no Service {name}"),
+            "metadata.name",
+            "give the ServiceExport the namespace and name of its Service",
+        ),
+    };
+    view.report(Diagnostic::new(Reason::InvalidExport, format!("nothing is exported: {why}")).field(field).help(help));
+}

@@ -1,0 +1,170 @@
+//! The records of one `ServiceImport`, by the DNS specification of the MCS API (KEP-1645).
+//!
+//! ```text
+//!                    service.namespace.svc.zone   A, AAAA, and SRV for every port
+//!    _port._protocol.service.namespace.svc.zone   SRV for a named port
+//!   hostname.cluster.service.namespace.svc.zone   A and AAAA of an endpoint of a headless service
+//! ```
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use mcdns_dns::{OwnerName, RecordType, Rrset, encoded_record_length, is_ldh_label, max_rrset_octets};
+use mcdns_model::{
+    Resource, ResourceKind,
+    check::{Diagnostic, Reason, Severity, shorten},
+    discovery::{ClusterSetOptions, ImportedPort, ImportedSlice, McsFact, SOURCE_CLUSTER_LABEL},
+};
+
+use crate::adapters::view::View;
+
+/// Priority 0 and weight 100: all targets are equal.
+const PRIORITY_AND_WEIGHT: [u8; 4] = [0, 0, 0, 100];
+
+/// The records of a service while they are collected.
+struct Service {
+    name: OwnerName,
+    records: BTreeMap<(OwnerName, RecordType), Vec<Box<[u8]>>>,
+    /// Whether a name below the service's was too long.
+    lacks_names: bool,
+}
+
+pub(super) fn cluster_set_ip(view: &mut View<'_>, addresses: &[IpAddr], ports: &[ImportedPort]) {
+    let Some(mut service) = Service::of(view) else { return };
+    if addresses.is_empty() {
+        let message = format!("{} has no records, because the import has no ClusterSetIP yet", service.name);
+        let finding = Diagnostic::new(Reason::ImportWithoutAddress, message).field("spec.ips");
+        return view.report(finding.help("check the MCS controller of this cluster, which assigns the address"));
+    }
+    check_ports(view, "spec.ports", ports);
+    let name = service.name.clone();
+    for address in addresses {
+        service.add_address(&name, *address);
+    }
+    service.add_ports(&name, ports);
+    service.finish(view);
+}
+
+pub(super) fn headless(view: &mut View<'_>) {
+    let Some(mut service) = Service::of(view) else { return };
+    let (name, import) = (service.name.clone(), view.name());
+    for slice in view.children(ResourceKind::ImportedSlice, &view.key.scope, &import) {
+        let Resource::Mcs(slice) = slice else { continue };
+        let McsFact::Slice(slice) = &**slice else { continue };
+        let cluster = slice.cluster.as_deref().filter(|cluster| is_cluster_id(cluster));
+        for (address, hostname) in &slice.ready {
+            service.add_address(&name, *address);
+            let host = match hostname.as_deref().filter(|hostname| is_ldh_label(hostname.as_bytes())) {
+                Some(hostname) => hostname.to_owned(),
+                None => address_label(*address),
+            };
+            if let Some(endpoint) = cluster.and_then(|cluster| service.below(&format!("{host}.{cluster}"))) {
+                service.add_address(&endpoint, *address);
+                service.add_ports(&endpoint, &slice.ports);
+            }
+        }
+    }
+    service.finish(view);
+}
+
+/// Reports the values of a slice that cannot be part of a name.
+pub(super) fn check_slice(view: &mut View<'_>, slice: &ImportedSlice) {
+    if let Some(cluster) = slice.cluster.as_deref().filter(|cluster| !is_cluster_id(cluster)) {
+        let field = format!("metadata.labels[{SOURCE_CLUSTER_LABEL}]");
+        view.report(invalid_label(cluster, "the endpoints get no names of their own and no SRV records").field(field));
+    }
+    let mut hostnames = slice.ready.iter().filter_map(|(_, hostname)| hostname.as_deref());
+    if let Some(hostname) = hostnames.find(|hostname| !is_ldh_label(hostname.as_bytes())) {
+        view.report(invalid_label(hostname, "the endpoint is named after its address").field("endpoints[].hostname"));
+    }
+    check_ports(view, "ports", &slice.ports);
+}
+
+fn check_ports(view: &mut View<'_>, field: &str, ports: &[ImportedPort]) {
+    for port in ports.iter().filter(|port| !port.name.is_empty()) {
+        if let Some(label) = port.invalid_label() {
+            view.report(invalid_label(label, "the port gets no SRV name of its own").field(field));
+        }
+    }
+}
+
+fn invalid_label(label: &str, consequence: &str) -> Diagnostic {
+    let message = format!("`{}` is not a valid DNS label, so {consequence}", shorten(label));
+    Diagnostic::new(Reason::InvalidName, message).help("use at most 63 letters, digits and inner hyphens")
+}
+
+/// A cluster ID may have several labels, such as a name and a location.
+fn is_cluster_id(id: &str) -> bool {
+    id.split('.').all(|label| is_ldh_label(label.as_bytes()))
+}
+
+/// The label of an endpoint without a host name, as CoreDNS forms it.
+fn address_label(address: IpAddr) -> String {
+    let label = address.to_string().replace(['.', ':'], "-");
+    if label.ends_with('-') { label + "0" } else { label }
+}
+
+impl Service {
+    /// Begins the records of the viewed import; `None` if it can have none.
+    fn of(view: &mut View<'_>) -> Option<Self> {
+        let (zone, import) = (&view.options.cluster_set.as_ref()?.zone, view.name());
+        if !is_ldh_label(import.name.as_bytes()) {
+            view.report(invalid_label(&import.name, "the import has no records").field("metadata.name"));
+            return None;
+        }
+        let text = format!("{}.{}.svc.{zone}", import.name, import.namespace);
+        let name = OwnerName::parse(&text).inspect_err(|error| {
+            let finding = Diagnostic::new(Reason::InvalidName, format!("{text} is omitted: {error}"));
+            view.report(finding.field("metadata.name").help("choose a shorter sources.clusterSet.zone"));
+        });
+        Some(Self { name: name.ok()?, records: BTreeMap::new(), lacks_names: false })
+    }
+
+    fn below(&mut self, labels: &str) -> Option<OwnerName> {
+        let name = labels.rsplit('.').try_fold(self.name.clone(), |name, label| name.child(label.as_bytes())).ok();
+        self.lacks_names |= name.is_none();
+        name
+    }
+
+    fn add_address(&mut self, owner: &OwnerName, address: IpAddr) {
+        let (record_type, data): (_, Box<[u8]>) = match address {
+            IpAddr::V4(address) => (RecordType::A, Box::new(address.octets())),
+            IpAddr::V6(address) => (RecordType::AAAA, Box::new(address.octets())),
+        };
+        self.records.entry((owner.clone(), record_type)).or_default().push(data);
+    }
+
+    fn add_ports(&mut self, target: &OwnerName, ports: &[ImportedPort]) {
+        for port in ports {
+            let data: Box<[u8]> =
+                [&PRIORITY_AND_WEIGHT, &port.number.to_be_bytes()[..], target.as_wire()].concat().into();
+            let labels = port.invalid_label().is_none().then(|| format!("_{}._{}", port.name, port.protocol));
+            for owner in labels.and_then(|labels| self.below(&labels)).into_iter().chain([self.name.clone()]) {
+                self.records.entry((owner, RecordType::SRV)).or_default().push(data.clone());
+            }
+        }
+    }
+
+    /// Hands the records to the view. An RRset that no message could carry keeps its first records, in canonical order.
+    fn finish(self, view: &mut View<'_>) {
+        if self.lacks_names {
+            let message = format!("names below {} are omitted: they, or one of their labels, are too long", self.name);
+            view.report(Diagnostic::new(Reason::InvalidName, message).help("use shorter host and port names"));
+        }
+        for ((owner, record_type), mut data) in self.records {
+            data.sort_unstable();
+            data.dedup();
+            let mut room = Some(max_rrset_octets(owner.as_wire()));
+            let omitted = data.extract_if(.., |one| {
+                room = room.and_then(|room| room.checked_sub(encoded_record_length(one)));
+                room.is_none()
+            });
+            if let omitted @ 1.. = omitted.count() {
+                let message =
+                    format!("{owner} {record_type} lacks {omitted} records that do not fit into a DNS message");
+                let finding = Diagnostic::new(Reason::RrsetTooLarge, message).help("split the service");
+                view.report(finding.with_severity(Severity::Warning));
+            }
+            view.output.imported.entry(owner).or_default().push(Rrset::new(record_type, ClusterSetOptions::TTL, data));
+        }
+    }
+}

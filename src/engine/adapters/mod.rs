@@ -1,0 +1,85 @@
+//! Turns the resources of each system into claims for names, and into the exports of one workload in one cluster.
+//!
+//! ```text
+//!   record objects, Services, Ingresses ──► kubefed ─────── on demand ──┐
+//!                                                                       ├──► Workload: NameClaim, Export by cluster
+//!   discovered resources ──► other adapters ──► exports in the model ───┘
+//!                                 ▲
+//!                               View: notes what was read, so that a change runs only the adapters that depend on it
+//! ```
+//!
+//! An adapter is a pure function of one object, the objects that it reads, and the time. Whatever must outlast a change
+//! of the object, such as addresses in their grace period, is carried over into the new resource before that is stored,
+//! and so survives a restart.
+
+mod annotations;
+mod builtin;
+mod claim;
+mod flomesh;
+mod gateway;
+mod index;
+mod karmada;
+mod kubefed;
+mod mcs;
+mod mentions;
+mod nacos;
+mod slices;
+mod view;
+mod workload;
+
+use mcdns_model::{
+    Resource, Timestamp,
+    discovery::{McsFact, SourceKind},
+};
+
+pub(crate) use self::{
+    claim::{ClaimRules, NameClaim, NameTemplate, Names, Placement},
+    index::Discovery,
+    mcs::{ImportedNames, Imports},
+    workload::Workload,
+};
+
+/// Runs the adapter of a resource.
+fn derive(view: &mut view::View<'_>, fact: &Resource) {
+    match fact {
+        Resource::Service(service) => builtin::service(view, service),
+        Resource::Ingress(ingress) => builtin::ingress(view, ingress),
+        Resource::Gateway(fact) => gateway::derive(view, fact),
+        Resource::Mcs(fact) => mcs::derive(view, fact),
+        Resource::Karmada(fact) if view.options.has(SourceKind::Karmada) => karmada::derive(view, fact),
+        Resource::Flomesh(fact) => flomesh::derive(view, fact),
+        Resource::Nacos(fact) => nacos::derive(view, fact),
+        _ => {}
+    }
+    if view.options.has(SourceKind::Karmada) {
+        karmada::restrict(view);
+    }
+}
+
+/// Returns a resource with what it must keep from its previous version; `None` if that is nothing.
+fn carry_over(new: &Resource, previous: &Resource, now: Option<Timestamp>) -> Option<Resource> {
+    match (new, previous) {
+        (Resource::Gateway(new), Resource::Gateway(previous)) => {
+            gateway::carry_over(new, previous, now).map(|fact| Resource::Gateway(fact.into()))
+        }
+        (Resource::Karmada(new), Resource::Karmada(previous)) => {
+            karmada::carry_over(new, previous, now).map(|fact| Resource::Karmada(fact.into()))
+        }
+        (Resource::Nacos(new), Resource::Nacos(previous)) => {
+            nacos::carry_over(new, previous, now).map(|fact| Resource::Nacos(fact.into()))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the name under which [`View::children`](view::View::children) finds a resource, in its own namespace.
+fn parent(fact: &Resource) -> Option<std::sync::Arc<str>> {
+    match fact {
+        Resource::Gateway(fact) => gateway::forwarded_host(fact).map(Into::into),
+        Resource::Karmada(fact) => karmada::parent(fact).cloned(),
+        Resource::Slice(slice) => Some(slice.service.clone()),
+        Resource::Mcs(fact) if let McsFact::Slice(slice) = &**fact => Some(slice.service.clone()),
+        Resource::Nacos(service) => service.label.clone(),
+        _ => None,
+    }
+}

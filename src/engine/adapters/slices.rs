@@ -1,0 +1,26 @@
+//! Reads the EndpointSlices of Services.
+
+use mcdns_model::{NamespacedName, Resource, ResourceKind, Scope, discovery::SliceFact, export::EndpointCount};
+
+use super::view::View;
+
+impl<'a> View<'a> {
+    /// Counts the endpoints of a Service in a member. A pod of a dual-stack Service is in a slice of each IP family, so
+    /// only the family with more ready endpoints counts.
+    pub(super) fn endpoints(&mut self, member: &Scope, service: &NamespacedName) -> EndpointCount {
+        let mut families = [(0, 0); 2];
+        for slice in self.slices(member, service) {
+            let (ready, total) = &mut families[usize::from(slice.is_ipv6)];
+            *ready += slice.ready;
+            *total += slice.total;
+        }
+        let (ready, total) = families[0].max(families[1]);
+        EndpointCount { ready, total }
+    }
+
+    /// Reads the slices of a Service in a member.
+    pub(super) fn slices(&mut self, member: &Scope, service: &NamespacedName) -> Vec<&'a SliceFact> {
+        let facts = self.children(ResourceKind::DiscoveredSlice, member, service).into_iter();
+        facts.filter_map(|fact| if let Resource::Slice(slice) = fact { Some(&**slice) } else { None }).collect()
+    }
+}

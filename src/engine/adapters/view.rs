@@ -1,0 +1,129 @@
+//! What an adapter reads and produces.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterFact, ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    WorkloadKind, WorkloadRef,
+    check::Diagnostic,
+    discovery::{DiscoveryOptions, normal_host},
+    export::{ClientPolicy, Export},
+};
+
+use super::ImportedNames;
+use crate::{options::Options, store::Model};
+
+/// Something that an adapter has read.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Dependency {
+    Object(ResourceKind, Scope, NamespacedName),
+    Children(ResourceKind, Scope, NamespacedName),
+    All(ResourceKind, Scope),
+    Cluster(ClusterName),
+}
+
+/// The names of facts by their [`Dependency::Children`].
+pub(super) type Children = BTreeMap<Dependency, BTreeSet<Arc<str>>>;
+
+/// The result of one run of an adapter.
+#[derive(Debug, Default)]
+pub(super) struct Output {
+    pub(super) exports: Vec<(RecordId, Export)>,
+    pub(super) client_policies: Vec<(RecordId, ClusterName, ClientPolicy)>,
+    /// Names in the zone of `sources.clusterSet`.
+    pub(super) imported: ImportedNames,
+    pub(super) findings: Vec<Diagnostic>,
+    pub(super) dependencies: Vec<Dependency>,
+    /// When the result changes without any input.
+    pub(super) deadline: Option<Timestamp>,
+}
+
+/// The access of an adapter to one object and its surroundings.
+pub(super) struct View<'a> {
+    pub(super) key: &'a ObjectKey,
+    pub(super) object: &'a Arc<Object>,
+    pub(super) options: &'a DiscoveryOptions,
+    pub(super) engine_options: &'a Options,
+    pub(super) model: &'a Model,
+    pub(super) children: &'a Children,
+    pub(super) now: Option<Timestamp>,
+    pub(super) output: Output,
+}
+
+impl<'a> View<'a> {
+    /// The namespace and name of the object.
+    pub(super) fn name(&self) -> NamespacedName {
+        self.key.namespaced_name()
+    }
+
+    /// The workload of this kind that has the object's namespace and name.
+    pub(super) fn workload(&self, kind: WorkloadKind) -> WorkloadRef {
+        WorkloadRef { kind, name: self.name() }
+    }
+
+    /// The member that holds the object.
+    pub(super) fn member(&self) -> Option<&'a ClusterName> {
+        if let Scope::Member(cluster) = &self.key.scope { Some(cluster) } else { None }
+    }
+
+    /// Reads one fact.
+    pub(super) fn get(&mut self, kind: ResourceKind, scope: &Scope, name: &NamespacedName) -> Option<&'a Resource> {
+        self.output.dependencies.push(Dependency::Object(kind, scope.clone(), name.clone()));
+        Some(self.model.resource(kind, scope, name)?.1)
+    }
+
+    /// Reads the facts that belong to `parent`, such as the slices of a Service.
+    pub(super) fn children(&mut self, kind: ResourceKind, scope: &Scope, parent: &NamespacedName) -> Vec<&'a Resource> {
+        let dependency = Dependency::Children(kind, scope.clone(), parent.clone());
+        let names = self.children.get(&dependency).into_iter().flatten();
+        self.output.dependencies.push(dependency);
+        let names = names.map(|name| NamespacedName { namespace: parent.namespace.clone(), name: name.clone() });
+        names.filter_map(|name| Some(self.model.resource(kind, scope, &name)?.1)).collect()
+    }
+
+    /// Reads all facts of a kind in one cluster. The adapter then runs again whenever any of them changes.
+    pub(super) fn all(&mut self, kind: ResourceKind, scope: &Scope) -> Vec<(&'a NamespacedName, &'a Resource)> {
+        self.output.dependencies.push(Dependency::All(kind, scope.clone()));
+        self.model.objects_of_kind(kind, scope).map(|(name, object)| (name, &object.resource)).collect()
+    }
+
+    /// Reads the inventory entry of a cluster.
+    pub(super) fn cluster(&mut self, name: &ClusterName) -> Option<&'a ClusterFact> {
+        self.output.dependencies.push(Dependency::Cluster(name.clone()));
+        let key = NamespacedName { namespace: self.engine_options.system_namespace.clone(), name: name.clone() };
+        if let Resource::Cluster(fact) = &self.model.clusters.get(&key)?.resource { Some(fact) } else { None }
+    }
+
+    /// Whether the grace period that began at `since` still runs. Without a clock, it is over.
+    pub(super) fn is_in_grace(&mut self, since: Timestamp) -> bool {
+        let end = since.plus_seconds(self.engine_options.grace_seconds);
+        let is_running = self.now.is_some_and(|now| now < end);
+        if is_running {
+            self.output.deadline = Some(self.output.deadline.map_or(end, |other| other.min(end)));
+        }
+        is_running
+    }
+
+    /// Contributes to the three-level names of a workload.
+    pub(super) fn export(&mut self, workload: &WorkloadRef, export: Export) {
+        self.output.exports.push((RecordId::of_workload(workload, None), export));
+    }
+
+    /// Contributes to one host of a workload. The engine validates the host.
+    pub(super) fn export_host(&mut self, workload: &WorkloadRef, host: &str, export: Export) {
+        self.output.exports.push((RecordId::of_workload(workload, Some(&normal_host(host))), export));
+    }
+
+    /// Sets the policy for the clients in a cluster at the global name of a workload. Only one object may do so.
+    pub(super) fn route_clients(&mut self, workload: &WorkloadRef, cluster: &ClusterName, policy: ClientPolicy) {
+        self.output.client_policies.push((RecordId::of_workload(workload, None), cluster.clone(), policy));
+    }
+
+    /// Reports a finding about the object.
+    pub(super) fn report(&mut self, finding: Diagnostic) {
+        self.output.findings.push(finding.at_origin(self.object.origin.as_ref()));
+    }
+}

@@ -1,0 +1,221 @@
+//! The results of the adapters for one record. Later stages see nothing else of its source.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId, RecordKind, Requester, ResourceKind,
+    export::Export, steering::Terms, traffic::ReadyEndpoints,
+};
+
+use super::{ClaimRules, Discovery, NameClaim, NameTemplate, Names, Placement, kubefed::Objects};
+use crate::store::{Discovered, Exported, Lookup, Model};
+
+const DISCOVERED: ClaimRules = ClaimRules {
+    yields: true,
+    // Otherwise any namespace of any member could publish any name.
+    needs_domain: true,
+    // Ingresses and routes often divide the paths of one host among them.
+    shares_names: true,
+    has_deep_wildcards: true,
+    terms: Terms::Workload,
+};
+
+/// One application across all clusters: the names that it claims, and its exports.
+#[derive(Clone, Copy)]
+pub(crate) struct Workload<'a> {
+    model: &'a Model,
+    adapter: Adapter<'a>,
+}
+
+#[derive(Clone, Copy)]
+enum Adapter<'a> {
+    KubeFed(Objects<'a>),
+    Discovery(&'a RecordId, &'a Discovered),
+}
+
+impl Model {
+    /// Returns all workloads, including those without a claim.
+    pub(crate) fn workloads(&self) -> impl Iterator<Item = Workload<'_>> {
+        let objects = self.services.iter().map(Objects::service).chain(self.ingresses.iter().map(Objects::ingress));
+        let discovered = self.discovered.iter().map(|(id, discovered)| Adapter::Discovery(id, discovered));
+        objects.map(Adapter::KubeFed).chain(discovered).map(|adapter| Workload { model: self, adapter })
+    }
+
+    /// Returns the workload of a record.
+    pub(crate) fn workload(&self, id: &RecordId) -> Option<Workload<'_>> {
+        let adapter = match id.requester {
+            Requester::Object(RecordKind::Service) => {
+                Adapter::KubeFed(Objects::service(self.services.get_key_value(&id.name)?))
+            }
+            Requester::Object(RecordKind::Ingress) => {
+                Adapter::KubeFed(Objects::ingress(self.ingresses.get_key_value(&id.name)?))
+            }
+            Requester::Workload { .. } => {
+                let (id, discovered) = self.discovered.get_key_value(id)?;
+                Adapter::Discovery(id, discovered)
+            }
+        };
+        Some(Workload { model: self, adapter })
+    }
+}
+
+impl<'a> Workload<'a> {
+    fn objects(self) -> Option<Objects<'a>> {
+        if let Adapter::KubeFed(objects) = self.adapter { Some(objects) } else { None }
+    }
+
+    /// Returns the object that asks for its names: the record object, or the oldest object that exports it.
+    pub(crate) fn object(self) -> Option<&'a Arc<Object>> {
+        match self.adapter {
+            Adapter::KubeFed(objects) => objects.record,
+            Adapter::Discovery(_, discovered) => discovered.oldest().map(|oldest| &oldest.object),
+        }
+    }
+
+    /// Returns its record, if it claims names.
+    pub(crate) fn record_id(self) -> Option<RecordId> {
+        match self.adapter {
+            Adapter::KubeFed(objects) => objects.record.map(|_| RecordId::object(objects.kind(), objects.name.clone())),
+            Adapter::Discovery(id, _) => Some(id.clone()),
+        }
+    }
+
+    /// Returns the names that it claims, if any.
+    pub(crate) fn claim(self) -> Option<NameClaim<'a>> {
+        let (id, discovered) = match self.adapter {
+            Adapter::KubeFed(objects) => return objects.claim(),
+            Adapter::Discovery(id, discovered) => (id, discovered),
+        };
+        let names = match &discovered.host {
+            Some(host) => Names::Hosts(std::slice::from_ref(host)),
+            None => Names::Levels(NameTemplate { service: &id.name.name, domain_ref: &discovered.domain, alias: None }),
+        };
+        let oldest = discovered.oldest()?;
+        Some(NameClaim {
+            source: id.into(),
+            origin: oldest.object.origin.as_ref(),
+            namespace: &id.name.namespace,
+            created: oldest.object.created,
+            names,
+            names_field: oldest.export.field,
+            ttl: discovered.ttl(),
+            rules: &DISCOVERED,
+        })
+    }
+
+    /// Returns its placement. A workload without one is placed everywhere.
+    pub(crate) fn placement(self) -> Option<Placement<'a>> {
+        self.objects()?.placement()
+    }
+
+    /// Returns the export that counts in a cluster or a pool.
+    pub(crate) fn export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
+        match self.adapter {
+            Adapter::KubeFed(objects) => {
+                self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(cluster))
+            }
+            // Karmada, ErieCanal and Nacos give addresses in clusters that are not read.
+            Adapter::Discovery(_, discovered) => match discovered.in_cluster(cluster) {
+                Some(found) => Lookup::Found(found.export.borrowed()),
+                None => self.model.look_up(cluster, ResourceKind::Member, || None),
+            },
+        }
+    }
+
+    /// Returns the exports that are stored, each with its object. Only these can have a weight or be outside the
+    /// clusters.
+    pub(crate) fn stored_exports(self) -> impl Iterator<Item = &'a Exported> {
+        let discovered = if let Adapter::Discovery(_, discovered) = self.adapter { Some(discovered) } else { None };
+        discovered.into_iter().flat_map(Discovered::exports)
+    }
+
+    /// Counts its ready endpoints in a cluster. Other Services whose endpoints count are added to `services`.
+    pub(crate) fn ready_endpoints(
+        self,
+        cluster: &ClusterName,
+        services: &mut BTreeSet<NamespacedName>,
+    ) -> ReadyEndpoints {
+        let count = |ready: usize| u32::try_from(ready).unwrap_or(u32::MAX);
+        let (endpoints, by_host) = match self.adapter {
+            Adapter::KubeFed(objects) => (
+                objects.export(cluster).and_then(|export| export.endpoints),
+                objects.ready_by_host(self.model, cluster, services),
+            ),
+            Adapter::Discovery(_, discovered) => {
+                (discovered.in_cluster(cluster).and_then(|found| found.export.endpoints), Vec::new())
+            }
+        };
+        let by_host = by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect();
+        ReadyEndpoints { total: endpoints.map(|endpoints| count(endpoints.ready)), by_host }
+    }
+
+    /// Returns the kinds whose read errors are reported with the record.
+    pub(crate) fn member_kinds(self) -> &'static [ResourceKind] {
+        self.objects().map_or(&[], Objects::member_kinds)
+    }
+
+    /// Returns the keys of the objects that its targets are derived from, apart from [`Workload::inputs_in`].
+    pub(crate) fn inputs(self, discovery: &Discovery) -> Vec<ObjectKey> {
+        let mut keys = self.objects().map(Objects::host_inputs).unwrap_or_default();
+        for Exported { key, .. } in self.stored_exports() {
+            keys.push(key.clone());
+            keys.extend(discovery.inputs(key, self.model));
+        }
+        keys
+    }
+
+    /// Returns the keys of the objects that its export in a member is derived from on demand.
+    pub(crate) fn inputs_in(self, cluster: &ClusterName) -> Vec<ObjectKey> {
+        self.objects().map(|objects| objects.member_inputs(self.model, cluster)).unwrap_or_default()
+    }
+
+    /// Names the one object that could export it in a cluster, if there is only one.
+    pub(crate) fn expected_object(self, cluster: &ClusterName) -> Option<String> {
+        let objects = self.objects()?;
+        Some(format!("{} {} in cluster {cluster}", objects.member_kinds()[0].as_str(), objects.name))
+    }
+
+    /// Names the sources and objects of its stored exports in a cluster.
+    pub(crate) fn exporters(self, cluster: &ClusterName) -> Option<String> {
+        let Adapter::Discovery(_, discovered) = self.adapter else { return None };
+        let exports = discovered.clusters.get(cluster)?.iter().map(|Exported { key, export, .. }| {
+            format!("{}: {} {}/{}", export.source.as_str(), key.kind.as_str(), key.namespace, key.name)
+        });
+        let mut exports: Vec<String> = exports.collect();
+        exports.dedup();
+        Some(exports.join("; "))
+    }
+
+    /// Returns the addresses that the host reports by cluster. They stand in for clusters that are not read.
+    pub(crate) fn reported(self) -> &'a [(ClusterName, Vec<LoadBalancerItem>)] {
+        self.objects().map_or(&[], Objects::reported)
+    }
+
+    /// Returns one cluster's entry in [`Workload::reported`].
+    pub(crate) fn reported_in(self, cluster: &ClusterName) -> Option<&'a [LoadBalancerItem]> {
+        self.reported().iter().find(|(name, _)| name == cluster).map(|(_, items)| &items[..])
+    }
+
+    /// Returns the clusters and pools where it has objects, exports or reported addresses.
+    pub(crate) fn clusters(self) -> BTreeSet<&'a ClusterName> {
+        let mut clusters = match self.adapter {
+            Adapter::KubeFed(objects) => objects.clusters(),
+            Adapter::Discovery(_, discovered) => discovered.clusters.keys().collect(),
+        };
+        clusters.extend(self.reported().iter().map(|(cluster, _)| cluster));
+        clusters
+    }
+
+    /// Whether the cluster is one of [`Workload::clusters`].
+    pub(crate) fn is_in(self, cluster: &ClusterName) -> bool {
+        match self.adapter {
+            Adapter::KubeFed(objects) => objects.is_in(cluster) || self.reported_in(cluster).is_some(),
+            Adapter::Discovery(_, discovered) => discovered.clusters.contains_key(cluster),
+        }
+    }
+
+    /// Returns the label `serviceName` of the entries in its DNSEndpoint, if they have one.
+    pub(crate) fn service_label(self) -> Option<String> {
+        self.objects()?.service_label()
+    }
+}

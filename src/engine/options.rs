@@ -1,0 +1,146 @@
+//! What an operator may set about names and zones.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use mcdns_dns::{OwnerName, Rrset, Serial, Soa, Ttl};
+use mcdns_model::discovery::SYSTEM_NAMESPACE;
+
+pub use mcdns_model::endpoint::DEFAULT_TTL;
+
+/// TTL of SOA, NS and name-server addresses that nobody set, in seconds.
+pub const INFRASTRUCTURE_TTL: Ttl = 3600;
+
+/// How records become names and answers.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// Namespace of Domains and KubeFedClusters; others are ignored.
+    pub system_namespace: Arc<str>,
+    /// Seconds for which an unready cluster keeps its targets.
+    pub grace_seconds: i64,
+    /// What happens to a level without targets.
+    pub empty_levels: EmptyLevels,
+    /// Which clusters a record's status lists.
+    pub status_entries: StatusEntries,
+    /// Addresses of `ns1.<apex>` in zones whose servers nothing else names.
+    pub advertise: Vec<IpAddr>,
+    /// True if a host name without addresses has none: a file says what there is, and no resolver is still asking.
+    pub host_names_are_final: bool,
+    /// Zones from the settings, in addition to those of Domains.
+    pub zones: Vec<ZoneOptions>,
+}
+
+/// What happens to a level without targets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EmptyLevels {
+    /// It climbs by CNAME to the next wider level, as with KubeFed.
+    Climb,
+    /// It has no name.
+    Omit,
+}
+
+/// Which clusters a record's status lists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StatusEntries {
+    /// Every cluster, as with KubeFed.
+    All,
+    /// Only those with a load balancer in use.
+    WithTargets,
+}
+
+/// Settings of one zone.
+#[derive(Debug, Clone)]
+pub struct ZoneOptions {
+    /// Name of the zone.
+    pub apex: OwnerName,
+    /// Its name servers; if empty, those of the static records, the Domain, or the default.
+    pub name_servers: Vec<NameServer>,
+    /// Fields of the SOA that are set.
+    pub soa: SoaOptions,
+    /// Static records, which come before everything else at their names.
+    pub static_zone: Option<Arc<StaticZone>>,
+    /// Its static records should be there and are not known, so it is no zone unless a Domain makes it one: a zone
+    /// without them would deny every name.
+    pub is_lost: bool,
+}
+
+/// A name server of a zone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NameServer {
+    /// Its name, the target of the NS record.
+    pub name: OwnerName,
+    /// Its addresses, published if the name is in the zone.
+    pub addresses: Vec<IpAddr>,
+}
+
+/// Fields of an SOA that can be set; those that are none keep their default.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SoaOptions {
+    /// Mailbox of the person responsible, as a name.
+    pub contact: Option<OwnerName>,
+    /// Seconds.
+    pub refresh: Option<u32>,
+    /// Seconds.
+    pub retry: Option<u32>,
+    /// Seconds.
+    pub expire: Option<u32>,
+    /// Seconds for which a negative answer may be cached.
+    pub negative_ttl: Option<Ttl>,
+}
+
+/// The records of a master file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StaticZone {
+    /// Its SOA; the serial is used only if no Domain has this apex.
+    pub soa: Soa,
+    /// RRsets by owner name, without the SOA.
+    pub names: BTreeMap<OwnerName, Vec<Rrset>>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            system_namespace: SYSTEM_NAMESPACE.into(),
+            grace_seconds: 60,
+            empty_levels: EmptyLevels::Climb,
+            status_entries: StatusEntries::All,
+            advertise: Vec::new(),
+            host_names_are_final: false,
+            zones: Vec::new(),
+        }
+    }
+}
+
+impl ZoneOptions {
+    /// A zone of which nothing is set.
+    pub fn new(apex: OwnerName) -> Self {
+        Self { apex, name_servers: Vec::new(), soa: SoaOptions::default(), static_zone: None, is_lost: false }
+    }
+}
+
+impl SoaOptions {
+    /// The SOA `base` with these fields replaced.
+    pub(crate) fn over(&self, base: Soa) -> Soa {
+        Soa {
+            contact: self.contact.clone().unwrap_or(base.contact),
+            refresh: self.refresh.unwrap_or(base.refresh),
+            retry: self.retry.unwrap_or(base.retry),
+            expire: self.expire.unwrap_or(base.expire),
+            negative_ttl: self.negative_ttl.unwrap_or(base.negative_ttl),
+            ..base
+        }
+    }
+}
+
+/// The SOA of a zone without settings; the serial is 1 until the caller sets one.
+pub(crate) fn default_soa(apex: &OwnerName, primary: OwnerName) -> Soa {
+    Soa {
+        primary,
+        contact: apex.child(b"hostmaster").unwrap_or_else(|_| apex.clone()),
+        serial: Serial(1),
+        refresh: 3600,
+        retry: 600,
+        expire: 604_800,
+        negative_ttl: 30,
+        ttl: INFRASTRUCTURE_TTL,
+    }
+}

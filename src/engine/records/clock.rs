@@ -1,0 +1,42 @@
+//! What the engine waits for. Its times are the wall clock's, because they are compared with those in conditions and
+//! outlast a restart. That clock may be set back: every wait is then moved along, so that it lasts no longer for it.
+
+use mcdns_model::Timestamp;
+
+use super::engine::Engine;
+
+impl Engine {
+    /// When to call [`Engine::load`] again even if nothing is observed: the end of a grace period, of the wait for held
+    /// objects to come back, or of that for a resolver. It does not hold if the clock [is set back](Engine::is_set_back).
+    pub fn next_deadline(&self) -> Option<Timestamp> {
+        let deadlines = [
+            self.clusters.next_deadline(),
+            self.holds.next_deadline(),
+            self.waits.next_deadline(),
+            self.traffic.next_deadline(),
+            self.discovery.next_deadline(),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// True if `now` is before the last observation. [`Engine::load`] is due then.
+    pub fn is_set_back(&self, now: Timestamp) -> bool {
+        self.now.is_some_and(|before| now < before)
+    }
+
+    /// True if a grace period has ended, as all have without a clock.
+    pub(super) fn is_grace_over(&self) -> bool {
+        self.clusters.next_deadline().is_some_and(|deadline| self.now.is_none_or(|now| deadline <= now))
+    }
+
+    /// Notes the time; true if the clock was set back, so that clusters must be examined again.
+    pub(super) fn set_clock(&mut self, now: Option<Timestamp>) -> bool {
+        let times = std::mem::replace(&mut self.now, now).zip(now);
+        let Some((before, now)) = times.filter(|(before, now)| now < before) else { return false };
+        let shift = |time: &mut Timestamp| time.0 = time.0.saturating_sub_unsigned(before.0.abs_diff(now.0));
+        self.clusters.first_unready.values_mut().chain(self.holds.deadlines_mut()).for_each(shift);
+        self.waits.shift(shift);
+        self.discovery.review_deadlines();
+        true
+    }
+}

@@ -1,0 +1,101 @@
+//! Cordons: clusters that a person has taken out of all answers.
+//!
+//! ```text
+//!   annotation mcdns.io/cordon on the KubeFedCluster ────────────────────► cordoned or not
+//!   request to this replica (admin port) ─ until the host reports again ─►      ▲ overrides it
+//! ```
+//!
+//! The annotation counts for all replicas. A request to one replica is for times when the host cannot be written to: it
+//! applies to that replica only, also after a restart, until the host reports the KubeFedCluster again. From then on
+//! the annotation counts, whatever it says, because the host is where all replicas agree. What a replica learns about a
+//! cluster from its own probes is not a report of the host.
+//!
+//! Nothing softens a cordon: no grace, no last known targets, no guard against bulk loss. (It removes no objects, so
+//! there is nothing that the guard could hold.)
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_answer::Entry;
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::{ClusterName, Timestamp};
+
+use super::{
+    causes::Causes,
+    clusters::ClusterState,
+    engine::{Affected, Engine},
+    update::{NameChange, Update},
+};
+
+/// Annotation of a KubeFedCluster that takes it out of all answers; its value is the reason, and `false` means no
+/// cordon.
+pub const CORDON_ANNOTATION: &str = "mcdns.io/cordon";
+
+impl Engine {
+    /// Every cluster that the host knows, by name.
+    pub fn cluster_states(&self) -> impl Iterator<Item = (&ClusterName, &ClusterState)> {
+        self.clusters.states.iter()
+    }
+
+    /// Requests to this replica for cordons (true: cordoned) that the host has not overruled yet; to be kept over a
+    /// restart.
+    pub fn asked_cordons(&self) -> &BTreeMap<ClusterName, bool> {
+        &self.clusters.asked_cordons
+    }
+
+    /// Cordons or uncordons a cluster, whatever the annotation says, until the host reports the KubeFedCluster again;
+    /// from then on the annotation counts.
+    pub fn request_cordon(&mut self, cluster: &ClusterName, cordoned: bool, now: Option<Timestamp>) -> Update {
+        self.set_clock(now);
+        self.clusters.asked_cordons.insert(cluster.clone(), cordoned);
+        let (clusters, _) = self.clusters.refresh(&self.model, &self.options, now);
+        let (names, records) = self.recompute(&BTreeSet::new(), &clusters);
+        let what = if cordoned { "cordon" } else { "uncordon" };
+        let asked = Some(format!("{what} of {cluster} at the admin port"));
+        let update = self.update(Affected::Names(names), Vec::new());
+        Update { asked, records, all_records: true, causes: Causes::of_clusters(&clusters), ..update }
+    }
+
+    /// The names that the latest update has left without addresses. A level that falls back to another is not one.
+    pub fn names_emptied_by<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
+        let has_addresses = |entry: Option<&Entry>| {
+            let mut types = entry.into_iter().flat_map(|entry| &entry.rrsets).map(|rrset| rrset.record_type);
+            types.any(|record_type| matches!(record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME))
+        };
+        let falls_back = |change: &NameChange| {
+            let mut globals = self.context().globals_above(&change.owner).into_iter();
+            let zone = self.snapshot().zone(&change.apex);
+            !self.shown(&change.owner, change.after.as_ref()).is_empty()
+                && globals.any(|global| has_addresses(zone.and_then(|zone| zone.entry(&global)).as_ref()))
+        };
+        let emptied = update.changes.iter().filter(|change| {
+            has_addresses(change.before.as_ref()) && !has_addresses(change.after.as_ref()) && !falls_back(change)
+        });
+        emptied.map(|change| &change.owner).collect()
+    }
+
+    /// Restores what [`Engine::asked_cordons`] returned before a restart. To be called after the objects known then
+    /// have been observed.
+    pub fn restore_cordons(&mut self, asked: BTreeMap<ClusterName, bool>, now: Option<Timestamp>) -> Update {
+        self.set_clock(now);
+        self.clusters.asked_cordons = asked;
+        let (clusters, _) = self.clusters.refresh(&self.model, &self.options, now);
+        let (names, records) = self.recompute(&BTreeSet::new(), &clusters);
+        let update = self.update(Affected::Names(names), Vec::new());
+        Update { records, all_records: true, causes: Causes::of_clusters(&clusters), ..update }
+    }
+
+    /// Restores local cordons before the first observation, so that no answer is ever computed without them.
+    pub fn preset_cordons(&mut self, cordons: BTreeMap<ClusterName, bool>) {
+        self.clusters.asked_cordons = cordons;
+    }
+
+    /// Forgets the requests for clusters that the host reports now; true if there were any. One that is deleted, and only
+    /// in force because that is held, keeps its cordon.
+    pub(super) fn overrule_cordons(&mut self, heard: &BTreeSet<ClusterName>) -> bool {
+        let asked = &mut self.clusters.asked_cordons;
+        let before = asked.len();
+        let namespace = &self.options.system_namespace;
+        asked.retain(|cluster, _| !heard.contains(cluster) || self.holds.is_lost(cluster, namespace));
+        asked.len() < before
+    }
+}

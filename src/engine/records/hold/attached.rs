@@ -1,0 +1,111 @@
+//! Deletions of policies, drains and other attached resources.
+//!
+//! They are never held for their own sake. Each is *attached* to other objects, and stays in effect while one of those
+//! is settling or held. Otherwise a host that came back empty would keep its records, but send traffic to standby and
+//! drained clusters.
+
+use std::sync::Arc;
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp, traffic::after};
+
+use super::{
+    Holds, cluster_key, group_of,
+    rule::{Draft, apex_of},
+};
+use crate::store::Model;
+
+impl Holds {
+    /// Defers the deletion of an attached resource until [`Holds::remove_unattached`].
+    pub(super) fn defer(&mut self, key: &ObjectKey, draft: &Draft<'_>, now: Option<Timestamp>) {
+        // Policies and drains have watches of their own, which may report a deletion before that of the records.
+        let has_own_watch = !key.kind.is_companion();
+        let guard = &self.local.guard;
+        let could_follow = || {
+            let owners = owners(key, draft.model, draft.system_namespace);
+            owners.iter().any(|owner| draft.could_hold(guard, &group_of(owner), 0))
+        };
+        let wait = now.filter(|_| has_own_watch && could_follow()).map(|now| after(now, guard.settle));
+        self.local.deferred.entry(key.clone()).or_insert(wait);
+    }
+
+    /// Removes the deleted resources that nothing keeps.
+    pub(super) fn remove_unattached(&mut self, draft: &mut Draft<'_>, now: Option<Timestamp>) {
+        self.local.deferred.retain(|key, _| draft.exists(key));
+        for wait in self.local.deferred.values_mut() {
+            wait.take_if(|end| now.is_none_or(|now| *end <= now));
+        }
+        let is_kept = |key: &ObjectKey| {
+            let is_attached = || owners(key, draft.model, draft.system_namespace).iter().any(|one| self.contains(one));
+            let awaits_restore = self.restore.is_some() && !key.kind.is_companion();
+            // One that was just restored is not in the model yet, and its owners are held.
+            self.local
+                .deferred
+                .get(key)
+                .is_some_and(|wait| wait.is_some() || awaits_restore || !draft.model.contains(key) || is_attached())
+        };
+        let unattached = self.local.deferred.keys().filter(|key| !is_kept(&spec_of(key)));
+        let unattached: Vec<ObjectKey> = unattached.cloned().collect();
+        for key in &unattached {
+            self.local.deferred.remove(key);
+        }
+        draft.remove(unattached);
+    }
+
+    /// Takes over the resources that another replica keeps for a hold.
+    pub(super) fn restore_attached(&mut self, attached: Vec<Observation>, draft: &mut Draft<'_>) {
+        for observation in attached.into_iter().filter(|one| one.object.is_some()) {
+            if !draft.exists(&observation.key) {
+                self.local.deferred.insert(observation.key.clone(), None);
+                draft.accept(observation);
+            }
+        }
+    }
+}
+
+/// Returns the objects that a resource is attached to.
+pub(super) fn owners(key: &ObjectKey, model: &Model, system_namespace: &Arc<str>) -> Vec<ObjectKey> {
+    let same = |kind| vec![ObjectKey { kind, ..key.clone() }];
+    match (key.kind, model.resource_at(&spec_of(key)).map(|(_, resource)| resource)) {
+        (_, Some(Resource::TrafficPolicy(policy))) => {
+            policy.records().flat_map(|one| record_owners(&one, model, system_namespace)).collect()
+        }
+        (_, Some(Resource::Drain(drain))) => vec![cluster_key(&drain.cluster, system_namespace)],
+        (ResourceKind::DomainRules, _) => same(ResourceKind::Domain),
+        (ResourceKind::ServicePools, _) => same(ResourceKind::ServiceRecord),
+        (ResourceKind::IngressPools, _) => same(ResourceKind::IngressRecord),
+        (ResourceKind::IngressBackends, _) => same(ResourceKind::Ingress),
+        (ResourceKind::NodeNetworks, _) => same(ResourceKind::Node),
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the objects that keep the target of a policy in the answers. A discovered workload has no record object, so
+/// these are the objects that export it, their clusters and its Domains.
+fn record_owners(target: &RecordId, model: &Model, system_namespace: &Arc<str>) -> Vec<ObjectKey> {
+    if let Some(object) = target.object_key() {
+        return vec![object];
+    }
+    let mut owners = Vec::new();
+    for discovered in model.records_of(target).iter().filter_map(|record| model.discovered.get(record)) {
+        owners.extend(discovered.exports().map(|export| export.key.clone()));
+        owners.extend(discovered.clusters.keys().map(|cluster| cluster_key(cluster, system_namespace)));
+        let host = discovered.host.as_ref().and_then(|host| OwnerName::parse(host).ok());
+        let domains = model.domains.iter().filter(|(name, domain)| match &host {
+            Some(host) => apex_of(domain).is_some_and(|apex| host.is_at_or_below(&apex)),
+            None => name.name == discovered.domain,
+        });
+        owners.extend(domains.map(|(name, _)| ObjectKey::host(ResourceKind::Domain, &name.namespace, &name.name)));
+    }
+    owners
+}
+
+/// The status of a policy or a drain goes when its spec does, and at once if the spec stays.
+fn spec_of(key: &ObjectKey) -> ObjectKey {
+    let kind = match key.kind {
+        ResourceKind::PolicyStatus => ResourceKind::TrafficPolicy,
+        ResourceKind::DrainStatus => ResourceKind::Drain,
+        _ => return key.clone(),
+    };
+    ObjectKey { kind, ..key.clone() }
+}

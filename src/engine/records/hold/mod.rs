@@ -1,0 +1,322 @@
+//! The deletion guard: if 10 or more objects that are 80 % of a kind in one cluster are deleted together, they are held.
+//!
+//! ```text
+//!   deleted ─► settling (host only) ─┬─ below the thresholds ───────────────────────► removed
+//!                                    └─► held ─┬─ released ─────────────────────────► removed
+//!                                              └─ some return ─ no more for a minute ► removed
+//! ```
+//!
+//! Settling and held objects stay in the model, so no answer changes until a deletion is final. The objects of a member
+//! are held and removed with its KubeFedCluster.
+//!
+//! | File | Job |
+//! |---|---|
+//! | `rule.rs` | which objects count, and whether a deletion is held |
+//! | `discovered.rs` | the same for objects that are read for discovery |
+//! | `series.rs` | which deletions in the host count as one |
+//! | `filter.rs` | applies both to a batch |
+//! | `attached.rs` | policies and drains, which stay with what they refer to |
+//! | `restore.rs` | waits while the host is being restored |
+//! | `originals.rs` | gives restored objects their age and locality back |
+//! | `report.rs` | findings, conditions and lists |
+//! | `shared.rs` | agreement between replicas |
+
+mod attached;
+mod discovered;
+mod filter;
+mod originals;
+mod report;
+mod restore;
+mod rule;
+mod series;
+mod shared;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    EndpointFamily,
+    stored::{self, HoldKind},
+};
+use serde::{Deserialize, Serialize};
+
+use self::{originals::RestoredObjects, restore::Restore, series::Series, shared::SharedHold};
+pub use self::{report::HoldSummary, rule::DeletionGuard, shared::SharedHolds};
+use mcdns_model::{ClusterName, InventoryReport, ObjectKey, RecordId, ResourceKind, Scope, Timestamp};
+
+use super::{Engine, Update};
+
+/// Annotation that releases a hold.
+pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
+
+/// How long the rest of a hold stays after an object has returned. Backups are restored one object at a time.
+const RETURN_SECONDS: i64 = 60;
+
+/// One kind in one cluster. The DNSEndpoints of all families count as one kind, [`ENDPOINTS`].
+type Group = (Scope, ResourceKind);
+
+const ENDPOINTS: ResourceKind = ResourceKind::DnsEndpoint(EndpointFamily::KubeFed);
+
+/// The number of guarded objects in each group, including settling and held ones.
+pub(super) type Counts = BTreeMap<Group, usize>;
+
+/// All held deletions, and the checksums that were released.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
+pub struct Holds {
+    held: BTreeMap<Group, Hold>,
+    released: BTreeSet<String>,
+    /// Clusters that are no longer watched and whose KubeFedCluster is settling or held.
+    unwatched: BTreeSet<ClusterName>,
+    restore: Option<Restore>,
+    local: Local,
+}
+
+/// State that a restart does not need. Sources report settling deletions again.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Local {
+    guard: DeletionGuard,
+    series: BTreeMap<Group, Series>,
+    restored: RestoredObjects,
+    /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
+    deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
+    /// Checksums of holds that ended here without a release. Other replicas may still list them.
+    ended: BTreeSet<String>,
+    /// Holds of other replicas, for the next batch.
+    incoming: Vec<SharedHold>,
+    /// Records that were put on hold in this batch, and now rank last.
+    newly_held: Vec<RecordId>,
+    /// True from a restart until the batch with the recovered objects.
+    is_recovering: bool,
+    revision: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Hold {
+    keys: BTreeSet<ObjectKey>,
+    checksum: String,
+    /// Set once objects return: when the rest is removed, unless more follow.
+    until: Option<Timestamp>,
+    reason: Reason,
+}
+
+/// Why deleted objects stay in effect.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Reason {
+    /// Their number reaches the thresholds.
+    #[default]
+    Many,
+    /// The number of their dependants does.
+    Needed,
+    /// They belong to another held object: to a KubeFedCluster, or as its status to a record.
+    #[serde(rename = "withCluster")]
+    Carried,
+    /// KubeFedClusters that were settling when an older version stored them.
+    Leaving,
+}
+
+/// [`Holds`] in version 1 of the state directory.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    held: Vec<StoredHold>,
+    used: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    left: BTreeSet<ClusterName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restore: Option<Restore>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredHold {
+    scope: Scope,
+    kind: HoldKind,
+    keys: BTreeSet<ObjectKey>,
+    checksum: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    until: Option<Timestamp>,
+    #[serde(default)]
+    reason: Reason,
+}
+
+impl Engine {
+    /// Sets the thresholds for later deletions. Existing holds stay.
+    pub fn set_deletion_guard(&mut self, guard: DeletionGuard) {
+        self.holds.local.guard = guard;
+    }
+
+    /// Removes the objects of the hold with this checksum. Returns `None` if there is no such hold.
+    pub fn release(&mut self, checksum: &str, now: Option<Timestamp>) -> Option<Update> {
+        self.holds().iter().find(|hold| hold.checksum == checksum)?;
+        self.holds.released.insert(checksum.to_owned());
+        Some(self.apply(&[], &InventoryReport::default(), now))
+    }
+
+    /// A number that changes whenever a hold begins, changes or ends.
+    pub fn holds_revision(&self) -> u64 {
+        self.holds.local.revision
+    }
+
+    /// True if the record is deleted, and it is not decided yet whether that is held.
+    pub fn is_record_settling(&self, key: &RecordId) -> bool {
+        key.object_key().is_some_and(|key| self.holds.is_settling(&key))
+    }
+}
+
+impl Holds {
+    /// True if the object is deleted and still in effect.
+    pub fn contains(&self, key: &ObjectKey) -> bool {
+        self.hold_of(key).is_some() || self.is_settling(key)
+    }
+
+    /// The part that is stored.
+    pub(super) fn to_keep(&self) -> Self {
+        let Self { held, released, unwatched, restore, local: _ } = self;
+        let clusters = held.get(&(Scope::Host, ResourceKind::Cluster)).into_iter().flat_map(|hold| &hold.keys);
+        let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
+        Self {
+            held: held.clone(),
+            released: released.clone(),
+            unwatched,
+            restore: restore.clone(),
+            local: Local::default(),
+        }
+    }
+
+    /// Takes over stored holds. The next batch must contain their objects.
+    pub(super) fn recover(&mut self, stored: Self) {
+        *self = Self { local: Local { is_recovering: true, ..std::mem::take(&mut self.local) }, ..stored };
+    }
+
+    /// When the next deletion settles, or the rest of a hold is removed.
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        if let Some(restore) = &self.restore {
+            return Some(restore.until);
+        }
+        let holds = self.held.values().filter_map(|hold| hold.until);
+        let holds = holds.chain(self.local.deferred.values().flatten().copied());
+        holds.chain(self.local.series.values().filter_map(Series::deadline)).min()
+    }
+
+    /// All times, for a clock that was set back.
+    pub(super) fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
+        let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
+        let holds = holds.chain(self.local.deferred.values_mut().flatten());
+        let holds = holds.chain(self.restore.iter_mut().map(|restore| &mut restore.until));
+        holds.chain(self.local.series.values_mut().flat_map(Series::times_mut))
+    }
+
+    /// Held objects of the host.
+    pub(super) fn of_host(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.held.iter().filter(|((scope, _), _)| *scope == Scope::Host).flat_map(|(_, hold)| &hold.keys)
+    }
+
+    /// Takes the records that the last batch put on hold.
+    pub(super) fn take_newly_held(&mut self) -> Vec<RecordId> {
+        std::mem::take(&mut self.local.newly_held)
+    }
+
+    /// True if the cluster's KubeFedCluster is deleted and still in effect.
+    pub(super) fn is_lost(&self, cluster: &ClusterName, system_namespace: &Arc<str>) -> bool {
+        self.contains(&cluster_key(cluster, system_namespace))
+    }
+
+    fn hold_of(&self, key: &ObjectKey) -> Option<&Hold> {
+        self.held.get(&group_of(key)).filter(|hold| hold.keys.contains(key))
+    }
+
+    fn is_settling(&self, key: &ObjectKey) -> bool {
+        self.local.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
+    }
+
+    /// The holds that an operator sees and can release; the others end with one of these, or by themselves.
+    fn visible(&self, system_namespace: &Arc<str>) -> impl Iterator<Item = (&Group, &Hold)> {
+        self.held.iter().filter(move |((scope, _), hold)| {
+            let is_lost = matches!(scope, Scope::Member(cluster) if self.is_lost(cluster, system_namespace));
+            matches!(hold.reason, Reason::Many | Reason::Needed) && !is_lost
+        })
+    }
+
+    /// Adds objects to the hold of a group, which gets a new checksum.
+    fn hold(&mut self, group: &Group, keys: BTreeSet<ObjectKey>, reason: Reason) -> &mut Hold {
+        self.local.revision += 1;
+        self.local.newly_held.extend(keys.iter().filter_map(RecordId::of));
+        let hold = self.held.entry(group.clone()).or_insert_with(|| Hold { reason, ..Hold::default() });
+        if reason != Reason::Carried {
+            hold.reason = reason;
+        }
+        hold.keys.extend(keys);
+        // With one more round than there are released checksums, an unused one is always found.
+        let rounds = 0..=u32::try_from(self.released.len()).unwrap_or(u32::MAX);
+        let mut checksums = rounds.map(|round| checksum(&hold.keys, round));
+        hold.checksum = checksums.find(|checksum| !self.released.contains(checksum)).unwrap_or_default();
+        hold
+    }
+}
+
+impl From<Stored> for Holds {
+    fn from(Stored { held, used, left, restore }: Stored) -> Self {
+        let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
+            ((scope, kind.resolve(keys.first())), Hold { keys, checksum, until, reason })
+        });
+        Self { held: held.collect(), released: used, unwatched: left, restore, local: Local::default() }
+    }
+}
+
+impl From<Holds> for Stored {
+    fn from(Holds { held, released, unwatched, restore, local: _ }: Holds) -> Self {
+        let held = held.into_iter().map(|((scope, kind), Hold { keys, checksum, until, reason })| StoredHold {
+            scope,
+            kind: kind.into(),
+            keys,
+            checksum,
+            until,
+            reason,
+        });
+        Self { held: held.collect(), used: released, left: unwatched, restore }
+    }
+}
+
+fn group_of(key: &ObjectKey) -> Group {
+    (key.scope.clone(), if matches!(key.kind, ResourceKind::DnsEndpoint(_)) { ENDPOINTS } else { key.kind })
+}
+
+fn cluster_key(cluster: &ClusterName, system_namespace: &Arc<str>) -> ObjectKey {
+    ObjectKey {
+        scope: Scope::Host,
+        kind: ResourceKind::Cluster,
+        namespace: system_namespace.clone(),
+        name: cluster.clone(),
+    }
+}
+
+/// The kind of a record's status, for servers that see only the host.
+fn status_kind(record: ResourceKind) -> Option<ResourceKind> {
+    match record {
+        ResourceKind::ServiceRecord => Some(ResourceKind::ServiceStatus),
+        ResourceKind::IngressRecord => Some(ResourceKind::IngressStatus),
+        _ => None,
+    }
+}
+
+fn checksum(keys: &BTreeSet<ObjectKey>, round: u32) -> String {
+    hash(stored::checksum_lines(keys), round)
+}
+
+/// FNV-1a over the lines, 64 bits in hexadecimal.
+fn hash(lines: impl Iterator<Item = String>, round: u32) -> String {
+    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+    let mut add = |octets: &[u8]| {
+        for &octet in octets {
+            hash = (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3);
+        }
+    };
+    for line in lines {
+        add(line.as_bytes());
+        add(b"\n");
+    }
+    add(&round.to_be_bytes());
+    format!("{hash:016x}")
+}

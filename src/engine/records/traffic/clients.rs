@@ -1,0 +1,82 @@
+//! The networks and locations of members, for the client map.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
+use mcdns_model::{
+    ClusterName, NamespacedName, Resource, ResourceKind, Scope,
+    check::{Diagnostic, FindingCode, Severity, shorten},
+    level_label,
+    traffic::{ExternalTarget, Location},
+};
+
+use crate::records::Engine;
+
+impl Engine {
+    /// Builds the client map from the settings and the members' Nodes. This visits all Nodes.
+    pub fn client_map(&self, options: &ClientOptions, geoip: Option<Arc<GeoTable>>) -> ClientMap {
+        let mut members = self.members();
+        for (cluster, member) in &mut members {
+            let scope = Scope::Member(cluster.clone());
+            for (name, node) in self.model.members.get(cluster).into_iter().flat_map(|facts| &facts.nodes) {
+                let found = self.model.resource(ResourceKind::NodeNetworks, &scope, &NamespacedName::new("", name));
+                let Some((_, Resource::NodeNetworks(networks))) = found else { continue };
+                let label = node.availability_zone.as_deref().and_then(level_label);
+                member.networks.extend(networks.iter().map(|network| (*network, label.clone())));
+            }
+        }
+        ClientMap::new(options, &members, geoip)
+    }
+
+    /// Returns warnings about entries of `clients.networks` that name an unknown cluster or region.
+    pub fn diagnose_clients(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+        if options.networks.is_empty() || self.clusters.states.is_empty() {
+            return Vec::new();
+        }
+        let (members, map) = (self.members(), ClientMap::new(options, &BTreeMap::new(), None));
+        let external: Vec<_> = self.external_targets().collect();
+        let is_pool = |name: &ClusterName| members.contains_key(name) || external.iter().any(|one| one.name == *name);
+        let is_known = |region: &str| {
+            map.has_coordinates(region)
+                || self.clusters.levels.regions.contains_key(region)
+                || external.iter().flat_map(|one| &one.region).any(|other| other.eq_ignore_ascii_case(region))
+        };
+        let mut findings = Vec::new();
+        for (index, network) in options.networks.iter().enumerate() {
+            let mut warn = |field: &str, message: String, help: &str| {
+                let finding = Diagnostic::new(FindingCode::RefusedSetting, message).with_severity(Severity::Warning);
+                findings.push(finding.field(format!("clients.networks[{index}].{field}")).help(help));
+            };
+            if let Some(cluster) = network.cluster.as_ref().filter(|cluster| !is_pool(cluster)) {
+                let message = format!("no cluster or external target is named `{}`", shorten(cluster));
+                warn("cluster", message, "`mcdns clusters` lists the clusters");
+            }
+            if let Some(region) = network.region.as_ref().filter(|region| !is_known(region)) {
+                let message = format!("region `{}` has neither a cluster nor coordinates", shorten(region));
+                warn("region", message, "correct the name, or add the region to clients.regions");
+            }
+        }
+        findings
+    }
+
+    fn external_targets(&self) -> impl Iterator<Item = &ExternalTarget> {
+        let kind = ResourceKind::TrafficPolicy;
+        self.model.objects_of_kind(kind, &Scope::Host).flat_map(move |(name, _)| {
+            match self.model.resource(kind, &Scope::Host, name) {
+                Some((_, Resource::TrafficPolicy(policy))) => &policy.spec.external_targets[..],
+                _ => &[],
+            }
+        })
+    }
+
+    /// Returns the clusters, without their networks.
+    fn members(&self) -> BTreeMap<ClusterName, Member> {
+        let member = |location: Location| (location.cluster.clone(), Member { location, networks: Vec::new() });
+        let clusters = self.clusters.states.iter().map(|(name, state)| Location {
+            cluster: name.clone(),
+            region: state.locality.region.clone(),
+            availability_zones: state.locality.availability_zones.clone(),
+        });
+        clusters.map(member).collect()
+    }
+}

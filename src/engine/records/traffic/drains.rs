@@ -1,0 +1,412 @@
+//! Which drains are in force, and their progress.
+//!
+//! A Drain in the host follows the status that the leader has written. A *local* drain, from a file or the admin port,
+//! has nowhere to write one, so this server advances it and keeps its status in the state directory.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    check::{Diagnostic, Reason, Severity, suggestion},
+    traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    records::{Engine, RecordCondition, Update, compute::Computed, status::condition},
+    store::Touched,
+};
+
+/// All drains, by name.
+#[derive(Debug, Default)]
+pub(super) struct Drains {
+    states: BTreeMap<Arc<str>, DrainState>,
+    /// Drains to examine before the update is complete.
+    unreviewed: BTreeSet<Arc<str>>,
+    pub(super) memory: DrainMemory,
+}
+
+/// What is kept of local drains.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct DrainMemory {
+    /// Those from the admin port. They override a Drain of the same name.
+    requested: BTreeMap<Arc<str>, Arc<Drain>>,
+    /// Each status, with the spec that it follows from.
+    statuses: BTreeMap<Arc<str>, (Arc<Drain>, DrainStatus)>,
+}
+
+#[derive(Debug)]
+pub(super) struct DrainState {
+    pub(super) name: Arc<str>,
+    pub(super) spec: Arc<Drain>,
+    /// The share of this server's answers that has moved.
+    pub(super) percent: u8,
+    /// `None` for a drain from the admin port.
+    object: Option<Arc<Object>>,
+    generation: i64,
+    /// The status in force; `None` until the drain has started.
+    status: Option<DrainStatus>,
+    confirmation: Option<(Confirmation, Timestamp)>,
+    effects: BTreeMap<RecordId, RecordEffect>,
+    deadline: Option<Timestamp>,
+}
+
+/// What a drain does to a record.
+#[derive(Debug, Clone)]
+pub(super) struct RecordEffect {
+    effect: DrainEffect,
+    /// The TTL without any drain.
+    ttl: Ttl,
+    /// The global name or the hosts, if they keep the cluster.
+    blocked: Vec<String>,
+}
+
+/// The progress of a drain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DrainReport {
+    /// The spec in force.
+    pub spec: Arc<Drain>,
+    /// Its object; `None` for a drain from the admin port.
+    pub object: Option<Arc<Object>>,
+    /// The status that the leader is to write now; `None` while the drain cannot start.
+    pub status: Option<DrainStatus>,
+    /// Accepted and Drained.
+    pub conditions: Vec<RecordCondition>,
+    /// The records that are in the cluster.
+    pub records: Vec<(RecordId, DrainEffect)>,
+}
+
+/// A point in a drain's schedule at which it waits for the publishers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DrainCheckpoint {
+    /// The drain.
+    pub name: Arc<str>,
+    status: DrainStatus,
+}
+
+impl RecordEffect {
+    pub(super) fn new(effect: DrainEffect, computed: &Computed) -> Self {
+        let hosts = computed.claims.iter().map(|claim| &claim.name).filter(|_| !computed.has_levels);
+        let is_blocked = matches!(effect, DrainEffect::LastPool | DrainEffect::DestinationUnhealthy);
+        let blocked = computed.global.iter().chain(hosts).filter(|_| is_blocked).map(OwnerName::to_string).collect();
+        Self { effect, ttl: computed.undrained_ttl, blocked }
+    }
+}
+
+impl DrainState {
+    pub(super) fn phase(&self) -> Option<DrainPhase> {
+        self.status.as_ref().map(|status| status.phase)
+    }
+
+    fn is_local(&self) -> bool {
+        self.object.as_ref().is_none_or(|object| object.origin.is_some())
+    }
+
+    /// Everything that records depend on.
+    fn applied(&self) -> (Arc<Drain>, Option<(Timestamp, DrainPhase)>, u8) {
+        (self.spec.clone(), self.status.as_ref().map(|status| (status.start, status.phase)), self.percent)
+    }
+
+    fn facts(&self) -> DrainFacts {
+        let any = |effect| self.effects.values().any(|one| one.effect == effect);
+        let blocked: BTreeSet<&String> = self.effects.values().flat_map(|one| &one.blocked).collect();
+        DrainFacts {
+            longest_ttl: self.effects.values().map(|one| one.ttl).max().unwrap_or_default(),
+            any_moves: any(DrainEffect::Moved),
+            any_unhealthy: any(DrainEffect::DestinationUnhealthy),
+            blocked: blocked.into_iter().cloned().collect(),
+            confirmation: self.confirmation,
+        }
+    }
+
+    /// Puts a status in force. A confirmation holds for one phase of one generation.
+    fn set_status(&mut self, status: Option<DrainStatus>) {
+        let identity = |status: &DrainStatus| (status.start, status.observed_generation, status.phase);
+        if self.status.as_ref().map(identity) != status.as_ref().map(identity) {
+            self.confirmation = None;
+        }
+        self.status = status;
+    }
+}
+
+impl Drains {
+    pub(super) fn recover(&mut self, memory: DrainMemory) {
+        self.unreviewed.extend(memory.requested.keys().chain(memory.statuses.keys()).cloned());
+        self.memory = memory;
+    }
+
+    /// Returns the drains that cover a record, in the order in which they started.
+    pub(super) fn covering(&self, record: &RecordId) -> Vec<&DrainState> {
+        let mut drains: Vec<_> = self.states.values().filter(|state| state.spec.applies_to(record)).collect();
+        drains.sort_by_key(|state| state.status.as_ref().map_or(Timestamp(i64::MAX), |status| status.start));
+        drains
+    }
+
+    pub(super) fn set_effect(&mut self, name: &Arc<str>, record: &RecordId, effect: Option<RecordEffect>) {
+        let Some(state) = self.states.get_mut(name) else { return };
+        match effect {
+            Some(effect) => state.effects.insert(record.clone(), effect),
+            None => state.effects.remove(record),
+        };
+        self.unreviewed.insert(name.clone());
+    }
+
+    pub(super) fn reload(&mut self, name: Arc<str>) {
+        self.unreviewed.insert(name);
+    }
+
+    /// What keeps a drain from starting may have gone.
+    pub(super) fn review_unstarted(&mut self) {
+        self.unreviewed.extend(self.states.values().filter(|state| state.status.is_none()).map(|one| one.name.clone()));
+    }
+
+    pub(super) fn review_due(&mut self, is_due: impl Fn(&Timestamp) -> bool) {
+        let due = self.states.values().filter(|state| state.deadline.as_ref().is_some_and(&is_due));
+        self.unreviewed.extend(due.map(|state| state.name.clone()));
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.states.values().filter_map(|state| state.deadline).min()
+    }
+}
+
+impl Engine {
+    /// Returns the names of all drains.
+    pub fn drain_names(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.traffic.drains.states.keys()
+    }
+
+    /// Returns the progress of a drain at `now`.
+    pub fn report_drain(&self, name: &str, now: Option<Timestamp>) -> Option<DrainReport> {
+        let state = self.traffic.drains.states.get(name)?;
+        let status = self.next_status(state, now);
+        let problems = if status.is_none() { self.diagnose_drain(&state.spec) } else { Vec::new() };
+        let accepted = match problems.first() {
+            Some((reason, _)) => {
+                let messages: Vec<String> = problems.iter().map(|(_, finding)| finding.summary()).collect();
+                condition("Accepted", false, reason, messages.join("; "))
+            }
+            None => condition("Accepted", true, "Accepted", "the drain is valid".to_owned()),
+        };
+        Some(DrainReport {
+            spec: state.spec.clone(),
+            object: state.object.clone(),
+            conditions: vec![accepted, drained(&state.spec, status.as_ref())],
+            status,
+            records: state.effects.iter().map(|(key, one)| (key.clone(), one.effect)).collect(),
+        })
+    }
+
+    /// Starts, changes or ends (`None`) a drain at this server only.
+    pub fn set_local_drain(&mut self, name: &Arc<str>, drain: Option<Drain>, now: Option<Timestamp>) -> Update {
+        self.now = self.now.max(now);
+        let reason = format!("{} {name} at the admin port", if drain.is_some() { "drain" } else { "undrain" });
+        let requested = &mut self.traffic.drains.memory.requested;
+        match drain {
+            Some(drain) => requested.insert(name.clone(), Arc::new(drain)),
+            None => requested.remove(name),
+        };
+        self.traffic.changes.memory = true;
+        self.traffic.drains.reload(name.clone());
+        self.update_records(BTreeSet::new(), "drains", reason)
+    }
+
+    /// Returns the drains that wait until the publishers hold the zones' current content.
+    pub fn drain_checkpoints(&self) -> impl Iterator<Item = DrainCheckpoint> {
+        let unconfirmed = self.traffic.drains.states.values().filter(|state| state.confirmation.is_none());
+        unconfirmed.filter_map(|state| {
+            let status = state.status.clone().filter(DrainStatus::awaits_confirmation)?;
+            Some(DrainCheckpoint {
+                name: state.name.clone(),
+                status: DrainStatus { percent: 0, blocked: Vec::new(), ..status },
+            })
+        })
+    }
+
+    /// Notes that the publishers hold the content of a checkpoint. One that is out of date is ignored.
+    pub fn confirm_checkpoint(
+        &mut self,
+        checkpoint: &DrainCheckpoint,
+        confirmation: Confirmation,
+        now: Timestamp,
+    ) -> Update {
+        self.now = self.now.max(Some(now));
+        let is_current = self.drain_checkpoints().any(|current| current == *checkpoint);
+        if let Some(state) = self.traffic.drains.states.get_mut(&checkpoint.name).filter(|_| is_current) {
+            state.confirmation = Some((confirmation, now));
+            self.traffic.drains.reload(checkpoint.name.clone());
+        }
+        self.update_records(BTreeSet::new(), "drains", format!("drain {} has advanced", checkpoint.name))
+    }
+
+    /// Advances the drains by one step. Returns the records to compute again, or `None` if no drain needed a review.
+    pub(in crate::records) fn review_drains(&mut self) -> Option<BTreeSet<Touched>> {
+        let names = Some(std::mem::take(&mut self.traffic.drains.unreviewed)).filter(|names| !names.is_empty())?;
+        let mut records = BTreeSet::new();
+        for name in names {
+            let before = self.traffic.drains.states.remove(&name);
+            let applied = before.as_ref().map(DrainState::applied);
+            let state = self.review_drain(&name, before);
+            let now_applied = state.as_ref().map(DrainState::applied);
+            if applied != now_applied {
+                let specs = [applied, now_applied].into_iter().flatten().map(|(spec, ..)| spec).collect::<Vec<_>>();
+                let is_concerned = |key: &RecordId, spec: &Drain| {
+                    let is_in = || self.model.workload(key).is_some_and(|workload| workload.is_in(&spec.cluster));
+                    spec.applies_to(key) && (self.governing_policy(key).is_some() || is_in())
+                };
+                let concerned = self.records.keys().filter(|key| specs.iter().any(|spec| is_concerned(key, spec)));
+                records.extend(concerned.cloned().map(Touched::Record));
+            }
+            let local = state.as_ref().filter(|state| state.is_local());
+            let local = local.and_then(|state| Some((state.spec.clone(), state.status.clone()?)));
+            let drains = &mut self.traffic.drains;
+            if drains.memory.statuses.get(&name) != local.as_ref() {
+                drains.memory.statuses.remove(&name);
+                drains.memory.statuses.extend(local.map(|local| (name.clone(), local)));
+                drains.reload(name.clone());
+                self.traffic.changes.memory = true;
+            }
+            drains.states.extend(state.map(|state| (name.clone(), state)));
+            self.traffic.changes.drains.insert(name);
+        }
+        Some(records)
+    }
+
+    /// Returns the next state of a drain; `None` if it is gone.
+    fn review_drain(&mut self, name: &Arc<str>, before: Option<DrainState>) -> Option<DrainState> {
+        let key = NamespacedName { namespace: self.options.system_namespace.clone(), name: name.clone() };
+        let memory = &self.traffic.drains.memory;
+        let (object, spec) =
+            match (memory.requested.get(name), self.model.resource(ResourceKind::Drain, &Scope::Host, &key)) {
+                (Some(spec), _) => (None, spec.clone()),
+                (None, Some((object, Resource::Drain(spec)))) => (Some(object.clone()), spec.clone()),
+                _ => return None,
+            };
+        // A new spec has no effects until its records have been computed, so it is advanced in the next round.
+        let is_new = before.as_ref().is_none_or(|before| before.spec != spec);
+        let (status, confirmation, effects) =
+            before.map(|before| (before.status, before.confirmation, before.effects)).unwrap_or_default();
+        let generation = object.as_ref().and_then(|object| object.object_generation).unwrap_or(1);
+        let (name, percent, deadline) = (name.clone(), 0, None);
+        let mut state = DrainState { name, spec, percent, object, generation, status, confirmation, effects, deadline };
+        let status = if state.is_local() {
+            memory.statuses.get(&state.name).map(|(spec, status)| {
+                state.generation = status.observed_generation + i64::from(*spec != state.spec);
+                state.spec.edited(state.generation, status)
+            })
+        } else if let Some((_, Resource::DrainStatus(status))) =
+            self.model.resource(ResourceKind::DrainStatus, &Scope::Host, &key)
+        {
+            Some(DrainStatus::clone(status))
+        } else {
+            None
+        };
+        state.set_status(status.filter(|status| status.cluster == state.spec.cluster));
+        if is_new {
+            self.traffic.drains.reload(state.name.clone());
+        } else if state.is_local() {
+            state.set_status(self.next_status(&state, self.now));
+        }
+        if let Some(status) = &state.status {
+            state.percent = self.now.map_or(status.percent, |now| status.percent_at(now));
+            state.deadline = self.now.and_then(|now| status.next_change(now));
+            if !self.traffic.options.awaits_publishers && state.confirmation.is_none() {
+                state.confirmation = self.now.map(|now| (Confirmation { fixed_ttl: 0 }, now));
+            }
+        }
+        Some(state)
+    }
+
+    /// Returns the status that follows the one in force; `None` while the drain cannot start.
+    fn next_status(&self, state: &DrainState, now: Option<Timestamp>) -> Option<DrainStatus> {
+        if state.status.is_none() && !self.diagnose_drain(&state.spec).is_empty() {
+            return None;
+        }
+        match now {
+            Some(now) => Some(state.spec.advance(state.generation, state.status.as_ref(), &state.facts(), now)),
+            None if state.is_local() => Some(state.spec.completed(state.generation, &state.facts())),
+            None => state.status.clone(),
+        }
+    }
+
+    /// Returns why a drain must not start, each with the reason of its condition. A drain with a misspelt name would
+    /// move nothing, and then report that the cluster can be stopped.
+    pub fn diagnose_drain(&self, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
+        let mut problems = Vec::new();
+        let error = |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Error);
+        for (field, name) in [("spec.cluster", Some(&drain.cluster)), ("spec.to", drain.to.as_ref())] {
+            let Some(name) = name else { continue };
+            if !self.clusters.states.contains_key(name) && !self.traffic.policies.has_external_target(name) {
+                let finding = error(Reason::NoSuchCluster, format!("there is no cluster {name}")).field(field);
+                let help = suggestion(name, self.clusters.states.keys().map(|name| &**name), "clusters");
+                problems.push(("UnknownCluster", finding.help(help)));
+            }
+        }
+        let unread: Vec<RecordId> =
+            self.unread_workloads().map(|workload| RecordId::of_workload(&workload, None)).collect();
+        let covered = || self.records.keys().chain(&unread).filter(|key| drain.applies_to(key));
+        let namespaces = drain.namespaces.iter().filter(|entry| !covered().any(|key| key.name.namespace == **entry));
+        let records = drain.records.iter().filter(|entry| !covered().any(|key| Drain::names(entry, key)));
+        for (field, entry) in
+            namespaces.map(|one| ("spec.namespaces", one)).chain(records.map(|one| ("spec.records", one)))
+        {
+            let finding = error(Reason::DrainRecordMissing, format!("{entry} matches no record")).field(field);
+            problems.push(("TargetNotFound", finding.help("correct or remove the entry")));
+        }
+        problems
+    }
+
+    /// Returns the findings about all drains.
+    pub(in crate::records) fn drain_findings(&self) -> Vec<Diagnostic> {
+        let namespace = &self.options.system_namespace;
+        let mut findings = Vec::new();
+        for (name, object) in self
+            .model
+            .objects_of_kind(ResourceKind::Drain, &Scope::Host)
+            .filter(|(name, _)| name.namespace != *namespace)
+        {
+            let finding =
+                Diagnostic::new(Reason::OutsideSystemNamespace, "a Drain outside the system namespace is ignored");
+            let finding = finding.at_origin(object.origin.as_ref()).help(format!("move it to {namespace}"));
+            findings.push(finding.with_subject(ObjectKey::host(ResourceKind::Drain, &name.namespace, &name.name)));
+        }
+        for state in self.traffic.drains.states.values() {
+            let own = match &state.status {
+                None => self.diagnose_drain(&state.spec).into_iter().map(|(_, finding)| finding).collect(),
+                Some(status) if matches!(status.phase, DrainPhase::Paused | DrainPhase::Blocked) => {
+                    let finding = Diagnostic::new(Reason::DrainBlocked, drained(&state.spec, Some(status)).message);
+                    vec![finding.help("give these names a healthy pool elsewhere, or cordon the cluster to empty them")]
+                }
+                Some(_) => Vec::new(),
+            };
+            let origin = state.object.as_ref().and_then(|object| object.origin.as_ref());
+            let subject = ObjectKey::host(ResourceKind::Drain, namespace, &state.name);
+            findings
+                .extend(own.into_iter().map(|finding: Diagnostic| finding.at_origin(origin).with_subject(&subject)));
+        }
+        findings
+    }
+}
+
+/// Returns the condition Drained.
+fn drained(drain: &Drain, status: Option<&DrainStatus>) -> RecordCondition {
+    let Some(status) = status else {
+        return condition("Drained", false, "NotStarted", "the drain has not started".to_owned());
+    };
+    let (cluster, blocked) = (&drain.cluster, status.blocked.join(", "));
+    let message = match status.phase {
+        DrainPhase::LoweringTtl => "waiting for answers with the previous TTL to expire".to_owned(),
+        DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
+        DrainPhase::Paused => format!("no destination is healthy, so {cluster} keeps its traffic for {blocked}"),
+        DrainPhase::Blocked => format!("these names have no healthy pool to move to, and keep {cluster}: {blocked}"),
+        DrainPhase::Waiting if status.awaits_confirmation() => "waiting for the publishers".to_owned(),
+        DrainPhase::Waiting => format!("waiting for cached answers with {cluster} to expire"),
+        DrainPhase::Drained => format!("{cluster} receives no more traffic from the drained records"),
+    };
+    condition("Drained", status.phase == DrainPhase::Drained, status.phase.as_str(), message)
+}

@@ -1,0 +1,311 @@
+//! The pools, views and decisions of one record.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId, Resource, Timestamp,
+    export::ClientPolicy,
+    level_label,
+    steering::{Choice, Chosen, ClusterTarget, Contribution, Target, Terms},
+    traffic::{
+        AddressVerdict, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, HealthCheck, HealthView,
+        Location, Pool, ProbeKey, Protocol, ReadyEndpoints, ReportedPool, TrafficPolicy, Weights, after,
+    },
+};
+
+use super::{names::Coverage, policies::Governing};
+use crate::{
+    adapters::{NameClaim, Names, Workload},
+    records::{ClusterState, compute::Computed, engine::Context},
+};
+
+/// Traffic management of a record that has a policy, implies one, or is in a cluster that is being drained.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Evaluation {
+    /// The terms of its messages.
+    pub(crate) terms: Terms,
+    /// The TrafficPolicy that governs the record.
+    pub(crate) source: Option<NamespacedName>,
+    /// Its spec; empty without one.
+    pub(crate) policy: Arc<TrafficPolicy>,
+    /// Its check, with the record's default host.
+    pub(crate) check: Option<Arc<HealthCheck>>,
+    /// Clusters by name, then external targets.
+    pub(crate) pools: Vec<Pool>,
+    /// Filled in only if weights follow ready endpoints.
+    pub(crate) ready: BTreeMap<ClusterName, ReadyEndpoints>,
+    /// This server's view.
+    pub(crate) view: HealthView,
+    /// This server's decisions with their shares of the answers, the most drained first. Never empty.
+    pub(crate) stages: Vec<(u8, Decision)>,
+    /// The leader's view, which is this server's for a policy from a file.
+    pub(crate) published_view: HealthView,
+    /// The decision for the zone's content.
+    pub(crate) published: Decision,
+    /// What each drain would do if it were complete.
+    pub(crate) effects: Vec<(Arc<str>, DrainEffect)>,
+    /// The limit that drains put on the TTL.
+    pub(crate) ttl_limit: Option<Ttl>,
+    /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
+    pub(super) clients: BTreeMap<ClusterName, Self>,
+    /// Set in the values of `clients`, which have no view and no published decision.
+    pub(super) client_policy: Option<Arc<ClientPolicy>>,
+    /// The Services whose endpoints are counted for an ingress record.
+    pub(super) backends: BTreeSet<NamespacedName>,
+    /// When the result changes without any input.
+    pub(super) deadline: Option<Timestamp>,
+}
+
+impl Evaluation {
+    /// Returns the probes that the check asks for, including those that the settings forbid.
+    pub(crate) fn probes(&self) -> BTreeSet<ProbeKey> {
+        let Some(check) = &self.check else { return BTreeSet::new() };
+        let addresses = self.pools.iter().filter(|pool| pool.is_probed()).flat_map(Pool::addresses);
+        addresses.map(|address| ProbeKey { address, check: check.clone() }).collect()
+    }
+
+    /// Returns the weight of a pool at a host, or at any other name, given the ready endpoints.
+    pub(crate) fn weight(&self, pool: &Pool, host: Option<&str>, ready: &BTreeMap<ClusterName, ReadyEndpoints>) -> u32 {
+        match &self.policy.weights {
+            Some(weights @ Weights::ReadyEndpoints) if !pool.is_external => {
+                let ready = ready.get(&pool.name).and_then(|ready| ready.at(host));
+                weights.of_cluster(&pool.name, ready, pool.addresses().len())
+            }
+            _ => pool.weight,
+        }
+    }
+
+    /// This server's decision for the answers that drains have not moved.
+    pub(crate) fn own(&self) -> &Decision {
+        self.stages.last().map_or(&self.published, |(_, decision)| decision)
+    }
+
+    fn note_deadline(&mut self, at: Timestamp) {
+        self.deadline = Some(self.deadline.map_or(at, |other| other.min(at)));
+    }
+}
+
+impl<'a> Context<'a> {
+    /// Returns the `status.pools` that stand in for clusters that are not read directly.
+    pub(crate) fn reported_pools(&self, workload: Workload<'_>) -> &'a [ReportedPool] {
+        let key = workload.record_id().filter(|key| self.traffic.policies.of(key).next().is_some());
+        match key.and_then(|key| self.model.resource_at(&key.pools_key()?)) {
+            Some((_, Resource::Pools(pools))) => pools,
+            _ => &[],
+        }
+    }
+
+    /// Evaluates a record; `None` if neither a policy nor a drain applies. `chosen` is the choice for a record without
+    /// either.
+    pub(crate) fn evaluate(
+        &self,
+        workload: Workload<'_>,
+        claim: &NameClaim<'_>,
+        chosen: &Chosen,
+    ) -> Option<Evaluation> {
+        let key = workload.record_id()?;
+        let governing = self.governing(&key);
+        let mut drains = self.traffic.drains.covering(&key);
+        let is_implied = self.implies_traffic(&key, workload);
+        if governing.is_none() && !is_implied && !drains.iter().any(|drain| workload.is_in(&drain.spec.cluster)) {
+            return None;
+        }
+        let mut evaluation = Evaluation { terms: claim.rules.terms, ..Evaluation::default() };
+        if let Some(Governing { name, policy, .. }) = &governing {
+            evaluation.check = policy.health_check.as_ref().map(|check| with_default_host(check, claim.names));
+            (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(policy));
+        }
+        self.add_clusters(&mut evaluation, workload, chosen);
+        let policy = Arc::clone(&evaluation.policy);
+        let external = policy.external_targets.iter().filter(|one| !self.clusters.states.contains_key(&one.name));
+        evaluation.pools.extend(external.map(|target| self.external_pool(target, &policy)));
+        if is_implied {
+            self.add_exports(&mut evaluation, workload);
+        }
+
+        let published = governing.as_ref().and_then(|governing| governing.published);
+        evaluation.view = self.own_view(&key, &evaluation, published);
+        if let Some(end) = evaluation.view.recovering_tiers.values().min() {
+            evaluation.note_deadline(*end);
+        }
+
+        let pools = &evaluation.pools;
+        drains.retain(|drain| pools.iter().any(|pool| pool.name == drain.spec.cluster));
+        let applied = |applies: &dyn Fn(Option<DrainPhase>, u8) -> bool| -> Vec<&Drain> {
+            drains.iter().filter(|drain| applies(drain.phase(), drain.percent)).map(|drain| &*drain.spec).collect()
+        };
+        let decide = |view: &HealthView, drains: &[&Drain]| Decision::new(pools, &policy, view, drains);
+        let (mut below, mut by_stage) = (0, Vec::new());
+        let limits: BTreeSet<u8> = drains.iter().map(|drain| drain.percent).chain([100]).collect();
+        for limit in limits.into_iter().filter(|limit| *limit > 0) {
+            let drains = applied(&|_, percent| percent >= limit);
+            evaluation.stages.push((limit - below, decide(&evaluation.view, &drains)));
+            by_stage.push(drains);
+            below = limit;
+        }
+        if !drains.is_empty() {
+            let effects = decide(&evaluation.view, &applied(&|_, _| true)).drains;
+            evaluation.effects = drains.iter().map(|drain| drain.name.clone()).zip(effects).collect();
+        }
+        let is_running = |phase: Option<DrainPhase>| phase.is_some_and(|phase| phase != DrainPhase::Drained);
+        evaluation.ttl_limit = drains.iter().filter(|one| is_running(one.phase())).map(|one| one.spec.ttl).min();
+        evaluation.view.active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
+        evaluation.published_view = match governing {
+            Some(Governing { is_from_file: false, .. }) => published.cloned().unwrap_or_default(),
+            _ => evaluation.view.clone(),
+        };
+        evaluation.published =
+            decide(&evaluation.published_view, &applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn)));
+        if is_implied && evaluation.source.is_none() {
+            evaluation.clients = self.evaluate_clients(&key, &evaluation, &by_stage);
+        }
+        Some(evaluation)
+    }
+
+    /// Takes the evaluation of a record. One without a policy or a drain gets that of an empty policy.
+    pub(super) fn take_evaluation(&self, computed: &mut Computed) -> Evaluation {
+        if let Some(evaluation) = computed.traffic.take() {
+            return *evaluation;
+        }
+        let pools = computed.chosen.contributions.iter().filter_map(|contribution| {
+            let locality = &self.clusters.states.get(&contribution.cluster)?.locality;
+            Some(Pool {
+                name: contribution.cluster.clone(),
+                is_external: false,
+                location: Location {
+                    cluster: contribution.cluster.clone(),
+                    region: locality.region.clone(),
+                    availability_zones: locality.availability_zones.clone(),
+                },
+                targets: self.cluster_targets(contribution).collect(),
+                eligibility: Eligibility { choice: contribution.choice, is_expired: false },
+                tier: 0,
+                weight: 1,
+            })
+        });
+        let mut evaluation = Evaluation { pools: pools.collect(), terms: computed.terms, ..Evaluation::default() };
+        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.view, &[])));
+        evaluation
+    }
+
+    /// Adds a pool for each cluster that has objects of the workload or is in its placement.
+    fn add_clusters(&self, evaluation: &mut Evaluation, workload: Workload<'_>, chosen: &Chosen) {
+        let policy = Arc::clone(&evaluation.policy);
+        let has_placement = evaluation.source.is_some() && workload.placement().is_some();
+        let everywhere = has_placement.then(|| self.choose_targets(workload, true));
+        let reported = self.reported_pools(workload);
+        for contribution in &everywhere.as_ref().unwrap_or(chosen).contributions {
+            let (name, choice) = (&contribution.cluster, contribution.choice);
+            let reported = reported.iter().find(|pool| pool.cluster == *name);
+            let is_placed =
+                choice != Choice::NotPlaced && (has_placement || reported.is_some() || workload.is_in(name));
+            let Some(state) = self.clusters.states.get(name).filter(|_| is_placed) else { continue };
+            if policy.weights == Some(Weights::ReadyEndpoints) {
+                let ready = match reported.filter(|_| !state.observed) {
+                    Some(reported) => reported.ready_endpoints.clone(),
+                    None => workload.ready_endpoints(name, &mut evaluation.backends),
+                };
+                evaluation.ready.insert(name.clone(), ready);
+            }
+            let expiry = self.expiry(name, state, &policy);
+            let is_expired = expiry.zip(self.now).is_some_and(|(expiry, now)| expiry <= now);
+            if let Some(expiry) = expiry.filter(|_| !is_expired) {
+                evaluation.note_deadline(expiry);
+            }
+            let (region, availability_zones) = (state.locality.region.clone(), &state.locality.availability_zones);
+            let ready = evaluation.ready.get(name).and_then(|ready| ready.total);
+            let weight = |weights: &Weights| weights.of_cluster(name, ready, contribution.addresses.len());
+            evaluation.pools.push(Pool {
+                name: name.clone(),
+                is_external: false,
+                tier: policy.failover.tier_of(name, region.as_deref(), Some(&state.fact().labels)),
+                location: Location { cluster: name.clone(), region, availability_zones: availability_zones.clone() },
+                targets: self.cluster_targets(contribution).collect(),
+                eligibility: Eligibility { choice, is_expired },
+                weight: policy.weights.as_ref().map_or(1, weight),
+            });
+        }
+    }
+
+    /// Returns when a check stops vouching for a cluster that is unready beyond its grace period.
+    fn expiry(&self, name: &ClusterName, state: &ClusterState, policy: &TrafficPolicy) -> Option<Timestamp> {
+        policy.health_check.as_ref()?;
+        let seen = *self.clusters.first_unready.get(name)?;
+        let since = state.fact().readiness().since.map_or(seen, |written| written.min(seen));
+        let max_stale = policy.max_stale.unwrap_or(TrafficPolicy::DEFAULT_MAX_STALE);
+        Some(after(since, max_stale).max(since.plus_seconds(self.options.grace_seconds)))
+    }
+
+    /// Returns the targets of a cluster that have addresses.
+    pub(crate) fn cluster_targets(&self, contribution: &Contribution) -> impl Iterator<Item = ClusterTarget> {
+        contribution.targets.iter().filter_map(|target| {
+            let mut addresses: BTreeSet<IpAddr> = match target {
+                Target::Address(address) => [*address].into(),
+                Target::HostName(host) => {
+                    self.model.host_addresses.get(host)?.addresses.iter().map(IpAddr::to_canonical).collect()
+                }
+            };
+            addresses.retain(|address| contribution.addresses.contains(address));
+            let cluster = contribution.cluster.clone();
+            (!addresses.is_empty()).then(|| ClusterTarget { cluster, target: target.clone(), addresses })
+        })
+    }
+
+    pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &TrafficPolicy) -> Pool {
+        let name = &target.name;
+        let addresses: BTreeSet<IpAddr> =
+            target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).collect();
+        let choice = if addresses.is_empty() { Choice::NoAddress } else { Choice::Ready };
+        let to_target = |address| ClusterTarget {
+            cluster: name.clone(),
+            target: Target::Address(address),
+            addresses: [address].into(),
+        };
+        let region = target.region.as_deref().and_then(level_label);
+        let availability_zones = target.availability_zone.as_deref().and_then(level_label).into_iter().collect();
+        Pool {
+            name: name.clone(),
+            is_external: true,
+            tier: policy.failover.tier_of(name, region.as_deref(), None),
+            location: Location { cluster: name.clone(), region, availability_zones },
+            targets: addresses.into_iter().map(to_target).collect(),
+            eligibility: Eligibility { choice, is_expired: false },
+            weight: policy.weights.as_ref().map_or(1, |weights| weights.of_external(target)),
+        }
+    }
+
+    /// Returns this server's view, continued from the previous one. Until an address has a result of its own, it
+    /// keeps its previous verdict, or else takes the leader's.
+    fn own_view(&self, key: &RecordId, evaluation: &Evaluation, published: Option<&HealthView>) -> HealthView {
+        let tracked = self.traffic.tracked.get(key).filter(|_| evaluation.source.is_some());
+        let previous = tracked.map(|tracked| &tracked.view).or(published).cloned().unwrap_or_default();
+        let verdict = |probe: &ProbeKey| {
+            if self.traffic.options.limits.refusal(probe.socket_address()).is_some() {
+                return AddressVerdict::Unknown;
+            }
+            let decided = [Some(&previous), published].into_iter().flatten().map(|view| view.verdict(probe.address));
+            let result = self.traffic.probes.result(probe).map(|result| result.verdict);
+            let known = result.or_else(|| decided.into_iter().find(|verdict| verdict.is_decided()));
+            known.unwrap_or_else(|| previous.verdict(probe.address))
+        };
+        let addresses = evaluation.probes().iter().map(|probe| (probe.address, verdict(probe))).collect();
+        let mut view = HealthView { addresses, ..previous };
+        view.settle(&evaluation.pools, &evaluation.policy, self.now);
+        view
+    }
+}
+
+/// An ingress controller routes by host, so a request without one would not reach the application.
+fn with_default_host(check: &Arc<HealthCheck>, names: Names<'_>) -> Arc<HealthCheck> {
+    let Names::Hosts(hosts) = names else { return check.clone() };
+    let mut hosts = hosts.iter().filter_map(|host| OwnerName::parse_host(host, false).ok());
+    match hosts.next().filter(|_| check.host.is_none() && check.protocol != Protocol::Tcp) {
+        Some(host) => Arc::new(HealthCheck { host: Some(host.to_string()), ..HealthCheck::clone(check) }),
+        None => check.clone(),
+    }
+}

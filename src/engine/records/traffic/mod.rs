@@ -1,0 +1,213 @@
+//! Policies, probes and drains in the engine. The rules themselves are in [`traffic`](crate::traffic).
+//!
+//! | File | Job |
+//! |---|---|
+//! | `policies.rs` | which policy governs a record; findings and status of policies |
+//! | `evaluate.rs` | the pools, views and decisions of one record |
+//! | `implied.rs` | the pools, weights and policies that discovered names bring along |
+//! | `names.rs` | what those decisions put at each name |
+//! | `probes.rs` | which probes are wanted, and their results |
+//! | `drains.rs` | which drains are in force, and their progress |
+//! | `clients.rs` | the networks of members |
+//! | `explain.rs`, `shares.rs`, `simulate.rs`, `scenario.rs`, `routing.rs` | views for commands, the console and publishers |
+//! | `track.rs` | what is kept from one computation of a record to the next |
+
+mod clients;
+mod drains;
+mod evaluate;
+mod explain;
+mod implied;
+mod names;
+mod policies;
+mod probes;
+mod routing;
+mod scenario;
+mod shares;
+mod simulate;
+mod track;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+pub use drains::{DrainCheckpoint, DrainReport};
+pub(super) use evaluate::Evaluation;
+pub use explain::*;
+pub use policies::PolicyReport;
+pub use routing::*;
+pub use scenario::Scenario;
+pub use shares::*;
+pub use simulate::*;
+pub(super) use track::RecordTraffic;
+pub use track::{TrafficEvent, TrafficEventKind};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    NamespacedName, ObjectKey, RecordId, RecordKind, Resource, ResourceKind, Scope, Timestamp,
+    traffic::{HealthView, ProbeKey, ProbeLimits},
+};
+
+use super::{
+    Update,
+    causes::Causes,
+    engine::{Affected, Engine},
+};
+use crate::store::Touched;
+
+/// The settings of traffic management.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrafficOptions {
+    /// Where probes may go, and whether loopback addresses are published.
+    pub limits: ProbeLimits,
+    /// Whether drains wait for [`Engine::confirm_checkpoint`].
+    pub awaits_publishers: bool,
+}
+
+/// What has changed since [`Engine::take_traffic_update`] was last called.
+#[derive(Debug, Default)]
+pub struct TrafficChanges {
+    /// Probes to start (true) and to stop (false).
+    pub probes: BTreeMap<ProbeKey, bool>,
+    /// Policies whose [`Engine::report_policy`] may differ.
+    pub policies: BTreeSet<NamespacedName>,
+    /// Drains whose [`Engine::report_drain`] may differ.
+    pub drains: BTreeSet<Arc<str>>,
+    /// The latest change of active tiers of each record, in this server's view.
+    pub events: BTreeMap<RecordId, TrafficEvent>,
+    /// Whether the networks or the location of a member may differ.
+    pub networks: bool,
+    /// Whether [`Engine::traffic_memory`] may differ.
+    pub memory: bool,
+}
+
+/// What must survive a restart beside the objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrafficMemory {
+    /// The views that differ in effect from knowing nothing.
+    views: Vec<(RecordId, HealthView)>,
+    drains: drains::DrainMemory,
+}
+
+/// The engine's state for traffic management.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    pub(super) options: TrafficOptions,
+    policies: policies::Policies,
+    probes: probes::Probes,
+    drains: drains::Drains,
+    /// By record with a policy. Unlike the records' states, these survive a full recomputation.
+    tracked: BTreeMap<RecordId, track::Tracked>,
+    /// The ingress records whose weights follow the endpoints of a Service.
+    backend_users: BTreeMap<NamespacedName, BTreeSet<RecordId>>,
+    /// When records must be computed again.
+    deadlines: BTreeSet<(Timestamp, RecordId)>,
+    /// Names whose steered answers may differ from those in the snapshot.
+    stale_names: BTreeSet<OwnerName>,
+    /// Resources that the current batch has changed.
+    changed: Vec<ObjectKey>,
+    changes: TrafficChanges,
+}
+
+impl Traffic {
+    /// Notes a resource that has changed in the model.
+    pub(super) fn note_changed(&mut self, key: &ObjectKey) {
+        self.changed.push(key.clone());
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadlines.first().map(|(at, _)| *at).into_iter().chain(self.drains.next_deadline()).min()
+    }
+
+    /// The records that depend on every cluster, including those that have no object of theirs.
+    pub(super) fn governed(&self) -> impl Iterator<Item = &RecordId> {
+        self.tracked.keys()
+    }
+}
+
+impl Engine {
+    /// Sets the options of an engine that has not observed anything yet.
+    #[must_use]
+    pub fn with_traffic_options(mut self, options: TrafficOptions) -> Self {
+        self.traffic.options = options;
+        self
+    }
+
+    /// The options of traffic management.
+    pub fn traffic_options(&self) -> &TrafficOptions {
+        &self.traffic.options
+    }
+
+    /// Returns an attached or a discovered resource of the host as last observed.
+    pub fn host_resource(&self, kind: ResourceKind, name: &NamespacedName) -> Option<&Resource> {
+        Some(self.model.resource(kind, &Scope::Host, name)?.1)
+    }
+
+    /// Takes what the updates since the last call have changed beside names and records.
+    pub fn take_traffic_update(&mut self) -> TrafficChanges {
+        std::mem::take(&mut self.traffic.changes)
+    }
+
+    /// Returns what to pass to [`Engine::remember_traffic`] after a restart.
+    pub fn traffic_memory(&self) -> TrafficMemory {
+        let notable = self.traffic.tracked.iter().filter(|(_, tracked)| tracked.is_notable);
+        let views = notable.map(|(key, tracked)| (key.clone(), tracked.view.clone())).collect();
+        TrafficMemory { views, drains: self.traffic.drains.memory.clone() }
+    }
+
+    /// Restores verdicts and drains before the first observation.
+    pub fn remember_traffic(&mut self, memory: TrafficMemory) {
+        self.traffic.tracked = memory.views.into_iter().map(|(key, view)| (key, track::Tracked::of(view))).collect();
+        self.traffic.drains.recover(memory.drains);
+    }
+
+    /// Adds the records that the changed resources, the touched Services and the time concern.
+    pub(super) fn touch_traffic(&mut self, touched: &mut BTreeSet<Touched>, is_set_back: bool) {
+        let mut records = BTreeSet::new();
+        for key in std::mem::take(&mut self.traffic.changed) {
+            let name = key.namespaced_name();
+            match key.kind {
+                ResourceKind::TrafficPolicy | ResourceKind::PolicyStatus => {
+                    self.index_policy(&name, &mut records);
+                }
+                ResourceKind::Drain | ResourceKind::DrainStatus => self.traffic.drains.reload(name.name),
+                ResourceKind::ServicePools => {
+                    records.insert(RecordId::object(RecordKind::Service, name));
+                }
+                ResourceKind::IngressPools | ResourceKind::IngressBackends => {
+                    records.insert(RecordId::object(RecordKind::Ingress, name));
+                }
+                ResourceKind::NodeNetworks => self.traffic.changes.networks = true,
+                _ => {}
+            }
+        }
+        for one in touched.iter() {
+            match one {
+                Touched::Record(key) => {
+                    records.extend(self.traffic.backend_users.get(&key.name).into_iter().flatten().cloned());
+                    self.traffic.changes.policies.extend(self.traffic.policies.of(key).cloned());
+                    self.traffic.drains.review_unstarted();
+                }
+                Touched::Cluster(_) => {
+                    self.traffic.changes.networks = true;
+                    self.traffic.drains.review_unstarted();
+                }
+                _ => {}
+            }
+        }
+        let is_due = |at: &Timestamp| is_set_back || self.now.is_none_or(|now| *at <= now);
+        records.extend(self.traffic.deadlines.iter().take_while(|(at, _)| is_due(at)).map(|(_, key)| key.clone()));
+        self.traffic.drains.review_due(is_due);
+        touched.extend(records.into_iter().map(Touched::Record));
+    }
+
+    /// Computes records again for a reason other than an observation, which `cause` and `reason` put in words.
+    fn update_records(&mut self, records: BTreeSet<RecordId>, cause: &str, reason: String) -> Update {
+        let (names, records) = self.recompute(&records.into_iter().map(Touched::Record).collect(), &[]);
+        let update = self.update(Affected::Names(names), Vec::new());
+        Update { asked: Some(reason), records, causes: Causes::all(cause), ..update }
+    }
+}

@@ -1,0 +1,328 @@
+//! Which policy governs a record, and what is wrong with each policy.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    check::{Diagnostic, Reason, Severity, suggestion},
+    traffic::{HealthView, Policy, PolicyStatus, RecordHealth, TrafficPolicy, Weights},
+};
+
+use super::track::{RecordHealthState, Tracked};
+use crate::{
+    adapters::Workload,
+    records::{Engine, RecordCondition, engine::Context, status::condition},
+};
+
+/// Sorts the oldest policy first, and one without a creation time last.
+type Rank = (bool, Option<Timestamp>, NamespacedName);
+
+/// The policies by [`Policy::records`], whether or not those exist.
+#[derive(Debug, Default)]
+pub(super) struct Policies {
+    by_record: BTreeMap<RecordId, BTreeSet<Rank>>,
+    indexed: BTreeMap<NamespacedName, (Rank, Arc<Policy>)>,
+}
+
+/// The policy that governs a record.
+pub(super) struct Governing<'a> {
+    pub(super) name: &'a NamespacedName,
+    pub(super) policy: &'a Arc<TrafficPolicy>,
+    /// A file has no status that a leader could write.
+    pub(super) is_from_file: bool,
+    /// The leader's view of the record.
+    pub(super) published: Option<&'a HealthView>,
+}
+
+/// What the leader writes in the status of a TrafficPolicy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PolicyReport {
+    /// The spec in force.
+    pub policy: Arc<Policy>,
+    /// Its object, for the generation, the UID and the origin.
+    pub object: Arc<Object>,
+    /// This server's views of the records that it governs.
+    pub status: PolicyStatus,
+    /// Accepted, Conflict, Degraded and Healthy.
+    pub conditions: Vec<RecordCondition>,
+}
+
+impl Policies {
+    /// Returns the policies that refer to a record, the governing one first.
+    pub(super) fn of(&self, record: &RecordId) -> impl Iterator<Item = &NamespacedName> + use<'_> {
+        let workload =
+            record.workload().filter(|_| !self.by_record.is_empty()).map(|one| RecordId::of_workload(&one, None));
+        self.by_record.get(workload.as_ref().unwrap_or(record)).into_iter().flatten().map(|(.., name)| name)
+    }
+
+    /// Whether any policy has an external target of this name.
+    pub(super) fn has_external_target(&self, name: &str) -> bool {
+        self.indexed.values().flat_map(|(_, policy)| &policy.spec.external_targets).any(|target| *target.name == *name)
+    }
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn governing(&self, record: &RecordId) -> Option<Governing<'a>> {
+        let name = self.traffic.policies.of(record).next()?;
+        let (object, policy) = self.policy_object(name)?;
+        let is_from_file = object.origin.is_some();
+        let published = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
+            Some((_, Resource::PolicyStatus(status))) if !is_from_file => {
+                status.records.iter().find(|one| one.record == *record).map(|one| &one.view)
+            }
+            _ => None,
+        };
+        Some(Governing { name, policy: &policy.spec, is_from_file, published })
+    }
+
+    fn policy_object(&self, name: &NamespacedName) -> Option<(&'a Arc<Object>, &'a Arc<Policy>)> {
+        match self.model.resource(ResourceKind::TrafficPolicy, &Scope::Host, name)? {
+            (object, Resource::TrafficPolicy(policy)) => Some((object, policy)),
+            _ => None,
+        }
+    }
+}
+
+impl Engine {
+    /// Returns the names of all policies.
+    pub fn policy_names(&self) -> impl Iterator<Item = &NamespacedName> {
+        self.traffic.policies.indexed.keys()
+    }
+
+    /// Returns the policy that governs a record.
+    pub fn governing_policy(&self, record: &RecordId) -> Option<&NamespacedName> {
+        self.traffic.policies.of(record).next()
+    }
+
+    /// Returns the spec in force of a policy.
+    pub fn policy(&self, name: &NamespacedName) -> Option<&Arc<Policy>> {
+        Some(self.context().policy_object(name)?.1)
+    }
+
+    /// Returns [`PolicyReport::status`] without computing the conditions.
+    pub fn policy_health(&self, name: &NamespacedName) -> Option<PolicyStatus> {
+        self.policy(name).map(|_| policy_status_of(&self.governed_by(name)))
+    }
+
+    /// Returns the existing records that a policy governs.
+    pub fn records_governed_by(&self, name: &NamespacedName) -> BTreeSet<RecordId> {
+        let targets = self.policy(name).into_iter().flat_map(|policy| &policy.targets);
+        let records = targets.flat_map(|target| self.records_of_target(target));
+        records.filter(|key| self.governing_policy(key) == Some(name)).collect()
+    }
+
+    /// Returns the existing records that a target of a policy refers to.
+    fn records_of_target(&self, target: &RecordId) -> Vec<RecordId> {
+        let records = Policy::selected_by(target).flat_map(|key| self.model.records_of(&key));
+        records.filter(|key| self.records.contains_key(key)).collect()
+    }
+
+    fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &Tracked> {
+        self.records_governed_by(name).iter().filter_map(|key| self.traffic.tracked.get_key_value(key)).collect()
+    }
+
+    /// Returns the status of a policy; `None` if there is no valid version of it.
+    pub fn report_policy(&self, name: &NamespacedName) -> Option<PolicyReport> {
+        let (object, policy) = self.context().policy_object(name)?;
+        let tracked = self.governed_by(name);
+        let findings = self.findings_of_policy(name, policy);
+        let summary = |is_conflict: bool| {
+            let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
+            let messages: Vec<String> = matching.clone().map(|(_, finding)| finding.summary()).collect();
+            matching.map(|(reason, _)| *reason).next().map(|reason| (reason, messages.join("; ")))
+        };
+        let unless = |kind, problem: Option<(&'static str, String)>, reason, message: &str| match problem {
+            Some((reason, message)) => condition(kind, true, reason, message),
+            None => condition(kind, false, reason, message.to_owned()),
+        };
+        let health = tracked.iter().filter_map(|(key, tracked)| {
+            let (state, view) = (tracked.health(), &tracked.view);
+            let (reason, message) = match state {
+                RecordHealthState::FailedOpen => {
+                    ("FailedOpen", "no address passes, so checks and tiers are ignored".to_owned())
+                }
+                RecordHealthState::FailedOver => {
+                    let pools: Vec<&str> = view.active_pools.iter().map(|pool| &**pool).collect();
+                    ("FailedOver", format!("traffic goes to {}", pools.join(", ")))
+                }
+                RecordHealthState::TargetsFailing => (
+                    "TargetsFailing",
+                    format!("{} of {} addresses fail", tracked.failing_addresses(), view.addresses.len()),
+                ),
+                RecordHealthState::Healthy => return None,
+            };
+            Some((state, reason, format!("{key}: {message}")))
+        });
+        let health: BTreeSet<_> = health.collect();
+        let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
+        let conditions = vec![
+            condition("Accepted", true, "Accepted", "the policy is valid".to_owned()),
+            unless("Conflict", summary(true), "NoConflict", "no older policy refers to its records"),
+            unless("Degraded", summary(false), "Complete", "every field is in effect"),
+            match (health.first(), tracked.is_empty()) {
+                (Some((_, reason, _)), _) => condition("Healthy", false, reason, messages.join("; ")),
+                (None, true) => condition("Healthy", false, "NoRecords", "it governs no record".to_owned()),
+                (None, false) => condition("Healthy", true, "Healthy", "no address fails its check".to_owned()),
+            },
+        ];
+        Some(PolicyReport {
+            policy: policy.clone(),
+            object: object.clone(),
+            status: policy_status_of(&tracked),
+            conditions,
+        })
+    }
+
+    /// Brings the index up to date with a policy in the model, and adds the records that it concerns.
+    pub(super) fn index_policy(&mut self, name: &NamespacedName, records: &mut BTreeSet<RecordId>) {
+        let now = self.context().policy_object(name);
+        let now =
+            now.map(|(object, policy)| ((object.created.is_none(), object.created, name.clone()), policy.clone()));
+        let Policies { by_record, indexed } = &mut self.traffic.policies;
+        let mut concerned = BTreeSet::new();
+        if let Some((rank, policy)) = indexed.remove(name) {
+            for record in policy.records() {
+                if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
+                    by_record.remove(&record);
+                }
+                concerned.insert(record);
+            }
+        }
+        if let Some((rank, policy)) = now {
+            for record in policy.records() {
+                by_record.entry(record.clone()).or_default().insert(rank.clone());
+                concerned.insert(record);
+            }
+            indexed.insert(name.clone(), (rank, policy));
+        }
+        let rivals = concerned.iter().flat_map(|record| self.traffic.policies.of(record));
+        self.traffic.changes.policies.extend(rivals.chain([name]).cloned());
+        records.extend(concerned.iter().flat_map(|record| self.model.records_of(record)));
+    }
+
+    /// Returns the findings about all policies.
+    pub(in crate::records) fn policy_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        for name in self.policy_names() {
+            let Some((object, policy)) = self.context().policy_object(name) else { continue };
+            let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
+            let own = self.findings_of_policy(name, policy).into_iter();
+            findings.extend(own.map(|(_, finding)| finding.at_origin(object.origin.as_ref()).with_subject(&subject)));
+        }
+        findings
+    }
+
+    /// Returns the findings about one target of a policy, each with the reason of its condition.
+    fn findings_of_target(
+        &self,
+        name: &NamespacedName,
+        target: &RecordId,
+        field: &str,
+    ) -> Vec<(&'static str, Diagnostic)> {
+        let warning =
+            |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Warning);
+        let (mut findings, records) = (Vec::new(), self.records_of_target(target));
+        let missing = Some(target).filter(|_| records.is_empty());
+        if let Some(key) =
+            missing.filter(|key| !self.unread_workloads().any(|one| RecordId::of_workload(&one, None) == **key))
+        {
+            let (message, help) = if key.workload().is_some() {
+                let help = "the policy must be in the workload's namespace, and the workload selected by a source";
+                (format!("no enabled source has found {key}"), help)
+            } else {
+                (format!("there is no {key}"), "name a record in the policy's own namespace")
+            };
+            findings.push(("TargetNotFound", warning(Reason::PolicyTargetMissing, message).field(field).help(help)));
+        }
+        for (record, state) in records.iter().filter_map(|key| self.records.get_key_value(key)) {
+            if let Some(winner) = self.governing_policy(record).filter(|winner| *winner != name) {
+                let message = format!("{record} is governed by TrafficPolicy {winner}");
+                let finding = Diagnostic::new(Reason::PolicyConflict, message).field(field);
+                findings.push((CONFLICT, finding.help("the oldest policy wins; remove the record from one of them")));
+                continue;
+            }
+            // Sharing a host is no conflict, so nothing else would report this.
+            let owner =
+                state.claims.first().filter(|_| state.rules.shares_names).and_then(|one| self.owner_of(&one.name));
+            if let Some(owner) = owner.filter(|owner| self.governing_policy(owner) != Some(name)) {
+                let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
+                let finding = warning(Reason::PolicyShadowed, message).field(field);
+                findings.push(("NameTaken", finding.help("attach the policy to the object that has the name")));
+            }
+            for (target, reason) in state.traffic.iter().flat_map(|traffic| &traffic.refused) {
+                let finding = warning(Reason::ProbeForbidden, format!("{target} of {record} is not probed: {reason}"));
+                let help = "the address stays in the answers unchecked; change it, the port or the settings";
+                findings.push(("ProbeForbidden", finding.field("spec.healthCheck").help(help)));
+            }
+        }
+        findings
+    }
+
+    /// Returns the findings about a policy, each with the reason of its condition.
+    fn findings_of_policy(&self, name: &NamespacedName, policy: &Policy) -> Vec<(&'static str, Diagnostic)> {
+        let (targets, policy) = (policy.targets.iter().enumerate(), &policy.spec);
+        let mut findings: Vec<_> = targets
+            .flat_map(|(index, target)| self.findings_of_target(name, target, &format!("spec.targetRefs[{index}]")))
+            .collect();
+        let records = self.records_governed_by(name);
+        let exports = records.iter().filter_map(|key| self.model.workload(key)).flat_map(Workload::stored_exports);
+        let outside: Vec<_> =
+            exports.filter_map(|one| Some((&one.export.cluster, one.export.outside.as_deref()?))).collect();
+        let external = policy.external_targets.iter().map(|target| &target.name);
+        let known = || self.clusters.states.keys().chain(external.clone()).chain(outside.iter().map(|(name, _)| *name));
+        for (field, cluster) in named_pools(policy).filter(|(_, cluster)| !known().any(|other| other == *cluster)) {
+            let finding =
+                Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster or external target {cluster}"));
+            let help = suggestion(cluster, known().map(|name| &**name), "names");
+            findings.push(("UnknownCluster", finding.field(field).help(help)));
+        }
+        for (index, tier) in policy.failover.tiers.iter().enumerate() {
+            let external = policy.external_targets.iter().filter_map(|target| target.region.as_deref());
+            let external = external.chain(outside.iter().filter_map(|(_, place)| place.region.as_deref()));
+            let known = external.chain(self.clusters.levels.regions.keys().map(|region| &**region));
+            for region in
+                tier.regions.iter().filter(|region| !known.clone().any(|one| one.eq_ignore_ascii_case(region)))
+            {
+                let finding = Diagnostic::new(Reason::NoSuchRegion, format!("no cluster is in region {region}"));
+                let finding = finding.field(format!("spec.failover.tiers[{index}].regions"));
+                findings.push(("UnknownRegion", finding.help(suggestion(region, known.clone(), "regions"))));
+            }
+        }
+        for (index, target) in policy.external_targets.iter().enumerate() {
+            let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
+            if self.clusters.states.contains_key(&target.name) {
+                let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);
+                let finding = Diagnostic::new(Reason::ExternalTargetShadowed, message).field(field("name"));
+                findings.push(("TargetLeftOut", finding.help("choose another name")));
+            }
+            for address in target.addresses.iter().filter(|one| self.context().loopback().usable(**one).is_none()) {
+                let message = format!("{address} is a loopback, unspecified or multicast address");
+                let finding = Diagnostic::new(Reason::UnusableTarget, message).field(field("addresses"));
+                findings.push(("TargetLeftOut", finding.help("use an address that clients can reach")));
+            }
+        }
+        findings
+    }
+}
+
+fn policy_status_of(tracked: &BTreeMap<&RecordId, &Tracked>) -> PolicyStatus {
+    let records =
+        tracked.iter().map(|(key, one)| RecordHealth { record: RecordId::clone(key), view: one.view.clone() });
+    PolicyStatus { records: records.collect() }
+}
+
+/// The reason of the condition Conflict.
+const CONFLICT: &str = "RecordTaken";
+
+/// Returns the clusters and external targets that a policy names, each with its field.
+fn named_pools(policy: &TrafficPolicy) -> impl Iterator<Item = (String, &ClusterName)> {
+    let in_tiers = policy.failover.tiers.iter().enumerate().flat_map(|(index, tier)| {
+        tier.clusters.iter().map(move |cluster| (format!("spec.failover.tiers[{index}].clusters"), cluster))
+    });
+    let weighted = if let Some(Weights::Static(weights)) = &policy.weights { Some(weights.keys()) } else { None };
+    let weighted = weighted.into_iter().flatten().filter(|cluster| ***cluster != *Weights::OTHERS);
+    in_tiers.chain(weighted.map(|cluster| ("spec.weights.clusters".to_owned(), cluster)))
+}

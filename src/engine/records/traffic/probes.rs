@@ -1,0 +1,91 @@
+//! Which probes are wanted, and their results.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_model::{
+    RecordId, Timestamp,
+    traffic::{AddressVerdict, ProbeKey, ProbeResult},
+};
+
+use crate::records::{Engine, Update};
+
+/// The probes of all records.
+#[derive(Debug, Default)]
+pub(super) struct Probes {
+    probes: BTreeMap<ProbeKey, Probe>,
+    /// Probes that may have gained their first user or lost their last.
+    unsettled: BTreeSet<ProbeKey>,
+}
+
+#[derive(Debug, Default)]
+struct Probe {
+    users: BTreeSet<RecordId>,
+    result: Option<ProbeResult>,
+    is_announced: bool,
+}
+
+impl Probes {
+    pub(super) fn result(&self, key: &ProbeKey) -> Option<&ProbeResult> {
+        self.probes.get(key)?.result.as_ref()
+    }
+
+    pub(super) fn add(&mut self, key: &ProbeKey, user: &RecordId) {
+        self.probes.entry(key.clone()).or_default().users.insert(user.clone());
+        self.unsettled.insert(key.clone());
+    }
+
+    /// The probe keeps its result until [`Probes::settle`], because the user may return.
+    pub(super) fn remove(&mut self, key: &ProbeKey, user: &RecordId) {
+        if let Some(probe) = self.probes.get_mut(key) {
+            probe.users.remove(user);
+            self.unsettled.insert(key.clone());
+        }
+    }
+
+    /// Forgets the probes without users, and notes which probes start and stop.
+    pub(super) fn settle(&mut self, changes: &mut BTreeMap<ProbeKey, bool>) {
+        for key in std::mem::take(&mut self.unsettled) {
+            let Some(probe) = self.probes.get_mut(&key) else { continue };
+            let is_wanted = !probe.users.is_empty();
+            if std::mem::replace(&mut probe.is_announced, is_wanted) != is_wanted {
+                changes.insert(key.clone(), is_wanted);
+            }
+            if !is_wanted {
+                self.probes.remove(&key);
+            }
+        }
+    }
+}
+
+impl Engine {
+    /// Returns all wanted probes with their latest results.
+    pub fn probes(&self) -> impl Iterator<Item = (&ProbeKey, Option<&ProbeResult>)> {
+        self.traffic.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
+    }
+
+    /// Applies the results of probes. Those of probes that are not wanted are ignored.
+    pub fn apply_probes(&mut self, results: Vec<(ProbeKey, ProbeResult)>, now: Option<Timestamp>) -> Update {
+        self.now = self.now.max(now);
+        let (mut records, mut reasons) = (BTreeSet::new(), Vec::new());
+        for (key, result) in results {
+            let Some(probe) = self.traffic.probes.probes.get_mut(&key) else { continue };
+            if probe.result.as_ref().is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason)) {
+                records.extend(probe.users.iter().cloned());
+                reasons.push((result.verdict != AddressVerdict::Failing, key.socket_address(), result.verdict));
+            }
+            probe.result = Some(result);
+        }
+        let reason = reasons.iter().min().map_or_else(String::new, |(_, target, verdict)| {
+            let what = match verdict {
+                AddressVerdict::Passing => "passes its health check",
+                AddressVerdict::Failing => "fails its health check",
+                AddressVerdict::Pending | AddressVerdict::Unknown => "cannot be probed",
+            };
+            match reasons.len() - 1 {
+                0 => format!("{target} {what}"),
+                more => format!("{target} {what}, and {more} more"),
+            }
+        });
+        self.update_records(records, "health checks", reason)
+    }
+}

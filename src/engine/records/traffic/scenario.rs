@@ -1,0 +1,77 @@
+//! Simulations for a running server. They copy only the records that can be affected, because the engine waits meanwhile.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{ClusterName, RecordId, RecordKind, level_label, traffic::Drain};
+
+use super::{Simulation, Simulator, UnknownLocation};
+use crate::records::{Engine, claims::Claimant};
+
+/// A change whose effect on names is wanted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Scenario {
+    /// Clusters, external targets and whole regions fail.
+    Fail {
+        /// Names of clusters and external targets.
+        clusters: Vec<String>,
+        /// Regions.
+        regions: Vec<String>,
+    },
+    /// The drain of this name completes.
+    Drain(Arc<str>, Drain),
+    /// These drains of a cluster are removed.
+    Undrain(ClusterName, Vec<Arc<str>>),
+    /// A cluster is cordoned (true) or uncordoned.
+    Cordon(ClusterName, bool),
+}
+
+impl Engine {
+    /// Like [`Engine::simulator`], but valid only for this scenario.
+    pub fn simulator_for(&self, scenario: &Scenario) -> Simulator {
+        // The progress of a drain depends on all its records.
+        let reports: Vec<_> = self.drain_names().filter_map(|name| self.report_drain(name, None)).collect();
+        let mut drains: Vec<&Drain> = reports.iter().map(|report| &*report.spec).collect();
+        let mut affected: BTreeSet<&str> = BTreeSet::new();
+        match scenario {
+            Scenario::Fail { clusters, regions } => {
+                let regions: Vec<_> = regions.iter().map(|region| level_label(region)).collect();
+                let inside = self.cluster_states().filter(|(_, state)| regions.contains(&state.locality.region));
+                affected.extend(inside.map(|(name, _)| &**name).chain(clusters.iter().map(String::as_str)));
+            }
+            Scenario::Drain(_, drain) => drains.push(drain),
+            Scenario::Undrain(cluster, _) | Scenario::Cordon(cluster, _) => affected.extend([&**cluster]),
+        }
+        affected.extend(drains.iter().map(|drain| &*drain.cluster));
+        drains.retain(|drain| !drain.namespaces.is_empty() || !drain.records.is_empty());
+
+        let mut records = BTreeSet::new();
+        for (key, state) in &self.records {
+            // Only the simulation knows the region of an external target.
+            let is_external = |pool| state.traffic.is_some() && !self.clusters.states.contains_key(pool);
+            if state.usage.pools.iter().any(|pool| affected.contains(&*pool.name) || is_external(&pool.name))
+                || drains.iter().any(|drain| drain.applies_to(key))
+            {
+                records.insert(key.clone());
+                let backends = state.traffic.iter().flat_map(|traffic| &traffic.backends);
+                records.extend(backends.map(|name| RecordId::object(RecordKind::Service, name.clone())));
+            }
+        }
+        for name in self.claims.contested() {
+            records.extend(self.claimants(&name).into_iter().map(Claimant::key));
+        }
+        self.simulator_with(self.model.subset(&records))
+    }
+}
+
+impl Simulator {
+    /// Returns what a scenario does. Only a failure can name an unknown location.
+    pub fn run(self, scenario: &Scenario) -> Result<Simulation, UnknownLocation> {
+        match scenario {
+            Scenario::Fail { clusters, regions } => self.fail(clusters, regions),
+            Scenario::Drain(name, drain) => Ok(self.drain(name, drain)),
+            Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names)),
+            Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned)),
+        }
+    }
+}

@@ -1,0 +1,361 @@
+//! What a failure or a drain would do, computed by a second engine with the same objects.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter::repeat,
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, ObjectKey, Observation, RecordId, Resource,
+    ResourceKind, Scope,
+    check::{OneLine, suggestion},
+    health::Health,
+    level_label,
+    steering::{Choice, TargetProblem},
+    traffic::{AddressVerdict, Drain, Pool, ProbeResult},
+};
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use utoipa::ToSchema;
+
+use super::{Evaluation, names::Coverage};
+use crate::{
+    options::EmptyLevels,
+    records::{
+        Engine,
+        compute::{Computed, Wanted},
+    },
+    store::Model,
+};
+
+/// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
+#[derive(Debug)]
+pub struct Simulator(Engine);
+
+/// The result of a simulation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Simulation {
+    /// The clusters and external targets that fail or are drained.
+    #[schema(value_type = Vec<String>)]
+    pub pools: BTreeSet<ClusterName>,
+    /// The affected names, by record.
+    pub names: Vec<SimulatedName>,
+    /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
+    #[schema(value_type = Vec<String>)]
+    pub unresolved_hosts: BTreeSet<Arc<str>>,
+    /// Discovered workloads whose clusters are unknown, because no member was read. They are missing from `names`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unread_workloads: Vec<String>,
+}
+
+/// What happens to one name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SimulatedName {
+    /// The name.
+    #[schema(value_type = String)]
+    pub name: OwnerName,
+    /// `Kind namespace/name` of its record.
+    pub record: String,
+    /// The pools that answer now, after following CNAMEs.
+    #[schema(value_type = Vec<String>)]
+    pub before: BTreeSet<ClusterName>,
+    /// The pools that would answer.
+    #[schema(value_type = Vec<String>)]
+    pub after: BTreeSet<ClusterName>,
+    /// What that means for clients.
+    pub outcome: SimulatedOutcome,
+}
+
+/// What a change means for the clients of a name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub enum SimulatedOutcome {
+    /// Other pools take the traffic.
+    Moved,
+    /// The failed or drained pool stays in the answers.
+    Kept,
+    /// The answer is empty, or has only addresses that are down.
+    NoHealthyTarget,
+}
+
+/// A cluster or region that the federation does not have.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("there is no {kind} {}\n  help: {}", OneLine(.name), OneLine(.help))]
+pub struct UnknownLocation {
+    kind: &'static str,
+    name: String,
+    help: String,
+}
+
+/// The pools in the answers at a name, each with whether it is healthy.
+type Answers = BTreeMap<ClusterName, bool>;
+type AllAnswers = BTreeMap<RecordId, RecordAnswers>;
+
+/// The answers at the names of one record.
+#[derive(Debug, Default)]
+struct RecordAnswers {
+    names: BTreeMap<OwnerName, Answers>,
+    /// Host names of load balancers that have no address, each with its cluster.
+    unresolved: Vec<(ClusterName, Arc<str>)>,
+}
+
+impl Engine {
+    /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
+    pub fn simulator(&self) -> Simulator {
+        self.simulator_with(self.model.clone())
+    }
+
+    pub(super) fn simulator_with(&self, model: Model) -> Simulator {
+        let mut copy = Self::new(self.options.clone()).with_traffic_options(self.traffic.options.clone());
+        copy.model = model;
+        copy.clusters.last_localities = self.clusters.last_localities.clone();
+        copy.preset_cordons(self.asked_cordons().clone());
+        copy.remember_traffic(self.traffic_memory());
+        for kind in [ResourceKind::TrafficPolicy, ResourceKind::Drain] {
+            for (name, _) in self.model.objects_of_kind(kind, &Scope::Host) {
+                copy.traffic.note_changed(&kind.key(Scope::Host, name));
+            }
+        }
+        Simulator(copy)
+    }
+}
+
+impl Simulator {
+    /// Fails clusters, external targets and whole regions: the clusters are unready, and all their addresses fail
+    /// their checks. Other addresses pass, except those of clusters that are down already.
+    pub fn fail(mut self, clusters: &[String], regions: &[String]) -> Result<Simulation, UnknownLocation> {
+        self.observe(&[]);
+        let pools: Vec<(Pool, bool)> = self.evaluations().flat_map(|(_, _, one)| self.with_health(one)).collect();
+        let failed = self.select(&pools, clusters, regions)?;
+        let addresses = |is_wanted: &dyn Fn(&Pool, bool) -> bool| -> BTreeSet<IpAddr> {
+            pools
+                .iter()
+                .filter(|(pool, is_up)| is_wanted(pool, *is_up))
+                .flat_map(|(pool, _)| pool.addresses())
+                .collect()
+        };
+        self.set_failing(&addresses(&|_, is_up| !is_up));
+        let before = self.answers();
+
+        let unready = self.0.cluster_states().filter(|(name, _)| failed.contains(*name)).map(|(name, state)| {
+            let ready = Some(Condition { status: ConditionStatus::False, since: None, reason: None });
+            let fact = Resource::Cluster(ClusterFact { ready, ..state.fact().clone() }.into());
+            let namespace = self.0.options.system_namespace.clone();
+            Observation {
+                key: ObjectKey { scope: Scope::Host, kind: ResourceKind::Cluster, namespace, name: name.clone() },
+                object: Some(Arc::new(state.object.with_resource(fact))),
+            }
+        });
+        let unready: Vec<_> = unready.collect();
+        self.observe(&unready);
+        self.set_failing(&addresses(&|pool, is_up| !is_up || failed.contains(&pool.name)));
+        let is_lost = |after: &Answers| !after.iter().any(|(pool, is_healthy)| *is_healthy && !failed.contains(pool));
+        Ok(self.compare(&before, &failed, |_| true, is_lost))
+    }
+
+    /// Completes a drain. It replaces any drain of the same name.
+    pub fn drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
+        self.remove_drain(name);
+        let before = self.answers();
+        self.0.set_local_drain(name, Some(drain.clone()), None);
+        self.compare(&before, &[drain.cluster.clone()].into(), |record| drain.applies_to(record), Answers::is_empty)
+    }
+
+    /// Removes drains of a cluster.
+    pub(super) fn undrain(mut self, cluster: &ClusterName, names: &[Arc<str>]) -> Simulation {
+        self.observe(&[]);
+        let before = self.answers();
+        for name in names {
+            self.remove_drain(name);
+        }
+        self.compare_after_return(&before, cluster)
+    }
+
+    /// Cordons or uncordons a cluster.
+    pub(super) fn cordon(mut self, cluster: &ClusterName, cordoned: bool) -> Simulation {
+        self.observe(&[]);
+        let before = self.answers();
+        self.0.request_cordon(cluster, cordoned, None);
+        if cordoned {
+            let is_lost = |after: &Answers| !after.values().any(|is_healthy| *is_healthy);
+            return self.compare(&before, &[cluster.clone()].into(), |_| true, is_lost);
+        }
+        self.compare_after_return(&before, cluster)
+    }
+
+    /// Lists the names whose pools have changed since a cluster has returned.
+    fn compare_after_return(&self, before: &AllAnswers, cluster: &ClusterName) -> Simulation {
+        let changed = self.compare(before, &BTreeSet::new(), |_| true, Answers::is_empty);
+        Simulation { pools: [cluster.clone()].into(), ..changed }
+    }
+
+    fn remove_drain(&mut self, name: &Arc<str>) {
+        let key = ObjectKey::host(ResourceKind::Drain, &self.0.options.system_namespace, name);
+        self.0.model.apply(&Observation { key: key.clone(), object: None });
+        self.0.traffic.note_changed(&key);
+        self.observe(&[]);
+        self.0.set_local_drain(name, None, None);
+    }
+
+    /// Applies observations as if no host had reported them, so that local cordons stay.
+    fn observe(&mut self, observations: &[Observation]) {
+        self.0.apply(observations, &InventoryReport::default(), None);
+    }
+
+    /// Gives every probe a result, which takes precedence over what a leader has published.
+    fn set_failing(&mut self, failing: &BTreeSet<IpAddr>) {
+        let verdict =
+            |address| if failing.contains(address) { AddressVerdict::Failing } else { AddressVerdict::Passing };
+        let results = self.0.probes().map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.address))));
+        let results = results.collect();
+        self.0.apply_probes(results, None);
+    }
+
+    /// Returns the pools of a record, each with whether it is up. Only a check vouches for an unready cluster.
+    fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
+        let Evaluation { pools, view, .. } = evaluation;
+        pools.into_iter().map(move |pool| {
+            let is_ready = self.0.clusters.states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
+            let passes = pool.addresses().into_iter().any(|address| view.verdict(address) == AddressVerdict::Passing);
+            (pool, is_ready || passes)
+        })
+    }
+
+    /// Returns the clusters and external targets with these names or in these regions.
+    fn select(
+        &self,
+        pools: &[(Pool, bool)],
+        names: &[String],
+        regions: &[String],
+    ) -> Result<BTreeSet<ClusterName>, UnknownLocation> {
+        let clusters = self.0.cluster_states().map(|(name, state)| (name, state.locality.region.as_deref()));
+        let pools = pools.iter().map(|(pool, _)| (&pool.name, pool.location.region.as_deref()));
+        let known: BTreeSet<(&ClusterName, Option<&str>)> = clusters.chain(pools).collect();
+        let unknown = |kind, name: &str, known: BTreeSet<&str>| UnknownLocation {
+            kind,
+            name: name.to_owned(),
+            help: suggestion(name, known, &format!("{kind}s")),
+        };
+        let mut selected = BTreeSet::new();
+        for name in names {
+            let all = || known.iter().map(|(name, _)| *name);
+            let found = all().find(|other| other.as_ref() == name.as_str());
+            selected.insert(found.ok_or_else(|| unknown("cluster", name, all().map(|one| &**one).collect()))?.clone());
+        }
+        for region in regions {
+            let label = level_label(region);
+            let inside = known.iter().filter(|(_, other)| other.is_some() && *other == label.as_deref());
+            if inside.clone().next().is_none() {
+                return Err(unknown("region", region, known.iter().filter_map(|(_, region)| *region).collect()));
+            }
+            selected.extend(inside.map(|(name, _)| ClusterName::clone(name)));
+        }
+        Ok(selected)
+    }
+
+    /// Computes every record.
+    fn evaluations(&self) -> impl Iterator<Item = (&RecordId, Computed, Evaluation)> {
+        self.0.records.keys().filter_map(|key| {
+            let mut computed = self.0.context().compute(key, false)?;
+            let evaluation = self.0.context().take_evaluation(&mut computed);
+            Some((key, computed, evaluation))
+        })
+    }
+
+    /// Returns this server's answers at every name that a record holds and has a pool for.
+    fn answers(&self) -> AllAnswers {
+        let (published, mut all) = (self.0.published(), BTreeMap::new());
+        for (key, computed, evaluation) in self.evaluations() {
+            let mut names = self.0.context().coverage(&evaluation, &computed);
+            let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Prefix(_)));
+            names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
+            let is_own = |name: &OwnerName| {
+                published.winner(name).is_some_and(|winner| winner.claimant().key() == *key)
+                    && !published.is_reserved(name)
+            };
+            let mut record = RecordAnswers::default();
+            for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
+                record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
+            }
+            for contribution in computed.chosen.contributions {
+                record.unresolved.extend(contribution.problems.into_iter().filter_map(|problem| match problem {
+                    TargetProblem::Unresolved(host) => Some((contribution.cluster.clone(), host)),
+                    _ => None,
+                }));
+            }
+            all.insert(key.clone(), record);
+        }
+        all
+    }
+
+    fn answers_at(&self, evaluation: &Evaluation, names: &BTreeMap<OwnerName, Coverage>, at: &Coverage) -> Answers {
+        let mut answers = Answers::new();
+        for (_, decision) in &evaluation.stages {
+            answers.extend(evaluation.pools_at(decision, at).into_iter().map(|(index, _)| {
+                let pool = &evaluation.pools[index];
+                let passes = |address: &IpAddr| evaluation.view.verdict(*address) == AddressVerdict::Passing;
+                let is_up = pool.eligibility.choice == Choice::Ready || pool.addresses().iter().any(passes);
+                (pool.name.clone(), is_up && !decision.failed_open)
+            }));
+        }
+        match at {
+            Coverage::Level { above, .. }
+                if answers.is_empty() && self.0.options.empty_levels == EmptyLevels::Climb =>
+            {
+                names.get(above).map_or(answers, |above| self.answers_at(evaluation, names, above))
+            }
+            _ => answers,
+        }
+    }
+
+    /// Lists the names of `is_covered` records whose pools have changed, or still include one of `pools`.
+    fn compare(
+        &self,
+        before: &AllAnswers,
+        pools: &BTreeSet<ClusterName>,
+        is_covered: impl Fn(&RecordId) -> bool,
+        is_lost: impl Fn(&Answers) -> bool,
+    ) -> Simulation {
+        let (mut all, mut names) = (self.answers(), Vec::new());
+        let covered = before.iter().filter(|(key, _)| is_covered(key));
+        for (key, (name, before)) in covered.flat_map(|(key, record)| repeat(key).zip(&record.names)) {
+            let after = all.get_mut(key).and_then(|record| record.names.remove(name)).unwrap_or_default();
+            if before.is_empty() && after.is_empty() {
+                continue;
+            }
+            let is_kept = after.keys().any(|pool| pools.contains(pool));
+            let outcome = match (is_lost(&after), is_kept) {
+                (_, false) if after == *before => continue,
+                (true, _) => SimulatedOutcome::NoHealthyTarget,
+                (_, true) => SimulatedOutcome::Kept,
+                _ => SimulatedOutcome::Moved,
+            };
+            let (before, after) = (before.keys().cloned().collect(), after.into_keys().collect());
+            names.push(SimulatedName { name: name.clone(), record: key.to_string(), before, after, outcome });
+        }
+        names.sort_by_cached_key(|one| (one.record.clone(), one.name.label_count()));
+        let unresolved = all.into_iter().filter(|(key, _)| is_covered(key)).flat_map(|(_, record)| record.unresolved);
+        let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
+        let unread = self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(&workload, None)));
+        let unread_workloads = unread.map(|workload| workload.to_string()).collect();
+        Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
+    }
+}
+
+impl UnknownLocation {
+    /// `cluster` or `region`.
+    pub fn kind(&self) -> &'static str {
+        self.kind
+    }
+}
+
+impl Simulation {
+    /// Counts the names with an outcome.
+    pub fn count(&self, outcome: SimulatedOutcome) -> usize {
+        self.names.iter().filter(|name| name.outcome == outcome).count()
+    }
+}

@@ -1,0 +1,271 @@
+//! What is kept from one computation of a record to the next.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    steering::Choice,
+    traffic::{AddressVerdict, HealthView, ProbeKey, ReadyEndpoints, ReportedPool, SteeredName},
+};
+
+use super::{Evaluation, Traffic, drains::RecordEffect};
+use crate::records::{Engine, compute::Computed};
+
+/// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself.
+const DAMPING_PERCENT: u128 = 10;
+
+/// The part of a record's state that traffic management adds.
+#[derive(Debug)]
+pub(crate) struct RecordTraffic {
+    pub(crate) steered: BTreeMap<OwnerName, Arc<SteeredName>>,
+    /// Sockets that must not be probed, with the reason.
+    pub(super) refused: Vec<(SocketAddr, &'static str)>,
+    /// `None` without a policy.
+    tracked: Option<(NamespacedName, Tracked)>,
+    probes: Vec<ProbeKey>,
+    effects: Vec<(Arc<str>, RecordEffect)>,
+    pub(super) backends: BTreeSet<NamespacedName>,
+    deadline: Option<Timestamp>,
+}
+
+/// What the next computation of a record with a policy continues from.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Tracked {
+    pub(super) view: HealthView,
+    pub(super) failed_open: bool,
+    /// Whether a server that knew nothing would answer differently.
+    pub(super) is_notable: bool,
+    /// The ready endpoints that publishers and the status have.
+    damped: BTreeMap<ClusterName, ReadyEndpoints>,
+}
+
+/// A change of the active tiers of a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrafficEvent {
+    /// The policy that governs the record.
+    pub policy: NamespacedName,
+    /// What happened.
+    pub kind: TrafficEventKind,
+    /// The pools that are active now.
+    pub active_pools: BTreeSet<ClusterName>,
+}
+
+/// How the active tiers have changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TrafficEventKind {
+    /// A less preferred tier receives traffic.
+    Failover,
+    /// Traffic has returned to a preferred tier.
+    Failback,
+    /// No address passes, so checks and tiers are ignored.
+    FailOpen,
+    /// An address passes again.
+    Recovered,
+}
+
+/// The health of a record, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RecordHealthState {
+    FailedOpen,
+    FailedOver,
+    TargetsFailing,
+    Healthy,
+}
+
+impl Tracked {
+    pub(super) fn of(view: HealthView) -> Self {
+        Self { view, is_notable: true, ..Self::default() }
+    }
+
+    /// Returns the worst state that applies.
+    pub(super) fn health(&self) -> RecordHealthState {
+        if self.failed_open {
+            RecordHealthState::FailedOpen
+        } else if self.view.active_tiers.is_some_and(|(_, last)| last > 0) {
+            RecordHealthState::FailedOver
+        } else if self.failing_addresses() > 0 {
+            RecordHealthState::TargetsFailing
+        } else {
+            RecordHealthState::Healthy
+        }
+    }
+
+    pub(super) fn failing_addresses(&self) -> usize {
+        self.view.addresses.values().filter(|verdict| **verdict == AddressVerdict::Failing).count()
+    }
+
+    fn event_since(&self, before: &Self) -> Option<TrafficEventKind> {
+        if self.failed_open != before.failed_open {
+            return Some(if self.failed_open { TrafficEventKind::FailOpen } else { TrafficEventKind::Recovered });
+        }
+        let (now, before) =
+            self.view.active_tiers.zip(before.view.active_tiers).filter(|(now, before)| now != before)?;
+        Some(if now > before { TrafficEventKind::Failover } else { TrafficEventKind::Failback })
+    }
+}
+
+impl Evaluation {
+    /// Whether the shares with these ready endpoints are close to the current ones.
+    fn is_close_to(&self, other: &BTreeMap<ClusterName, ReadyEndpoints>) -> bool {
+        let hosts = self.ready.values().flat_map(|ready| ready.by_host.keys()).map(|host| Some(&**host));
+        let is_close = |host: Option<&str>| {
+            let pools = self.pools.iter().filter(|pool| !pool.targets.is_empty());
+            let weights: Vec<[u128; 2]> =
+                pools.map(|pool| [&self.ready, other].map(|ready| self.weight(pool, host, ready).into())).collect();
+            let [total, old_total] = [0, 1].map(|index| weights.iter().map(|pair| pair[index]).sum::<u128>());
+            let is_close = |[now, old]: &[u128; 2]| {
+                now == old && *now == 0 || (now * old_total).abs_diff(old * total) * 100 < old * total * DAMPING_PERCENT
+            };
+            weights.iter().all(is_close)
+        };
+        self.ready.keys().eq(other.keys()) && hosts.chain([None]).collect::<BTreeSet<_>>().into_iter().all(is_close)
+    }
+
+    fn is_notable(&self) -> bool {
+        let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
+        self.view.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
+            || !self.view.failed_tiers.is_empty()
+            || !self.view.recovering_tiers.is_empty()
+            || self.check.is_some() && self.pools.iter().any(|pool| is_stale(pool.eligibility.choice))
+    }
+}
+
+impl Traffic {
+    /// Removes what a record had registered.
+    pub(in crate::records) fn withdraw(&mut self, key: &RecordId, state: &RecordTraffic) {
+        state.probes.iter().for_each(|probe| self.probes.remove(probe, key));
+        state.effects.iter().for_each(|(drain, _)| self.drains.set_effect(drain, key, None));
+        for service in &state.backends {
+            if self.backend_users.get_mut(service).is_some_and(|users| users.remove(key) && users.is_empty()) {
+                self.backend_users.remove(service);
+            }
+        }
+        if let Some(at) = state.deadline {
+            self.deadlines.remove(&(at, key.clone()));
+        }
+        self.stale_names.extend(state.steered.keys().cloned());
+        self.changes.policies.extend(state.tracked.as_ref().map(|(policy, _)| policy.clone()));
+    }
+
+    /// Registers the new state of a record, or that it has none.
+    pub(in crate::records) fn enter(&mut self, key: &RecordId, state: Option<&RecordTraffic>) {
+        self.track(key, state.and_then(|state| state.tracked.as_ref()));
+        let Some(state) = state else { return };
+        state.probes.iter().for_each(|probe| self.probes.add(probe, key));
+        state.effects.iter().for_each(|(drain, effect)| self.drains.set_effect(drain, key, Some(effect.clone())));
+        for service in &state.backends {
+            self.backend_users.entry(service.clone()).or_default().insert(key.clone());
+        }
+        self.deadlines.extend(state.deadline.map(|at| (at, key.clone())));
+        self.stale_names.extend(state.steered.keys().cloned());
+    }
+
+    fn track(&mut self, key: &RecordId, now: Option<&(NamespacedName, Tracked)>) {
+        let before = match now {
+            Some((_, tracked)) => self.tracked.insert(key.clone(), tracked.clone()),
+            None => self.tracked.remove(key),
+        };
+        let notable = |tracked: &Tracked| tracked.is_notable.then(|| tracked.view.clone());
+        self.changes.memory |= before.as_ref().and_then(notable) != now.and_then(|(_, tracked)| notable(tracked));
+        let Some((policy, tracked)) = now else { return };
+        self.changes.policies.insert(policy.clone());
+        if let Some(kind) = before.and_then(|before| tracked.event_since(&before)) {
+            let event = TrafficEvent { policy: policy.clone(), kind, active_pools: tracked.view.active_pools.clone() };
+            self.changes.events.insert(key.clone(), event);
+        }
+    }
+
+    /// Forgets the views of records that are gone.
+    pub(in crate::records) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
+        let before = self.tracked.len();
+        self.tracked.retain(|key, _| exists(key));
+        self.changes.memory |= self.tracked.len() < before;
+    }
+
+    /// The ready endpoints of a record as publishers and its status have them.
+    pub(crate) fn damped(&self, key: &RecordId) -> Option<&BTreeMap<ClusterName, ReadyEndpoints>> {
+        self.tracked.get(key).map(|tracked| &tracked.damped)
+    }
+}
+
+impl Engine {
+    /// Returns what to keep of a computed record. One that is not in force probes nothing and blocks no drain.
+    pub(in crate::records) fn record_traffic(&self, key: &RecordId, computed: &Computed) -> Option<RecordTraffic> {
+        let evaluation = computed.traffic.as_deref().filter(|_| computed.in_force() && !computed.claims.is_empty())?;
+        let (mut probes, mut refused) = (Vec::new(), Vec::new());
+        for probe in evaluation.probes() {
+            match self.traffic.options.limits.refusal(probe.socket_address()) {
+                Some(reason) => refused.push((probe.socket_address(), reason)),
+                None => probes.push(probe),
+            }
+        }
+        let damped = self.traffic.damped(key).filter(|damped| evaluation.is_close_to(damped));
+        let tracked = Tracked {
+            view: evaluation.view.clone(),
+            failed_open: evaluation.own().failed_open,
+            is_notable: evaluation.is_notable(),
+            damped: damped.unwrap_or(&evaluation.ready).clone(),
+        };
+        let effects = evaluation.effects.iter();
+        Some(RecordTraffic {
+            steered: self.context().steered_names(evaluation, computed),
+            refused,
+            tracked: evaluation.source.clone().map(|policy| (policy, tracked)),
+            probes,
+            effects: effects.map(|(drain, effect)| (drain.clone(), RecordEffect::new(*effect, computed))).collect(),
+            backends: evaluation.backends.clone(),
+            deadline: evaluation.deadline,
+        })
+    }
+
+    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included.
+    pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
+        let damped = self.traffic.damped(key)?;
+        let computed = self.context().compute(key, false)?;
+        let pools = computed.traffic?.pools.into_iter();
+        let pools = pools.filter(|pool| !pool.is_external && pool.is_probed() && !pool.targets.is_empty());
+        let reported = pools.map(|pool| ReportedPool {
+            items: pool.targets.iter().map(|target| target.target.to_item()).collect(),
+            ready_endpoints: damped.get(&pool.name).cloned().unwrap_or_default(),
+            cluster: pool.name,
+        });
+        Some(reported.collect())
+    }
+
+    /// Returns the findings about a record's probes, in this server's view.
+    pub(in crate::records) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Diagnostic> {
+        let Some(check) = &evaluation.check else { return Vec::new() };
+        let mut findings = Vec::new();
+        for pool in &evaluation.pools {
+            for probe in pool.addresses().into_iter().map(|address| ProbeKey { address, check: check.clone() }) {
+                let reason = self.traffic.probes.result(&probe).map(|result| format!(": {}", result.reason));
+                let (cause, what, help) = match (evaluation.view.verdict(probe.address), &reason) {
+                    (AddressVerdict::Failing, _) => {
+                        (Reason::CheckFailing, "fails its health check", "it returns once it passes again")
+                    }
+                    (AddressVerdict::Unknown, Some(_)) => (
+                        Reason::CheckImpossible,
+                        "cannot be probed from this server",
+                        "it stays in the answers; check this server's network",
+                    ),
+                    _ => continue,
+                };
+                let (target, reason) = (probe.socket_address(), reason.unwrap_or_default());
+                let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.name));
+                findings.push(finding.with_severity(Severity::Warning).help(help));
+            }
+        }
+        if evaluation.own().failed_open {
+            let message = "no address passes its health check, so checks and tiers are ignored";
+            let help = "check the backends, and the port and path of spec.healthCheck in the TrafficPolicy";
+            findings.push(Diagnostic::new(Reason::AllChecksFailing, message).help(help));
+        }
+        findings
+    }
+}

@@ -1,0 +1,225 @@
+//! Names whose contents are not settled yet.
+//!
+//! If no resolver has answered yet for the host name of a load balancer, its addresses are unknown, which is not the
+//! same as having none. The server answers with what is known, and does not deny a name that has nothing else. A publisher
+//! still has what was true before, so it does not touch the names that could depend on the host name:
+//!
+//! ```text
+//!   host name without an answer ─► cluster whose addresses are (or would be) used ─► its names
+//!                                   nothing else has addresses, or all are down  ─► all names of the record
+//! ```
+//!
+//! A withdrawn or cordoned cluster is meant to disappear, so its host names hold nothing back.
+//!
+//! Some host names are never answered for: one that only its own cluster can resolve, for instance. Publishers must hear
+//! all the same that another cluster is gone. So a record does without such a host name once it has waited for [`PATIENCE`]
+//! *and* one of its other addresses has gone. A lost resolver alone changes nothing, however long it lasts, and a record
+//! that has nothing else waits for ever.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    RecordId, Timestamp,
+    steering::{Choice, Target},
+};
+
+use super::{
+    compute::{Computed, LevelNames, Refusal},
+    engine::Engine,
+    record_state::RecordState,
+};
+use crate::store::Lookup;
+
+/// Shortest wait for the addresses of a host name, in seconds: the resolver is asked several times in it.
+const PATIENCE: i64 = 120;
+
+/// Names that may have addresses once a resolver answers.
+#[derive(Debug, Default)]
+pub struct WaitingNames {
+    /// All of them.
+    pub names: BTreeSet<OwnerName>,
+    /// The wildcards among them.
+    pub wildcards: BTreeSet<OwnerName>,
+}
+
+/// What is not settled yet about a record.
+#[derive(Debug)]
+pub(super) struct Unsettled {
+    /// The host names that no resolver has answered for; at least one.
+    hosts: BTreeSet<Arc<str>>,
+    /// The names whose contents could change with the answers.
+    pub(super) names: BTreeSet<OwnerName>,
+    /// The addresses of Ready clusters that are known.
+    known: BTreeSet<IpAddr>,
+}
+
+/// The records that wait for a resolver, and when they give up.
+#[derive(Debug, Default)]
+pub(super) struct Waits {
+    records: BTreeMap<RecordId, Wait>,
+    /// Of those that have news and lack only the time.
+    ends: BTreeSet<(Timestamp, RecordId)>,
+}
+
+#[derive(Debug)]
+struct Wait {
+    earliest_end: Timestamp,
+    /// The addresses known so far; none once one of them has gone. More of them are no news: first answers bring those.
+    intact: Option<BTreeSet<IpAddr>>,
+}
+
+impl Waits {
+    /// When the next record stops waiting.
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.ends.first().map(|(end, _)| *end)
+    }
+
+    /// Takes the records that stop waiting now. They have to be computed again.
+    pub(super) fn take_ended(&mut self, now: Option<Timestamp>) -> Vec<RecordId> {
+        let mut ended = Vec::new();
+        while let (Some((end, _)), Some(now)) = (self.ends.first(), now)
+            && *end <= now
+        {
+            ended.extend(self.ends.pop_first().map(|(_, key)| key));
+        }
+        ended
+    }
+
+    /// Notes what a record waits for now, and returns that unless the wait is over. Without a clock it never is.
+    pub(super) fn note(
+        &mut self,
+        key: &RecordId,
+        unsettled: Option<Unsettled>,
+        now: Option<Timestamp>,
+    ) -> Option<Unsettled> {
+        let before = self.records.remove(key);
+        if let Some(before) = &before {
+            self.ends.remove(&(before.earliest_end, key.clone()));
+        }
+        let (Some(Unsettled { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
+        let begin = || Wait { earliest_end: now.plus_seconds(PATIENCE), intact: Some(BTreeSet::new()) };
+        let mut wait = before.unwrap_or_else(begin);
+        wait.intact = wait.intact.filter(|before| before.is_subset(known)).map(|_| known.clone());
+        let has_news = wait.intact.is_none() && !known.is_empty();
+        let is_over = has_news && wait.earliest_end <= now;
+        if has_news && !is_over {
+            self.ends.insert((wait.earliest_end, key.clone()));
+        }
+        self.records.insert(key.clone(), wait);
+        unsettled.filter(|_| !is_over)
+    }
+
+    /// Moves the end of every wait.
+    pub(super) fn shift(&mut self, shift: impl Fn(&mut Timestamp)) {
+        self.records.values_mut().for_each(|wait| shift(&mut wait.earliest_end));
+        for (mut end, key) in std::mem::take(&mut self.ends) {
+            shift(&mut end);
+            self.ends.insert((end, key));
+        }
+    }
+
+    /// Forgets the records that are gone.
+    pub(super) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
+        self.records.retain(|key, _| exists(key));
+        self.ends.retain(|(_, key)| exists(key));
+    }
+}
+
+impl Unsettled {
+    /// Why the names are not touched, as text for people.
+    pub(super) fn why(&self) -> String {
+        let first = self.hosts.first().map_or("", |host| &**host);
+        let more = match self.hosts.len() {
+            0 | 1 => String::new(),
+            more => format!(" (nor for {} more)", more - 1),
+        };
+        format!("no resolver has answered for the load balancer {first} yet{more}")
+    }
+}
+
+impl Engine {
+    /// Whether some name of the record could change once a resolver answers for a host name. Until then, what was
+    /// published before is better than what is known now.
+    pub fn awaits_resolver(&self, key: &RecordId) -> bool {
+        self.records.get(key).is_some_and(|state| state.unsettled.is_some())
+    }
+
+    /// The names that may have addresses once a resolver answers.
+    pub fn waiting_names(&mut self) -> Arc<WaitingNames> {
+        let states = self.waiting.iter().filter_map(|key| self.records.get(key));
+        let waiting = || {
+            let names: BTreeSet<OwnerName> = states.flat_map(RecordState::unsettled_names).cloned().collect();
+            let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();
+            Arc::new(WaitingNames { names, wildcards })
+        };
+        self.waiting_names.get_or_insert_with(waiting).clone()
+    }
+
+    /// True if records wait for a resolver and there is nothing yet that could be answered: no address of a record, and
+    /// nothing that others wrote.
+    pub fn waits_for_addresses(&self) -> bool {
+        !self.waiting.is_empty()
+            && !self.records.values().any(RecordState::has_address)
+            && self.foreign.names().next().is_none()
+            && self.options.zones.iter().all(|zone| zone.static_zone.is_none())
+    }
+
+    /// What is not settled yet about the record; none if everything is known.
+    pub(super) fn unsettled(&self, computed: &Computed) -> Option<Unsettled> {
+        if self.options.host_names_are_final {
+            return None;
+        }
+        let contributions = &computed.chosen.contributions;
+        let counted = contributions.iter().any(|one| one.choice == Choice::Ready);
+        let (mut hosts, mut clusters) = (BTreeSet::new(), BTreeSet::new());
+        for one in contributions {
+            let matters = match one.choice {
+                // Where no cluster that counts has addresses, the last known ones stay, and these may be among them.
+                Choice::Withdrawn => !counted,
+                choice => choice.is_used() || choice == Choice::NoAddress,
+            };
+            let unknown = one.targets.iter().filter_map(|target| match target {
+                Target::HostName(host) if self.model.addresses_of(host) == Lookup::Unread => Some(host.clone()),
+                _ => None,
+            });
+            for host in unknown.filter(|_| matters) {
+                hosts.insert(host);
+                clusters.insert(&one.cluster);
+            }
+        }
+        if hosts.is_empty() {
+            return None;
+        }
+        let has_addresses = contributions.iter().any(|one| one.choice.is_used() && !one.addresses.is_empty());
+        let mut names: BTreeSet<OwnerName> = if has_addresses && !computed.chosen.all_down {
+            clusters.into_iter().flat_map(|cluster| self.names_of(computed, cluster)).collect()
+        } else {
+            self.all_names_of(computed)
+        };
+        for refusal in &computed.refusals {
+            if let Refusal::NamespaceNotAllowed { name: Some(name), .. } = refusal {
+                names.remove(name);
+            }
+        }
+        let ready = contributions.iter().filter(|one| one.choice == Choice::Ready);
+        let known = ready.flat_map(|one| one.addresses.iter().copied()).collect();
+        Some(Unsettled { hosts, names, known })
+    }
+
+    /// Every name that the record could hold something at.
+    fn all_names_of(&self, computed: &Computed) -> BTreeSet<OwnerName> {
+        let mut names: BTreeSet<OwnerName> = computed.claims.iter().map(|claim| claim.name.clone()).collect();
+        if let (Some(global), Some(apex)) = (&computed.global, &computed.domain)
+            && let Some(prefix) = global.strip_suffix(apex)
+        {
+            let levels = LevelNames { prefix, apex };
+            names.extend(levels.all(&self.clusters.levels, global).into_iter().map(|(name, _)| name));
+        }
+        names
+    }
+}

@@ -1,0 +1,188 @@
+//! The admission check: which namespaces may claim which names.
+//!
+//! Every name that a tenant's object asks for passes [`Zones::admit`], whatever the kind of the object.
+
+use std::sync::Arc;
+
+use mcdns_answer::Levels;
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    DomainRules, InvalidRule, NamespaceRule,
+    check::{Diagnostic, Reason, Severity},
+};
+
+use super::{DomainInfo, Zones};
+
+/// Why a Domain does not let a namespace claim a name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Denial {
+    /// The apex of the Domain.
+    pub(crate) apex: OwnerName,
+    rule: DeniedBy,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum DeniedBy {
+    AllowedNamespaces,
+    NamespaceRules,
+    Reservation,
+}
+
+/// The Domains that decide about the names of a zone.
+#[derive(Debug, Default)]
+pub(super) struct Admission {
+    /// Those of the zone or, if it has none, of the nearest zone above it. All must admit a name.
+    governing: Vec<DomainInfo>,
+    /// Those at or above its apex, whose service names can fall into the zone.
+    enclosing: Vec<DomainInfo>,
+}
+
+impl Zones {
+    /// Checks that objects in `namespace` may claim `name`.
+    pub(crate) fn admit(&self, namespace: &str, name: &OwnerName) -> Result<(), Denial> {
+        let Some(zone) = self.zone_of(name) else { return Ok(()) };
+        let Admission { governing, enclosing } = &*self.list[zone].admission;
+        self.admit_namespace(namespace, name)?;
+        let is_reserved =
+            |domain: &&DomainInfo| domain.rules.reserve_service_names && domain.reserves(name, namespace, &self.levels);
+        deny(enclosing.iter().find(is_reserved), DeniedBy::Reservation)?;
+        let is_own = || enclosing.iter().any(|domain| domain.is_service_name_of(name, namespace, &self.levels));
+        let forbids = |domain: &&DomainInfo| {
+            let rules = domain.rules.namespace_rules.as_ref();
+            rules.is_some_and(|rules| !rules.iter().any(|rule| rule.allows(namespace, name)) && !is_own())
+        };
+        deny(governing.iter().find(forbids), DeniedBy::NamespaceRules)
+    }
+
+    /// Checks that objects in `namespace` may claim anything in the zone of `name`.
+    pub(crate) fn admit_namespace(&self, namespace: &str, name: &OwnerName) -> Result<(), Denial> {
+        let mut governing = self.zone_of(name).into_iter().flat_map(|zone| &self.list[zone].admission.governing);
+        let forbids = |domain: &&DomainInfo| {
+            domain.allowed_namespaces.as_ref().is_some_and(|allowed| !allowed.contains(namespace))
+        };
+        deny(governing.find(forbids), DeniedBy::AllowedNamespaces)
+    }
+
+    /// Gives each zone its [`Admission`].
+    pub(super) fn restrict(&mut self) {
+        // Parents sort before their children.
+        for index in 0..self.list.len() {
+            let zone = &self.list[index];
+            let above = zone.apex.parent().and_then(|parent| self.zone_of(&parent));
+            let above = above.map(|above| self.list[above].admission.clone()).unwrap_or_default();
+            self.list[index].admission = if zone.domains.is_empty() {
+                above
+            } else {
+                let enclosing = zone.domains.iter().chain(&above.enclosing).cloned().collect();
+                Arc::new(Admission { governing: zone.domains.clone(), enclosing })
+            };
+        }
+    }
+}
+
+fn deny(domain: Option<&DomainInfo>, rule: DeniedBy) -> Result<(), Denial> {
+    domain.map_or(Ok(()), |domain| Err(Denial { apex: domain.apex.clone(), rule }))
+}
+
+impl DomainInfo {
+    /// Whether `name` is, or as a wildcard covers, a service name that does not belong to `namespace`. This includes
+    /// regions that no cluster is in yet.
+    fn reserves(&self, name: &OwnerName, namespace: &str, levels: &Levels) -> bool {
+        let labels = self.relative(name);
+        let covers = |rest: &[&[u8]]| {
+            // The wildcard is at a level, or somewhere in `DOMAIN.svc` above one.
+            let suffix: Vec<&[u8]> = self.service_labels().collect();
+            (0..=suffix.len())
+                .any(|skipped| rest.strip_prefix(&suffix[skipped..]).is_some_and(|rest| is_level(rest, levels)))
+        };
+        let is_of_another =
+            |(before, _): (&[&[u8]], _)| before.last().is_none_or(|label| *label != namespace.as_bytes());
+        name.is_wildcard() && labels.split_first().is_some_and(|(_, rest)| covers(rest))
+            || self.split(&labels).any(is_of_another)
+    }
+
+    /// Whether `name` is below `NAMESPACE.DOMAIN.svc` at an existing level.
+    fn is_service_name_of(&self, name: &OwnerName, namespace: &str, levels: &Levels) -> bool {
+        let labels = self.relative(name);
+        self.split(&labels).any(|(before, level)| {
+            matches!(before, [_, .., last] if *last == namespace.as_bytes()) && is_level(level, levels)
+        })
+    }
+
+    /// Splits labels at each `DOMAIN.svc` that at most two labels follow.
+    fn split<'l, 'n>(&self, labels: &'l [&'n [u8]]) -> impl Iterator<Item = (&'l [&'n [u8]], &'l [&'n [u8]])> {
+        let count = self.service_labels().count();
+        (0..=2).filter_map(move |depth| {
+            let (rest, level) = labels.split_at_checked(labels.len().checked_sub(depth)?)?;
+            let (before, middle) = rest.split_at_checked(rest.len().checked_sub(count)?)?;
+            middle.iter().copied().eq(self.service_labels()).then_some((before, level))
+        })
+    }
+
+    /// `DOMAIN.svc`.
+    fn service_labels(&self) -> impl Iterator<Item = &[u8]> {
+        self.name.split('.').chain(["svc"]).map(str::as_bytes)
+    }
+
+    /// The labels of a name before the apex.
+    fn relative<'n>(&self, name: &'n OwnerName) -> Vec<&'n [u8]> {
+        name.labels().take(name.label_count().saturating_sub(self.apex.label_count())).collect()
+    }
+
+    /// What is wrong with its rules.
+    pub(super) fn rule_findings(&self) -> Vec<Diagnostic> {
+        let DomainRules { namespace_rules, invalid, is_previous, .. } = &*self.rules;
+        let effect =
+            if *is_previous { "the last valid rules stay in force" } else { "only the valid rules admit names" };
+        let invalid = invalid.iter().map(|InvalidRule { field, message, help }| {
+            let finding =
+                Diagnostic::new(Reason::InvalidDomainRules, format!("{message}; {effect}")).field(field.as_str());
+            help.iter().fold(finding, Diagnostic::help)
+        });
+        let is_outside = |pattern: &&String| {
+            NamespaceRule::expand(pattern, "namespace").is_some_and(|(base, is_wildcard)| {
+                !(base.is_at_or_below(&self.apex) || is_wildcard && self.apex.is_below(&base))
+            })
+        };
+        let outside = namespace_rules.iter().flatten().flat_map(|rule| &rule.names).filter(is_outside).map(|pattern| {
+            let message = format!("`{pattern}` is not in the zone {}, so it admits nothing", self.apex);
+            let finding = Diagnostic::new(Reason::RuleOutsideZone, message).field("namespaceRules");
+            finding.help("write the whole name, with the apex").with_severity(Severity::Warning)
+        });
+        invalid.chain(outside).collect()
+    }
+}
+
+/// Whether the labels between `svc` and the apex are nothing, a known region, or an availability zone and its region.
+fn is_level(labels: &[&[u8]], levels: &Levels) -> bool {
+    let zones_of = |region: &[u8]| levels.regions.get(str::from_utf8(region).ok()?);
+    match labels {
+        [] => true,
+        [region] => zones_of(region).is_some(),
+        [zone, region] => zones_of(region).is_some_and(|zones| zones.iter().any(|label| label.as_bytes() == *zone)),
+        _ => false,
+    }
+}
+
+impl Denial {
+    /// The end of a sentence that says what is denied.
+    pub(crate) fn because(&self) -> &'static str {
+        match self.rule {
+            DeniedBy::AllowedNamespaces => "",
+            DeniedBy::NamespaceRules => ", which none of its namespaceRules allows",
+            DeniedBy::Reservation => ", because it reserves service names for their own namespaces",
+        }
+    }
+
+    /// How to get the name.
+    pub(crate) fn help(&self, namespace: &str) -> String {
+        match self.rule {
+            DeniedBy::AllowedNamespaces => format!("add {namespace} to allowedNamespaces of the Domain"),
+            DeniedBy::NamespaceRules => format!("add the name to the namespaceRules for {namespace} in the Domain"),
+            DeniedBy::Reservation => {
+                "choose a name that neither is nor covers a service name of another namespace (reserveServiceNames)"
+                    .to_owned()
+            }
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The exports that the adapters have derived for workloads.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_model::{ClusterName, Object, ObjectKey, export::Export};
+
+/// An export with the object that it was derived from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Exported {
+    pub(crate) key: ObjectKey,
+    pub(crate) object: Arc<Object>,
+    pub(crate) export: Export,
+}
+
+/// A discovered record: all exports for one workload and host.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Discovered {
+    /// The Domain of three-level names.
+    pub(crate) domain: Arc<str>,
+    /// The host; `None` for three-level names.
+    pub(crate) host: Option<String>,
+    /// By cluster, each sorted by source and object. No list is empty.
+    pub(crate) clusters: BTreeMap<ClusterName, Vec<Exported>>,
+}
+
+impl Discovered {
+    pub(crate) fn exports(&self) -> impl Iterator<Item = &Exported> {
+        self.clusters.values().flatten()
+    }
+
+    /// The export of the oldest object, which gives the record its age and its place in findings.
+    pub(crate) fn oldest(&self) -> Option<&Exported> {
+        self.exports().min_by_key(|one| (one.object.created.is_none(), one.object.created))
+    }
+
+    /// The lowest TTL that is set, or 0.
+    pub(crate) fn ttl(&self) -> i64 {
+        self.exports().map(|one| one.export.ttl).filter(|ttl| *ttl != 0).min().unwrap_or(0)
+    }
+
+    /// The export that counts in a cluster: one that is not placed, else the first that has addresses.
+    pub(crate) fn in_cluster(&self, cluster: &ClusterName) -> Option<&Exported> {
+        let exports = self.clusters.get(cluster)?.iter();
+        exports.min_by_key(|Exported { export, .. }| (export.is_placed, export.addresses.is_empty()))
+    }
+
+    pub(crate) fn insert(&mut self, exported: Exported) {
+        let exports = self.clusters.entry(exported.export.cluster.clone()).or_default();
+        let rank = (exported.export.source, &exported.key);
+        let position = exports.partition_point(|other| (other.export.source, &other.key) <= rank);
+        exports.reserve_exact(1);
+        exports.insert(position, exported);
+    }
+
+    /// Removes what an object exports in a cluster.
+    pub(crate) fn remove(&mut self, key: &ObjectKey, cluster: &ClusterName) {
+        let Some(exports) = self.clusters.get_mut(cluster) else { return };
+        exports.retain(|one| one.key != *key);
+        if exports.is_empty() {
+            self.clusters.remove(cluster);
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Relates records to the DNSEndpoints that mcdns writes for them, which are never input.
+//!
+//! A record object has a DNSEndpoint of its own. All records of a workload share one, which its name alone marks as
+//! output; see [`WorkloadRef::endpoint_name`].
+
+use mcdns_model::{
+    EndpointEntry, EndpointFamily, EndpointId, NamespacedName, RecordId, RecordKind, Resource, WorkloadRef,
+};
+
+use super::Model;
+
+impl Model {
+    /// Whether a DNSEndpoint is the output of a record. That has the same name in every API group.
+    pub(crate) fn is_output(&self, endpoint: &EndpointId) -> bool {
+        let NamespacedName { namespace, name } = &endpoint.name;
+        let record = |name| NamespacedName::new(namespace, name);
+        match name.split_once('-') {
+            Some(("service", name)) => self.services.get(&record(name)).is_some_and(|all| all.record.is_some()),
+            Some(("ingress", name)) => self.ingresses.get(&record(name)).is_some_and(|all| all.record.is_some()),
+            _ => endpoint.family != EndpointFamily::StandIn && WorkloadRef::of_endpoint(name).is_some(),
+        }
+    }
+
+    /// Returns the known DNSEndpoints that are input or output depending on whether this record exists.
+    pub(crate) fn endpoints_named_after(&self, record: &RecordId) -> impl Iterator<Item = EndpointId> {
+        let name = record.endpoint_name().map(|name| NamespacedName { name: name.into(), ..record.name.clone() });
+        let ids = name
+            .into_iter()
+            .flat_map(|name| EndpointFamily::ALL.map(|family| EndpointId { name: name.clone(), family }));
+        ids.filter(|id| self.foreign.contains_key(id))
+    }
+
+    /// Returns all records of a record's workload. A record object stands for itself.
+    pub(crate) fn records_of(&self, record: &RecordId) -> Vec<RecordId> {
+        let Some(workload) = record.workload() else { return vec![record.clone()] };
+        let hosts = self.discovered.range(RecordId::of_workload(&workload, Some(""))..).map(|(id, _)| id);
+        let hosts = hosts.take_while(|id| id.host().is_some() && id.workload().as_ref() == Some(&workload));
+        let levels = Some(RecordId::of_workload(&workload, None)).filter(|id| self.discovered.contains_key(id));
+        hosts.cloned().chain(levels).collect()
+    }
+
+    /// Returns the records whose names are in the DNSEndpoint of a workload.
+    pub(crate) fn records_written_to(&self, endpoint: &str) -> Vec<RecordId> {
+        let Some(workload) = WorkloadRef::of_endpoint(endpoint) else { return Vec::new() };
+        if endpoint.len() < WorkloadRef::MAX_ENDPOINT_NAME {
+            return self.records_of(&RecordId::of_workload(&workload, None));
+        }
+        // A shortened name has only the beginning of the workload's name.
+        let prefix = &workload.name;
+        let similar = [RecordKind::Ingress, RecordKind::Service].into_iter().flat_map(|kind| {
+            let following = self.discovered.range(RecordId::object(kind, prefix.clone())..).map(|(id, _)| id);
+            following.take_while(move |id| {
+                id.host().is_some() == (kind == RecordKind::Ingress)
+                    && id.name.namespace == prefix.namespace
+                    && id.name.name.starts_with(&*prefix.name)
+            })
+        });
+        similar.filter(|id| id.workload().is_some_and(|one| one.endpoint_name() == endpoint)).cloned().collect()
+    }
+
+    /// Returns the workloads that are known only by their DNSEndpoints, each with its entries.
+    pub(crate) fn stand_ins(&self) -> impl Iterator<Item = (WorkloadRef, &[EndpointEntry])> {
+        self.foreign.iter().filter_map(|(id, object)| match (id.family, &object.resource) {
+            (EndpointFamily::StandIn, Resource::DnsEndpoint(entries)) => {
+                Some((WorkloadRef::of_endpoint(&id.name.name)?, &entries[..]))
+            }
+            _ => None,
+        })
+    }
+}

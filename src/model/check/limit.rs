@@ -1,0 +1,62 @@
+//! Bounds the findings about one file, which would otherwise take a hundred times the memory of the file.
+
+use std::sync::Arc;
+
+use super::Diagnostic;
+
+/// Most findings that are listed for one file.
+const MAX_FINDINGS: usize = 10_000;
+
+/// The findings about one file. Those past the limit are counted in one last finding.
+#[derive(Debug, Default)]
+pub struct LimitedFindings {
+    listed: Vec<Diagnostic>,
+    omitted: usize,
+    /// The first of the most severe omitted findings.
+    worst: Option<Diagnostic>,
+}
+
+impl LimitedFindings {
+    /// Adds a finding.
+    pub fn push(&mut self, finding: impl Into<Diagnostic>) {
+        let diagnostic = finding.into();
+        if self.listed.len() < MAX_FINDINGS {
+            return self.listed.push(diagnostic);
+        }
+        self.omitted += 1;
+        if self.worst.as_ref().is_none_or(|worst| diagnostic.severity < worst.severity) {
+            self.worst = Some(diagnostic);
+        }
+    }
+
+    /// Returns the findings in the order in which they were added.
+    pub fn finish<T: From<Diagnostic>>(self) -> Vec<T> {
+        let summary = self.worst.map(|worst| {
+            let file: Arc<str> = worst.place.as_ref().map(|place| place.file.clone()).unwrap_or_default();
+            let finding = Diagnostic::new(worst.reason, format!("only the first {MAX_FINDINGS} findings are listed"));
+            let help = format!("fix them to see the other {}", self.omitted);
+            finding.with_severity(worst.severity).at(&file, 0, 0).help(help)
+        });
+        self.listed.into_iter().chain(summary).map(T::from).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::Finding;
+    use crate::check::FindingCode;
+
+    #[test]
+    fn an_error_past_the_limit_still_counts() {
+        let mut findings = LimitedFindings::default();
+        for _ in 0..=MAX_FINDINGS {
+            findings.push(Finding::new(FindingCode::ZoneTtl, ""));
+        }
+        findings.push(Finding::new(FindingCode::ZoneRdata, "").at(&"f".into(), 7, 1));
+        let findings: Vec<Finding> = findings.finish();
+        let expected =
+            "f: error[zone-rdata]: only the first 10000 findings are listed\n  help: fix them to see the other 2";
+        assert_eq!(findings[MAX_FINDINGS..].iter().map(ToString::to_string).collect::<Vec<_>>(), [expected]);
+    }
+}

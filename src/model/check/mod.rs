@@ -1,0 +1,16 @@
+//! Findings: what is wrong or doubtful, where, and what to do about it.
+
+mod diagnostic;
+mod finding;
+mod limit;
+mod reason;
+mod words;
+
+pub mod delegation;
+pub mod mistakes;
+
+pub use diagnostic::{Diagnostic, hints};
+pub use finding::{Finding, FindingCode, Place, Severity};
+pub use limit::LimitedFindings;
+pub use reason::Reason;
+pub use words::{OneLine, causes, nearest, said, shorten, suggestion};

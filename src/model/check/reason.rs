@@ -1,0 +1,219 @@
+//! The precise causes of findings whose code has several.
+
+use super::FindingCode;
+
+macro_rules! reasons {
+    ($($code:ident { $($(#[doc = $doc:literal])+ $reason:ident = $text:literal,)+ })+) => {
+        /// Why a finding is reported. The text form is stable, and more reasons may follow.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum Reason {
+            /// The code says it all. The text form is that of the code.
+            Code(FindingCode),
+            $($($(#[doc = $doc])+ $reason,)+)+
+        }
+
+        impl Reason {
+            /// All reasons that are more precise than their code, grouped by code.
+            pub const ALL: &'static [Self] = &[$($(Self::$reason,)+)+];
+
+            /// The code of findings with this reason.
+            pub fn code(self) -> FindingCode {
+                match self { Self::Code(code) => code, $($(Self::$reason)|+ => FindingCode::$code,)+ }
+            }
+
+            /// The text form.
+            pub fn as_str(self) -> &'static str {
+                match self { Self::Code(code) => code.as_str(), $($(Self::$reason => $text,)+)+ }
+            }
+
+            /// What it means, in one sentence.
+            pub fn explanation(self) -> &'static str {
+                match self {
+                    Self::Code(code) => code.explanation(),
+                    $($(Self::$reason => concat!($($doc),+).trim_ascii(),)+)+
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    Unreadable {
+        /// A file in the state directory is damaged, missing or of a newer format.
+        StateDamaged = "state-damaged",
+    }
+    WrongObject {
+        /// An external-dns annotation has an invalid value.
+        InvalidAnnotation = "invalid-annotation",
+        /// An external-dns annotation is unsupported, overridden, or on the wrong kind of object.
+        IgnoredAnnotation = "ignored-annotation",
+        /// The `namespaceRules` or `reserveServiceNames` of a Domain are invalid.
+        InvalidDomainRules = "invalid-domain-rules",
+        /// A name contains its zone twice.
+        RepeatedZone = "repeated-zone",
+        /// A gateway serves an export at a path, which DNS cannot convey.
+        ExportPath = "export-path",
+        /// An entry of a TrafficPolicy's `targetRefs` matches nothing.
+        PolicyTargetMissing = "policy-target-missing",
+        /// The settings do not allow probes of an address or a port.
+        ProbeForbidden = "probe-forbidden",
+        /// An entry of a Drain's `records` matches no record.
+        DrainRecordMissing = "drain-record-missing",
+    }
+    DuplicateObject {
+        /// Two sources define the same object.
+        DuplicateSource = "duplicate-source",
+        /// Two entries of one inventory have the same cluster name.
+        DuplicateClusterName = "duplicate-cluster-name",
+        /// An Argo CD Secret lists a cluster that is already a member under another name.
+        DuplicateCluster = "duplicate-cluster",
+    }
+    Misplaced {
+        /// A KubeFedCluster or a Drain is outside the system namespace.
+        OutsideSystemNamespace = "outside-system-namespace",
+    }
+    Held {
+        /// Deleted objects stay in effect until they return or the hold is released.
+        DeletionHeld = "deletion-held",
+        /// The host is being restored from a backup.
+        RestoreInProgress = "restore-in-progress",
+    }
+    ClusterUnobserved {
+        /// The objects of a member have never been listed.
+        MemberUnread = "member-unread",
+        /// The ServiceImports of the cluster set's default cluster have never been listed.
+        ImportsUnread = "imports-unread",
+    }
+    ClusterUnready {
+        /// The cluster's Ready condition is not True.
+        ClusterNotReady = "cluster-not-ready",
+        /// A Remedy of Karmada takes traffic away from the cluster.
+        TrafficControl = "traffic-control",
+    }
+    UnknownCluster {
+        /// A placement, a policy, a Drain or a setting names a cluster that does not exist.
+        NoSuchCluster = "no-such-cluster",
+        /// A failover tier names a region that has no cluster.
+        NoSuchRegion = "no-such-region",
+        /// The ErieCanal or FSM Cluster of an export is missing or not managed.
+        GatewayUnmanaged = "gateway-unmanaged",
+    }
+    NameTaken {
+        /// Another record, workload or DNSEndpoint has the name.
+        NameClaimed = "name-claimed",
+        /// Static records or the zone itself have the name.
+        NameReserved = "name-reserved",
+        /// A Domain has the zone of the cluster set.
+        ZoneTaken = "zone-taken",
+        /// An older TrafficPolicy governs the record.
+        PolicyConflict = "policy-conflict",
+        /// A TrafficPolicy has no effect, because another object has the name of its target.
+        PolicyShadowed = "policy-shadowed",
+    }
+    NameLeftOut {
+        /// A name or one of its labels is invalid or too long.
+        InvalidName = "invalid-name",
+        /// The zone cannot have the name, or no record of this type at it.
+        NameNotAllowed = "name-not-allowed",
+        /// An RRset does not fit into a DNS message.
+        RrsetTooLarge = "rrset-too-large",
+        /// A host of a route matches no listener of its parents.
+        HostWithoutListener = "host-without-listener",
+        /// Another host keeps a wildcard from answering for a name.
+        WildcardHidden = "wildcard-hidden",
+    }
+    TargetLeftOut {
+        /// A target is neither a host name nor an address that clients can reach.
+        UnusableTarget = "unusable-target",
+        /// An external target has the name of a cluster.
+        ExternalTargetShadowed = "external-target-shadowed",
+        /// An address fails its health check.
+        CheckFailing = "check-failing",
+        /// An address cannot be probed.
+        CheckImpossible = "check-impossible",
+    }
+    AllDown {
+        /// Every cluster with targets is unready.
+        AllClustersUnready = "all-clusters-unready",
+        /// No address passes its health check.
+        AllChecksFailing = "all-checks-failing",
+    }
+    OutsideZones {
+        /// A name is in no zone of this server.
+        NameOutsideZones = "name-outside-zones",
+        /// A discovered host is in no Domain.
+        HostOutsideDomains = "host-outside-domains",
+        /// An entry of a Domain's `namespaceRules` is outside its zone.
+        RuleOutsideZone = "rule-outside-zone",
+    }
+    NoTargets {
+        /// No cluster has a usable target.
+        NoUsableTarget = "no-usable-target",
+        /// A record object, an Ingress or a route has no host.
+        NoHosts = "no-hosts",
+        /// A Service, or the nodes behind it, have no external address.
+        NoExternalAddress = "no-external-address",
+        /// An EndpointSlice of a headless Service is not labelled as headless.
+        SliceNotHeadless = "slice-not-headless",
+        /// A parent of a route does not exist, or its Gateway has not accepted it.
+        ParentMissing = "parent-missing",
+        /// No listener of a parent admits the route.
+        RouteNotAdmitted = "route-not-admitted",
+        /// A parent has refused the route, or has not accepted it yet.
+        RouteNotAccepted = "route-not-accepted",
+        /// A Gateway is not programmed.
+        GatewayNotProgrammed = "gateway-not-programmed",
+        /// A Gateway has no address, or has lost its addresses.
+        GatewayWithoutAddress = "gateway-without-address",
+        /// A ServiceExport is invalid, is refused or has no Service.
+        InvalidExport = "invalid-export",
+        /// A ServiceImport has no ClusterSetIP.
+        ImportWithoutAddress = "import-without-address",
+        /// Nacos reports no instance of a service.
+        NoInstances = "no-instances",
+        /// A drain has no healthy pool to move a name to.
+        DrainBlocked = "drain-blocked",
+    }
+    ForeignRrset {
+        /// An entry of a DNSEndpoint is invalid.
+        InvalidEntry = "invalid-entry",
+        /// A target of an entry is invalid.
+        InvalidEntryTarget = "invalid-entry-target",
+        /// An entry is served, but is probably a mistake.
+        DoubtfulEntry = "doubtful-entry",
+        /// Another entry of the same DNSEndpoint overrides this one.
+        DuplicateEntry = "duplicate-entry",
+        /// The targets of an entry do not fit into a DNS message.
+        EntryTooLarge = "entry-too-large",
+        /// An entry is a standby, so the built-in server leaves it out.
+        StandbyEntry = "standby-entry",
+        /// The built-in server ignores routing properties of an entry, or does not serve it because of them.
+        UnsupportedRouting = "unsupported-routing",
+    }
+}
+
+impl From<FindingCode> for Reason {
+    fn from(code: FindingCode) -> Self {
+        Self::Code(code)
+    }
+}
+
+impl Reason {
+    /// Parses the text form.
+    pub fn parse(text: &str) -> Option<Self> {
+        let codes = FindingCode::ALL.iter().copied().map(Self::Code);
+        Self::ALL.iter().copied().chain(codes).find(|reason| reason.as_str() == text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_two_reasons_or_codes_share_a_text() {
+        for reason in Reason::ALL.iter().copied().chain(FindingCode::ALL.iter().copied().map(Reason::Code)) {
+            assert_eq!(Reason::parse(reason.as_str()), Some(reason));
+        }
+    }
+}

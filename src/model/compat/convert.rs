@@ -1,0 +1,284 @@
+//! Conversions between the released forms of objects and their successors.
+
+use std::sync::Arc;
+
+use super::{
+    ClusterFact, Extension, ExtensionKind, Fact, HostWord, Kind, Object, ObjectKey, Observation, PolicyStatus,
+    Restored, pack_endpoints, unpack_endpoints,
+};
+use crate::{
+    EndpointEntry, EndpointFamily, Inventory, InventoryReport, NamespacedName, Resource, ResourceKind,
+    discovery::INVENTORY_LABEL,
+    traffic::{self, Policy},
+};
+
+/// The label of a cluster that a Remedy of Karmada takes traffic away from.
+pub const TRAFFIC_CONTROL_LABEL: &str = "mcdns.io/traffic-control";
+
+/// The label with `NAMESPACE/NAME` of a cluster's Argo CD Secret.
+const SECRET_LABEL: &str = "mcdns.io/inventory-secret";
+
+/// Each kind that needs no family, with its successor.
+const KINDS: [(Kind, ResourceKind); 16] = [
+    (Kind::Domain, ResourceKind::Domain),
+    (Kind::Cluster, ResourceKind::Cluster),
+    (Kind::ServiceRecord, ResourceKind::ServiceRecord),
+    (Kind::IngressRecord, ResourceKind::IngressRecord),
+    (Kind::ServicePlacement, ResourceKind::ServicePlacement),
+    (Kind::IngressPlacement, ResourceKind::IngressPlacement),
+    (Kind::ServiceStatus, ResourceKind::ServiceStatus),
+    (Kind::ForeignRrsets, ResourceKind::DnsEndpoint(EndpointFamily::KubeFed)),
+    (Kind::Member, ResourceKind::Member),
+    (Kind::Service, ResourceKind::Service),
+    (Kind::EndpointSlice, ResourceKind::EndpointSlice),
+    (Kind::Endpoints, ResourceKind::Endpoints),
+    (Kind::Ingress, ResourceKind::Ingress),
+    (Kind::Node, ResourceKind::Node),
+    (Kind::HostAddresses, ResourceKind::HostAddresses),
+    (Kind::IngressStatus, ResourceKind::IngressStatus),
+];
+
+impl From<Kind> for ResourceKind {
+    fn from(kind: Kind) -> Self {
+        KINDS[kind as usize].1
+    }
+}
+
+impl From<ResourceKind> for Kind {
+    fn from(successor: ResourceKind) -> Self {
+        KINDS.iter().find(|(_, other)| *other == successor).map_or(Self::ForeignRrsets, |(kind, _)| *kind)
+    }
+}
+
+/// An unknown family stays part of the name.
+impl From<&ObjectKey> for crate::ObjectKey {
+    fn from(key: &ObjectKey) -> Self {
+        let (name, family) = key.plain_name();
+        let kind = family.and_then(|family| {
+            let endpoint = EndpointFamily::ALL.into_iter().find(|other| other.qualifier() == Some(family));
+            endpoint.map(ResourceKind::DnsEndpoint).or_else(|| Some(ExtensionKind::of_family(family)?.successor()))
+        });
+        let (kind, name) = kind.map_or_else(|| (key.kind.into(), key.name.clone()), |kind| (kind, name.into()));
+        Self { scope: key.scope.clone(), kind, namespace: key.namespace.clone(), name }
+    }
+}
+
+impl From<&crate::ObjectKey> for ObjectKey {
+    fn from(key: &crate::ObjectKey) -> Self {
+        let family = match key.kind {
+            ResourceKind::DnsEndpoint(family) => family.qualifier(),
+            kind => ExtensionKind::of_successor(kind).map(ExtensionKind::family),
+        };
+        let name = family.map_or_else(|| key.name.clone(), |family| format!("{}@{family}", key.name).into());
+        Self { scope: key.scope.clone(), kind: key.kind.into(), namespace: key.namespace.clone(), name }
+    }
+}
+
+impl From<&ClusterFact> for crate::ClusterFact {
+    fn from(fact: &ClusterFact) -> Self {
+        let ClusterFact { ready, offline, region, availability_zones, mut labels, cordoned, release, unreadable } =
+            fact.clone();
+        let label = labels.get(INVENTORY_LABEL).map(String::as_str);
+        let inventory = Inventory::ALL.into_iter().find(|inventory| label == Some(inventory.as_str()));
+        let secret = inventory.filter(|one| *one == Inventory::ArgoCd).and_then(|_| labels.remove(SECRET_LABEL));
+        let secret = secret.as_ref().and_then(|secret| secret.split_once('/'));
+        Self {
+            secret: secret.map(|(namespace, name)| NamespacedName::new(namespace, name)),
+            is_under_traffic_control: labels.remove(TRAFFIC_CONTROL_LABEL).is_some(),
+            unreadable: unreadable.into_iter().map(|(kind, why)| (kind.into(), why)).collect(),
+            inventory,
+            ready,
+            offline,
+            region,
+            availability_zones,
+            labels,
+            cordoned,
+            release,
+        }
+    }
+}
+
+impl From<&crate::ClusterFact> for ClusterFact {
+    fn from(fact: &crate::ClusterFact) -> Self {
+        let crate::ClusterFact { ready, offline, region, availability_zones, mut labels, cordoned, release, .. } =
+            fact.clone();
+        labels.remove(TRAFFIC_CONTROL_LABEL);
+        labels.extend(fact.is_under_traffic_control.then(|| (TRAFFIC_CONTROL_LABEL.to_owned(), "true".to_owned())));
+        labels.extend(fact.inventory.map(|inventory| (INVENTORY_LABEL.to_owned(), inventory.as_str().to_owned())));
+        labels.extend(fact.secret.as_ref().map(|secret| (SECRET_LABEL.to_owned(), secret.to_string())));
+        let unreadable = fact.unreadable.iter().map(|(kind, why)| ((*kind).into(), why.clone())).collect();
+        Self { ready, offline, region, availability_zones, labels, cordoned, release, unreadable }
+    }
+}
+
+impl From<&Resource> for Fact {
+    fn from(resource: &Resource) -> Self {
+        let extension = match resource.clone() {
+            Resource::Domain(fact) => return Self::Domain(*fact),
+            Resource::Cluster(fact) => return Self::Cluster((&*fact).into()),
+            Resource::ServiceRecord(fact) => return Self::ServiceRecord(*fact),
+            Resource::IngressRecord(fact) => return Self::IngressRecord(fact),
+            Resource::Placement(fact) => return Self::Placement(fact),
+            Resource::ServiceStatus(fact) => return Self::ServiceStatus(fact),
+            Resource::LoadBalancer(fact) => return Self::LoadBalancer(fact),
+            Resource::Endpoints(fact) => return Self::Endpoints(fact),
+            Resource::Node(fact) => return Self::Node(fact),
+            Resource::HostAddresses(fact) => return Self::HostAddresses(fact),
+            Resource::Member => return Self::Member,
+            Resource::DnsEndpoint(entries) => {
+                return Self::ForeignRrsets(pack_endpoints(entries.into_iter().map(|one| (one.rrset, one.routing))));
+            }
+            Resource::Unknown(envelope) => return Self::ForeignRrsets(envelope),
+            Resource::TrafficPolicy(policy) => Extension::TrafficPolicy(policy.spec.clone()),
+            Resource::PolicyStatus(status) => Extension::PolicyStatus((&status).into()),
+            Resource::DrainStatus(status) => Extension::DrainStatus(*status),
+            Resource::Restored(restored) => {
+                let crate::Restored { key, uid, created, restore } = Arc::unwrap_or_clone(restored);
+                Extension::Restored(Restored { key: (&key).into(), uid, created, restore }.into())
+            }
+            Resource::Drain(fact) => Extension::Drain(fact),
+            Resource::Pools(fact) => Extension::Pools(fact),
+            Resource::IngressBackends(fact) => Extension::IngressBackends(fact),
+            Resource::NodeNetworks(fact) => Extension::NodeNetworks(fact),
+            Resource::DomainRules(fact) => Extension::DomainRules(fact),
+            Resource::Service(fact) => Extension::Service(fact),
+            Resource::Slice(fact) => Extension::Slice(fact),
+            Resource::Ingress(fact) => Extension::Ingress(fact),
+            Resource::NodeAddresses(fact) => Extension::NodeAddresses(fact),
+            Resource::Gateway(fact) => Extension::Gateway(fact),
+            Resource::Mcs(fact) => Extension::Mcs(fact),
+            Resource::Karmada(fact) => Extension::Karmada(fact),
+            Resource::Flomesh(fact) => Extension::Flomesh(fact),
+            Resource::Nacos(fact) => Extension::Nacos(fact),
+        };
+        extension.to_fact()
+    }
+}
+
+impl Fact {
+    /// The key decides whether this is an envelope, so that no DNSEndpoint can pose as one.
+    fn successor(&self, key: &crate::ObjectKey) -> Resource {
+        match self {
+            Self::Domain(fact) => Resource::Domain(fact.clone().into()),
+            Self::Cluster(fact) => Resource::Cluster(Box::new(fact.into())),
+            Self::ServiceRecord(fact) => Resource::ServiceRecord(fact.clone().into()),
+            Self::IngressRecord(fact) => Resource::IngressRecord(fact.clone()),
+            Self::Placement(fact) => Resource::Placement(fact.clone()),
+            Self::ServiceStatus(fact) => Resource::ServiceStatus(fact.clone()),
+            Self::LoadBalancer(fact) => Resource::LoadBalancer(fact.clone()),
+            Self::Endpoints(fact) => Resource::Endpoints(fact.clone()),
+            Self::Node(fact) => Resource::Node(fact.clone()),
+            Self::HostAddresses(fact) => Resource::HostAddresses(fact.clone()),
+            Self::Member => Resource::Member,
+            Self::ForeignRrsets(envelope) if key.kind.is_attached() || key.kind.is_discovered() => {
+                let extension = Extension::from_fact(self);
+                extension.map_or_else(|| Resource::Unknown(envelope.clone()), |one| one.successor(&key.namespace))
+            }
+            Self::ForeignRrsets(packed) => {
+                let entries = unpack_endpoints(packed);
+                Resource::DnsEndpoint(
+                    entries.map(|(rrset, routing)| EndpointEntry { rrset: rrset.clone(), routing }).collect(),
+                )
+            }
+        }
+    }
+}
+
+impl Extension {
+    fn successor(self, namespace: &Arc<str>) -> Resource {
+        match self {
+            Self::TrafficPolicy(spec) => {
+                let targets = spec.target_refs.iter().map(|target| target.record(namespace)).collect();
+                Resource::TrafficPolicy(Policy { targets, spec }.into())
+            }
+            Self::PolicyStatus(PolicyStatus { records }) => {
+                let records = records.into_iter();
+                let records =
+                    records.map(|one| traffic::RecordHealth { record: one.target.record(namespace), view: one.view });
+                Resource::PolicyStatus(traffic::PolicyStatus { records: records.collect() })
+            }
+            Self::DrainStatus(status) => Resource::DrainStatus(status.into()),
+            Self::Restored(restored) => {
+                let Restored { key, uid, created, restore } = Arc::unwrap_or_clone(restored);
+                Resource::Restored(crate::Restored { key: (&key).into(), uid, created, restore }.into())
+            }
+            Self::Drain(fact) => Resource::Drain(fact),
+            Self::Pools(fact) => Resource::Pools(fact),
+            Self::IngressBackends(fact) => Resource::IngressBackends(fact),
+            Self::NodeNetworks(fact) => Resource::NodeNetworks(fact),
+            Self::DomainRules(fact) => Resource::DomainRules(fact),
+            Self::Service(fact) => Resource::Service(fact),
+            Self::Slice(fact) => Resource::Slice(fact),
+            Self::Ingress(fact) => Resource::Ingress(fact),
+            Self::NodeAddresses(fact) => Resource::NodeAddresses(fact),
+            Self::Gateway(fact) => Resource::Gateway(fact),
+            Self::Mcs(fact) => Resource::Mcs(fact),
+            Self::Karmada(fact) => Resource::Karmada(fact),
+            Self::Flomesh(fact) => Resource::Flomesh(fact),
+            Self::Nacos(fact) => Resource::Nacos(fact),
+        }
+    }
+}
+
+impl From<&crate::Object> for Object {
+    fn from(object: &crate::Object) -> Self {
+        let crate::Object { ref resource, created, object_generation, ref uid, ref origin } = *object;
+        Self { fact: resource.into(), created, object_generation, uid: uid.clone(), origin: origin.clone() }
+    }
+}
+
+impl Object {
+    /// Returns the object with this key as the program uses it.
+    pub fn successor(&self, key: &crate::ObjectKey) -> Arc<crate::Object> {
+        let Self { ref fact, created, object_generation, ref uid, ref origin } = *self;
+        let resource = fact.successor(key);
+        Arc::new(crate::Object { resource, created, object_generation, uid: uid.clone(), origin: origin.clone() })
+    }
+
+    /// Returns the released form of a shared object.
+    pub fn shared(object: &crate::Object) -> Arc<Self> {
+        Arc::new(object.into())
+    }
+}
+
+impl From<&Observation> for crate::Observation {
+    fn from(observation: &Observation) -> Self {
+        let key = (&observation.key).into();
+        Self { object: observation.object.as_ref().map(|object| object.successor(&key)), key }
+    }
+}
+
+impl From<&crate::Observation> for Observation {
+    fn from(observation: &crate::Observation) -> Self {
+        Self { key: (&observation.key).into(), object: observation.object.as_deref().map(Object::shared) }
+    }
+}
+
+impl From<&HostWord> for InventoryReport {
+    fn from(word: &HostWord) -> Self {
+        Self { reported: word.heard.clone(), unwatched: word.left.clone() }
+    }
+}
+
+impl From<&InventoryReport> for HostWord {
+    fn from(report: &InventoryReport) -> Self {
+        Self { heard: report.reported.clone(), left: report.unwatched.clone() }
+    }
+}
+
+/// Converts each item, in either direction.
+pub fn convert<'a, T: 'a, U: From<&'a T>, C: FromIterator<U>>(items: impl IntoIterator<Item = &'a T>) -> C {
+    items.into_iter().map(U::from).collect()
+}
+
+/// Converts a released object with its key.
+pub fn object_successor((key, object): &(ObjectKey, Arc<Object>)) -> (crate::ObjectKey, Arc<crate::Object>) {
+    let key = key.into();
+    let object = object.successor(&key);
+    (key, object)
+}
+
+/// The inverse of [`object_successor`].
+pub fn released_object((key, object): &(crate::ObjectKey, Arc<crate::Object>)) -> (ObjectKey, Arc<Object>) {
+    (key.into(), Object::shared(object))
+}

@@ -1,0 +1,12 @@
+//! The released types that have successors, with their conversions. Only [`stored`](crate::stored) and the `compat`
+//! modules of other crates use them.
+
+mod clusters;
+mod convert;
+mod extension;
+mod findings;
+mod markers;
+mod objects;
+mod records;
+
+pub use self::{clusters::*, convert::*, extension::*, findings::*, markers::*, objects::*, records::*};

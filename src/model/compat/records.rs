@@ -1,0 +1,129 @@
+//! The released methods that take or return a [`RecordKey`], whose name holds the kind and the host of a workload.
+
+use std::{fmt, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use super::{ExtensionKind, Kind, ObjectKey};
+use crate::{
+    NamespacedName, RecordId, RecordKey, RecordKind, Scope, WorkloadKind, WorkloadRef,
+    traffic::{self, Drain, HealthView, Policy, TargetRef, TrafficPolicy},
+};
+
+/// What the leader publishes in a policy's status for all replicas to act on.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyStatus {
+    /// One entry for each record that the policy governs.
+    pub records: Vec<RecordHealth>,
+}
+
+/// The leader's verdicts and active tiers for one record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordHealth {
+    /// The record.
+    pub target: TargetRef,
+    /// The leader's view of it.
+    pub view: HealthView,
+}
+
+/// Splits the name of a workload's record into the workload's name, its kind and the host.
+pub(super) fn split_name(text: &str) -> Option<(&str, WorkloadKind, Option<&str>)> {
+    let (name, rest) = text.split_once('@')?;
+    let (kind, host) = rest.split_once('/').map_or((rest, None), |(kind, host)| (kind, Some(host)));
+    Some((name, WorkloadKind::parse(kind)?, host))
+}
+
+impl From<&RecordKey> for RecordId {
+    fn from(key: &RecordKey) -> Self {
+        match key.discovered() {
+            Some((workload, host)) => Self::of_workload(&workload, host),
+            None => Self::object(key.kind, key.name.clone()),
+        }
+    }
+}
+
+impl From<&traffic::PolicyStatus> for PolicyStatus {
+    fn from(status: &traffic::PolicyStatus) -> Self {
+        let records = status.records.iter();
+        Self {
+            records: records.map(|one| RecordHealth { target: (&one.record).into(), view: one.view.clone() }).collect(),
+        }
+    }
+}
+
+impl RecordKey {
+    /// The object key of the record itself.
+    pub fn object_key(&self) -> ObjectKey {
+        let kind = if self.kind == RecordKind::Service { Kind::ServiceRecord } else { Kind::IngressRecord };
+        ObjectKey { scope: Scope::Host, kind, namespace: self.name.namespace.clone(), name: self.name.name.clone() }
+    }
+
+    /// The name of the DNSEndpoint of this record, in the record's namespace.
+    pub fn endpoint_name(&self) -> String {
+        RecordId::object(self.kind, self.name.clone()).endpoint_name().unwrap_or_default()
+    }
+
+    /// Returns the key of the record's `status.pools`.
+    pub fn pools_key(&self) -> ObjectKey {
+        let is_service = self.kind == RecordKind::Service;
+        let kind = if is_service { ExtensionKind::ServicePools } else { ExtensionKind::IngressPools };
+        kind.host_key(&self.name.namespace, &self.name.name)
+    }
+
+    /// Whether the record is discovered, and so has no object in the host.
+    pub fn is_discovered(&self) -> bool {
+        split_name(&self.name.name).is_some()
+    }
+
+    /// Returns the workload and the host of a discovered record.
+    pub fn discovered(&self) -> Option<(WorkloadRef, Option<&str>)> {
+        let (name, kind, host) = split_name(&self.name.name)?;
+        Some((WorkloadRef { kind, name: NamespacedName::new(&self.name.namespace, name) }, host))
+    }
+}
+
+impl fmt::Display for RecordKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        RecordId::from(self).fmt(f)
+    }
+}
+
+impl WorkloadRef {
+    /// Returns the key of the record that has one host of the workload or, without a host, its three-level names.
+    pub fn record(&self, host: Option<&str>) -> RecordKey {
+        (&RecordId::of_workload(self, host)).into()
+    }
+}
+
+impl TargetRef {
+    /// Refers to a record from within its namespace.
+    pub fn to(record: &RecordKey) -> Self {
+        Self { kind: record.kind, name: record.name.name.clone() }
+    }
+
+    /// Returns the kind, the name and the host as they are written in a TrafficPolicy.
+    pub fn parts(&self) -> (&'static str, &str, Option<&str>) {
+        let (name, host) = split_name(&self.name).map_or((&*self.name, None), |(name, _, host)| (name, host));
+        (self.record(&Arc::default()).kind_name(), name, host)
+    }
+
+    pub(super) fn record(&self, namespace: &Arc<str>) -> RecordId {
+        let name = NamespacedName { namespace: namespace.clone(), name: self.name.clone() };
+        (&RecordKey { kind: self.kind, name }).into()
+    }
+}
+
+impl TrafficPolicy {
+    /// Returns the records that its targets select, given its namespace.
+    pub fn records<'a>(&'a self, namespace: &'a Arc<str>) -> impl Iterator<Item = RecordKey> + 'a {
+        let records = self.target_refs.iter().flat_map(|target| Policy::selected_by(&target.record(namespace)));
+        records.map(|record| (&record).into())
+    }
+}
+
+impl Drain {
+    /// Whether the drain applies to a record.
+    pub fn covers(&self, record: &RecordKey) -> bool {
+        self.applies_to(&record.into())
+    }
+}

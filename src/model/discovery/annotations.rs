@@ -1,0 +1,49 @@
+//! The annotations of external-dns.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{normal_host, targets};
+use crate::LoadBalancerItem;
+
+/// The prefix since external-dns 0.22, and the one before it.
+const PREFIXES: [&str; 2] = ["external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/"];
+
+/// The annotations of an object that have a prefix of external-dns, as written.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Annotations(pub BTreeMap<String, String>);
+
+impl Annotations {
+    /// Returns a key without its prefix; `None` if it is not a key of external-dns.
+    pub fn short_key(key: &str) -> Option<&str> {
+        PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix))
+    }
+
+    /// Returns the full key and the value that apply. The newer prefix wins.
+    pub fn entry(&self, key: &str) -> Option<(&str, &str)> {
+        let under = |prefix| self.0.iter().find(|(full, _)| full.strip_prefix(prefix) == Some(key));
+        PREFIXES.into_iter().find_map(under).map(|(full, value)| (full.as_str(), value.trim()))
+    }
+
+    /// Returns the items of a comma-separated list.
+    fn list(&self, key: &str) -> impl Iterator<Item = &str> {
+        let value = self.entry(key).map_or("", |(_, value)| value);
+        value.split(',').map(str::trim).filter(|item| !item.is_empty())
+    }
+
+    /// Whether the object is meant for another DNS controller.
+    pub fn is_excluded(&self) -> bool {
+        self.entry("controller").is_some_and(|(_, value)| value != "dns-controller")
+    }
+
+    /// Returns the names under `hostname` or `internal-hostname`.
+    pub fn hosts(&self, key: &str) -> BTreeSet<String> {
+        self.list(key).map(normal_host).collect()
+    }
+
+    /// Returns the targets that replace the discovered ones.
+    pub fn targets(&self) -> Option<Vec<LoadBalancerItem>> {
+        Some(targets(self.list("target"))).filter(|targets| !targets.is_empty())
+    }
+}

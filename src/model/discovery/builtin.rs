@@ -1,0 +1,174 @@
+//! The facts about built-in Kubernetes kinds that several sources share.
+//!
+//! A source may read every Service and EndpointSlice of a member, so defaults are not stored.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use super::Annotations;
+use crate::LoadBalancerItem;
+
+/// A Service.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServiceFact {
+    /// Whether it has [`PUBLISH_LABEL`](super::PUBLISH_LABEL).
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_labelled: bool,
+    /// Its type.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kind: ServiceType,
+    /// `status.loadBalancer.ingress`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub load_balancer: Vec<LoadBalancerItem>,
+    /// `spec.externalIPs`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub external_ips: Vec<Arc<str>>,
+    /// `spec.externalName`, if its type uses that.
+    #[serde(skip_serializing_if = "is_default")]
+    pub external_name: Option<Arc<str>>,
+    /// Set if it has annotations of external-dns.
+    #[serde(skip_serializing_if = "is_default")]
+    pub annotated: Option<Box<AnnotatedService>>,
+}
+
+/// `spec.type` of a Service, with headless Services as a type of their own.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ServiceType {
+    /// `ClusterIP`.
+    #[default]
+    ClusterIp,
+    /// `ClusterIP` with `clusterIP: None`.
+    Headless,
+    /// `NodePort`.
+    NodePort,
+    /// `LoadBalancer`.
+    LoadBalancer,
+    /// `ExternalName`.
+    ExternalName,
+}
+
+/// The parts of a Service that only the source `annotations` needs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AnnotatedService {
+    /// Its annotations.
+    pub annotations: Annotations,
+    /// Its labels, for the selector of discovery.
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: BTreeMap<String, String>,
+    /// `spec.clusterIPs`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cluster_ips: Vec<Arc<str>>,
+    /// Whether `spec.selector` is set.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_selector: bool,
+    /// Whether `spec.externalTrafficPolicy` is `Local`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_local: bool,
+}
+
+/// An Ingress.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct IngressFact {
+    /// Whether it has [`PUBLISH_LABEL`](super::PUBLISH_LABEL).
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_labelled: bool,
+    /// The hosts of its rules and its TLS hosts, without `tls_wildcards`. Normalised and unique.
+    pub hosts: Vec<String>,
+    /// Wildcards that appear only under `spec.tls`, where they usually describe a certificate.
+    #[serde(skip_serializing_if = "is_default")]
+    pub tls_wildcards: Vec<String>,
+    /// `status.loadBalancer.ingress`.
+    pub load_balancer: Vec<LoadBalancerItem>,
+    /// Its annotations.
+    #[serde(skip_serializing_if = "is_default")]
+    pub annotations: Annotations,
+    /// Its labels, for the selector of discovery.
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: BTreeMap<String, String>,
+}
+
+/// An EndpointSlice of a local Service.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SliceFact {
+    /// The name of its Service.
+    pub service: Arc<str>,
+    /// How many of its endpoints are ready.
+    pub ready: usize,
+    /// How many endpoints it has.
+    pub total: usize,
+    /// Whether its address type is IPv6.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_ipv6: bool,
+    /// The nodes of its ready endpoints, sorted. Only read for `annotations`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nodes: Vec<Arc<str>>,
+    /// Its ready endpoints, if its Service is headless. Only read for `annotations`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pods: Vec<HeadlessPod>,
+}
+
+/// A ready endpoint of a headless Service.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HeadlessPod {
+    /// Its address.
+    pub address: Arc<str>,
+    /// `hostname`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hostname: Option<Arc<str>>,
+    /// `nodeName`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub node: Option<Arc<str>>,
+}
+
+/// A Node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeAddresses {
+    /// Its addresses of type `ExternalIP`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub external: Vec<Arc<str>>,
+    /// Its addresses of type `InternalIP`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub internal: Vec<Arc<str>>,
+    /// Whether it is cordoned or not ready.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_unavailable: bool,
+}
+
+impl ServiceFact {
+    /// Returns what clients outside the cluster connect to: the external IPs, else the load balancer, else the external
+    /// name.
+    pub fn external_addresses(&self) -> Vec<LoadBalancerItem> {
+        if !self.external_ips.is_empty() {
+            targets(&self.external_ips)
+        } else if self.load_balancer.is_empty() {
+            targets(&self.external_name)
+        } else {
+            self.load_balancer.clone()
+        }
+    }
+}
+
+/// Converts addresses and host names to targets.
+pub fn targets<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Vec<LoadBalancerItem> {
+    let target = |text: &str| match text.parse::<IpAddr>() {
+        Ok(_) => LoadBalancerItem { ip: Some(text.into()), hostname: None },
+        Err(_) => LoadBalancerItem { ip: None, hostname: Some(text.into()) },
+    };
+    texts.into_iter().map(|text| target(text.as_ref())).collect()
+}
+
+/// Returns a host in lower case and without a final dot.
+pub fn normal_host(host: &str) -> String {
+    host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase()
+}
+
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

@@ -1,0 +1,12 @@
+//! The contents of the objects that names are discovered from, and the settings of discovery.
+
+mod annotations;
+mod builtin;
+mod flomesh;
+mod gateway;
+mod karmada;
+mod mcs;
+mod nacos;
+mod options;
+
+pub use self::{annotations::*, builtin::*, flomesh::*, gateway::*, karmada::*, mcs::*, nacos::*, options::*};

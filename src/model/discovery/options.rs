@@ -1,0 +1,149 @@
+//! Which sources are enabled, and their settings.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::OwnerName;
+
+use crate::NamespacedName;
+
+use crate::{ClusterName, LabelSelector};
+
+/// The default namespace of Domains and KubeFedClusters.
+pub const SYSTEM_NAMESPACE: &str = "kube-federation-system";
+/// The label that names the cluster of an Argo CD Secret.
+pub const CLUSTER_NAME_LABEL: &str = "mcdns.io/cluster-name";
+/// The label that asks for the names of a Service or an Ingress.
+pub const PUBLISH_LABEL: &str = "mcdns.io/publish";
+/// The label that names the inventory of a cluster that has no KubeFedCluster: `karmada`, `argocd` or `flomesh`.
+pub const INVENTORY_LABEL: &str = "mcdns.io/inventory";
+
+/// A source of discovered names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum SourceKind {
+    /// Services and Ingresses with [`PUBLISH_LABEL`].
+    Labels,
+    /// The annotations of external-dns.
+    Annotations,
+    /// Routes of the Gateway API.
+    GatewayRoutes,
+    /// ServiceExports of the MCS API.
+    ServiceExports,
+    /// ErieCanal and FSM.
+    Flomesh,
+    /// ServiceImports of the MCS API.
+    ClusterSet,
+    /// Karmada.
+    Karmada,
+    /// Nacos.
+    Nacos,
+    /// The record objects of KubeFed. They are always read, so no setting names this source.
+    KubeFed,
+}
+
+/// The settings of discovery. By default, nothing is discovered.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DiscoveryOptions {
+    /// The enabled sources.
+    pub sources: BTreeSet<SourceKind>,
+    /// The name of the Domain for three-level names.
+    pub domain: Arc<str>,
+    /// Narrows the objects whose annotations and routes are read.
+    pub selector: LabelSelector,
+    /// Set if [`SourceKind::ClusterSet`] is enabled.
+    pub cluster_set: Option<ClusterSetOptions>,
+    /// Where clusters without a KubeFedCluster come from, and how members are reached.
+    pub inventories: InventoryOptions,
+}
+
+/// `sources.clusterSet`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterSetOptions {
+    /// The zone.
+    pub zone: OwnerName,
+    /// The importing cluster whose view is served by default.
+    pub cluster: ClusterName,
+}
+
+impl SourceKind {
+    /// Its name in the settings.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Labels => "labels",
+            Self::Annotations => "annotations",
+            Self::GatewayRoutes => "gatewayRoutes",
+            Self::ServiceExports => "serviceExports",
+            Self::Flomesh => "flomesh",
+            Self::ClusterSet => "clusterSet",
+            Self::Karmada => "karmada",
+            Self::Nacos => "nacos",
+            Self::KubeFed => "kubefed",
+        }
+    }
+}
+
+impl DiscoveryOptions {
+    /// Whether a source is enabled.
+    pub fn has(&self, source: SourceKind) -> bool {
+        self.sources.contains(&source)
+    }
+
+    /// Whether any of these sources is enabled.
+    pub fn has_any(&self, sources: &[SourceKind]) -> bool {
+        sources.iter().any(|source| self.has(*source))
+    }
+}
+
+impl ClusterSetOptions {
+    /// The TTL of imported names and of negative answers, in seconds. Pod addresses are short-lived.
+    pub const TTL: mcdns_dns::Ttl = 5;
+
+    /// Returns the import that a name would belong to.
+    pub fn import_of(&self, name: &OwnerName) -> Option<NamespacedName> {
+        let depth = name.label_count().checked_sub(self.zone.label_count() + 3)?;
+        let mut labels = name.labels().skip(depth).map(|label| str::from_utf8(label).ok());
+        let (service, namespace, root) = (labels.next()??, labels.next()??, labels.next()??);
+        (root == "svc" && name.is_below(&self.zone)).then(|| NamespacedName::new(namespace, service))
+    }
+}
+
+/// How the members of Karmada are read.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum KarmadaMembers {
+    /// Directly where the Cluster allows that, otherwise through the cluster proxy.
+    #[default]
+    Auto,
+    /// With the endpoint and the Secret of the Cluster.
+    Direct,
+    /// Through the cluster proxy.
+    Proxy,
+    /// Not at all.
+    None,
+}
+
+/// The settings of inventories.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InventoryOptions {
+    /// The namespace of KubeFedClusters.
+    pub system_namespace: Arc<str>,
+    /// The namespace of Argo CD, if its cluster Secrets are read.
+    pub argocd_namespace: Option<Arc<str>>,
+    /// How the members of Karmada are read.
+    pub karmada_members: KarmadaMembers,
+    /// Patterns of the host names that may receive IAM tokens.
+    pub eks_servers: Vec<String>,
+    /// Patterns of the roles that may be assumed for them.
+    pub eks_roles: Vec<String>,
+}
+
+impl Default for InventoryOptions {
+    fn default() -> Self {
+        Self {
+            system_namespace: SYSTEM_NAMESPACE.into(),
+            argocd_namespace: None,
+            karmada_members: KarmadaMembers::default(),
+            eks_servers: vec!["*.eks.amazonaws.com".to_owned()],
+            eks_roles: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! What adapters produce from the resources of each system.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use crate::{ClusterName, LoadBalancerItem, discovery::SourceKind, traffic::TrafficPolicy};
+
+/// What one workload offers to one record in one cluster. A stored export owns its addresses, and others borrow them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Export<A = Vec<LoadBalancerItem>> {
+    /// The system that it comes from.
+    pub source: SourceKind,
+    /// The cluster, or the pool outside the clusters.
+    pub cluster: ClusterName,
+    /// Addresses and host names.
+    pub addresses: A,
+    /// `None` if its endpoints are not counted.
+    pub endpoints: Option<EndpointCount>,
+    /// Whether the addresses are used although no counted endpoint is ready.
+    pub allows_unready: bool,
+    /// False keeps the cluster out of the record, whatever other objects export there.
+    pub is_placed: bool,
+    /// TTL in seconds, not yet validated; 0 selects the default.
+    pub ttl: i64,
+    /// The field that the name comes from, for findings.
+    pub field: &'static str,
+    /// Set if the source weighs its exports unequally. One ready endpoint of another source counts as 100.
+    pub weight: Option<u32>,
+    /// Set if `cluster` names a pool outside the clusters.
+    pub outside: Option<Box<Outside>>,
+}
+
+/// Where a pool outside the clusters is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Outside {
+    /// Its region.
+    pub region: Option<Arc<str>>,
+    /// Its availability zone.
+    pub availability_zone: Option<Arc<str>>,
+}
+
+/// How another system routes the clients of one cluster to a workload.
+#[derive(Debug)]
+pub struct ClientPolicy {
+    /// Describes the object that it comes from.
+    pub source: String,
+    /// Only its tiers and static weights apply.
+    pub policy: Arc<TrafficPolicy>,
+    /// The pools that the clients may get; `None` for all.
+    pub pools: Option<BTreeSet<ClusterName>>,
+}
+
+impl ClientPolicy {
+    /// Whether the clients may get this pool.
+    pub fn allows(&self, pool: &ClusterName) -> bool {
+        self.pools.as_ref().is_none_or(|pools| pools.contains(pool))
+    }
+}
+
+/// The endpoints behind an export.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct EndpointCount {
+    /// How many are ready.
+    pub ready: usize,
+    /// How many there are.
+    pub total: usize,
+}
+
+impl Export {
+    /// Returns a copy that borrows the addresses.
+    pub fn borrowed(&self) -> Export<&[LoadBalancerItem]> {
+        let Self { source, endpoints, allows_unready, is_placed, ttl, field, weight, .. } = *self;
+        let (cluster, addresses, outside) = (self.cluster.clone(), &self.addresses[..], self.outside.clone());
+        Export { source, cluster, addresses, endpoints, allows_unready, is_placed, ttl, field, weight, outside }
+    }
+}
+
+impl<A> Export<A> {
+    /// An export that is placed, needs no endpoint and has the default TTL.
+    pub fn new(source: SourceKind, cluster: ClusterName, addresses: A) -> Self {
+        Self {
+            source,
+            cluster,
+            addresses,
+            endpoints: None,
+            allows_unready: false,
+            is_placed: true,
+            ttl: 0,
+            field: "metadata.name",
+            weight: None,
+            outside: None,
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The outcome of probing a member, and the status that follows.
+
+use std::sync::Arc;
+
+use crate::Timestamp;
+
+/// How a probe of `/readyz` (else `/healthz`) went.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ProbeOutcome {
+    /// It answered `ok`.
+    Ready,
+    /// It gave another answer, which is here in shortened form.
+    NotReady(String),
+    /// It refused the credentials (401, or 403 on the path itself).
+    Unauthorized(String),
+    /// Its certificate is not trusted, or is for another name or time.
+    CertificateRejected(String),
+    /// No answer in time, no connection, or nothing that is HTTP.
+    NotReachable(String),
+    /// It was not probed: the KubeFedCluster or its Secret is missing or wrong.
+    Misconfigured(String),
+}
+
+/// Conditions and locality of a member: what the holder of the lease writes to `status` of the KubeFedCluster if mcdns
+/// maintains that.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Verdict {
+    /// Condition `Ready`.
+    pub ready: VerdictCondition,
+    /// Condition `Offline`.
+    pub offline: VerdictCondition,
+    /// When it was last probed.
+    pub probed: Timestamp,
+    /// Region according to the labels of its nodes; if none, the region in the status is kept.
+    pub region: Option<Arc<str>>,
+    /// Availability zones according to the labels of its nodes; if empty, those in the status are kept.
+    pub availability_zones: Vec<Arc<str>>,
+}
+
+/// One condition of a [`Verdict`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VerdictCondition {
+    /// True, False or Unknown.
+    pub status: crate::ConditionStatus,
+    /// `ClusterReady`, `ClusterNotReady`, `ClusterReachable`, `ClusterNotReachable`, `Unauthorized`,
+    /// `CertificateRejected` or `Misconfigured`.
+    pub reason: &'static str,
+    /// What is wrong, and the next step for a person.
+    pub message: String,
+    /// Since when it has had this status.
+    pub since: Timestamp,
+}

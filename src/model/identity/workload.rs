@@ -1,0 +1,94 @@
+//! The identity of discovered workloads.
+
+use std::fmt;
+
+use data_encoding::HEXLOWER;
+use sha2::{Digest, Sha256};
+
+use super::NamespacedName;
+
+/// The hexadecimal digits at the end of a shortened name.
+const HASH_DIGITS: usize = 32;
+
+/// The kind of object that users know a discovered workload by.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum WorkloadKind {
+    /// A Service, or its counterpart in another system.
+    Service,
+    /// An Ingress.
+    Ingress,
+    /// An HTTPRoute.
+    HttpRoute,
+    /// A GRPCRoute.
+    GrpcRoute,
+    /// A TLSRoute.
+    TlsRoute,
+}
+
+/// A discovered workload. Objects of equal kind, namespace and name are one workload in all clusters and sources.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct WorkloadRef {
+    /// Its kind.
+    pub kind: WorkloadKind,
+    /// Its namespace and name.
+    pub name: NamespacedName,
+}
+
+impl WorkloadKind {
+    /// All kinds.
+    pub const ALL: [Self; 5] = [Self::Service, Self::Ingress, Self::HttpRoute, Self::GrpcRoute, Self::TlsRoute];
+
+    /// The Kubernetes kind.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Service => "Service",
+            Self::Ingress => "Ingress",
+            Self::HttpRoute => "HTTPRoute",
+            Self::GrpcRoute => "GRPCRoute",
+            Self::TlsRoute => "TLSRoute",
+        }
+    }
+
+    /// Parses a Kubernetes kind.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.as_str() == text)
+    }
+}
+
+impl WorkloadRef {
+    /// The longest name of an object. Only shortened names have this length, so they cannot collide with others.
+    pub const MAX_ENDPOINT_NAME: usize = 253;
+
+    /// Returns the name of the DNSEndpoint that holds all its names. That is in the system namespace, because the host
+    /// may not have the namespace of the workload.
+    pub fn endpoint_name(&self) -> String {
+        let NamespacedName { namespace, name } = &self.name;
+        let mut text = format!("mcdns.{}.{namespace}.{name}", self.kind.as_str().to_ascii_lowercase());
+        if text.len() >= Self::MAX_ENDPOINT_NAME {
+            let hash = HEXLOWER.encode(&Sha256::digest(&text)[..HASH_DIGITS / 2]);
+            text.truncate(text.floor_char_boundary(Self::MAX_ENDPOINT_NAME - HASH_DIGITS));
+            text.push_str(&hash);
+        }
+        text
+    }
+
+    /// Parses a [`WorkloadRef::endpoint_name`]. A shortened name gives only the beginning of the workload's name.
+    pub fn of_endpoint(endpoint: &str) -> Option<Self> {
+        let text = if endpoint.len() == Self::MAX_ENDPOINT_NAME {
+            endpoint.get(..Self::MAX_ENDPOINT_NAME - HASH_DIGITS)?
+        } else {
+            endpoint
+        };
+        let (kind, rest) = text.strip_prefix("mcdns.")?.split_once('.')?;
+        let kind = WorkloadKind::ALL.into_iter().find(|other| other.as_str().eq_ignore_ascii_case(kind))?;
+        let (namespace, name) = rest.split_once('.')?;
+        Some(Self { kind, name: NamespacedName::new(namespace, name) })
+    }
+}
+
+impl fmt::Display for WorkloadRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind.as_str(), self.name)
+    }
+}

@@ -1,0 +1,38 @@
+//! The values that sources report and the engine computes with: identities, resources, exports, policies and findings.
+//!
+//! This crate is internal to mcdns and no interface. Other programs use `mcdns-core`.
+
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
+
+pub mod bounded;
+pub mod check;
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+pub mod compat;
+pub mod discovery;
+pub mod endpoint;
+pub mod export;
+pub mod health;
+mod identity;
+mod inventories;
+mod objects;
+pub mod proxy;
+pub mod redact;
+mod resource;
+pub mod steering;
+pub mod stored;
+pub mod text;
+pub mod traffic;
+pub mod units;
+
+pub use identity::{
+    ClusterName, EndpointFamily, EndpointId, Inventory, NamespacedName, ObjectKey, ObjectRef, Origin, RecordId,
+    RecordKey, RecordKind, Requester, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
+};
+pub use inventories::Inventories;
+pub use objects::{
+    ClusterFact, ClusterSelection, Condition, ConditionStatus, DomainFact, DomainRules, Endpoint, EndpointEntry,
+    EndpointsFact, ForeignRrset, HostAddressesFact, IngressRecordFact, InvalidRule, LabelOperator, LabelRequirement,
+    LabelSelector, LoadBalancerItem, Locality, MemberFacts, NamespaceRule, NodeFact, PlacementFact, RESTORE_LABEL,
+    Readiness, Restored, Routing, ServiceRecordFact, Unreadable, level_label,
+};
+pub use resource::{InventoryReport, Object, Observation, Resource};

@@ -1,0 +1,192 @@
+//! What sources report. A source parses each object once, and makes no decisions.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use ipnet::IpNet;
+
+use crate::{
+    ClusterFact, ClusterName, DomainFact, DomainRules, EndpointEntry, EndpointsFact, HostAddressesFact,
+    IngressRecordFact, LoadBalancerItem, NodeFact, ObjectKey, Origin, PlacementFact, ResourceKind, Restored, Scope,
+    ServiceRecordFact, Timestamp,
+    discovery::{
+        FlomeshFact, GatewayFact, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses, ServiceFact, SliceFact,
+    },
+    traffic::{Drain, DrainStatus, Policy, PolicyStatus, ReportedPool},
+};
+
+/// The parsed contents of an object. Large contents are boxed, because every object pays for the largest variant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Resource {
+    /// A Domain.
+    Domain(Box<DomainFact>),
+    /// A cluster, or the entry of an inventory.
+    Cluster(Box<ClusterFact>),
+    /// A ServiceDNSRecord.
+    ServiceRecord(Box<ServiceRecordFact>),
+    /// An IngressDNSRecord.
+    IngressRecord(IngressRecordFact),
+    /// The placement of a FederatedService or a FederatedIngress.
+    Placement(PlacementFact),
+    /// The load balancers of a Service or an Ingress as the host reports them: by cluster, in the order written.
+    ServiceStatus(Vec<(ClusterName, Vec<LoadBalancerItem>)>),
+    /// The entries of a DNSEndpoint.
+    DnsEndpoint(Vec<EndpointEntry>),
+    /// For [`ResourceKind::Member`].
+    Member,
+    /// `status.loadBalancer.ingress` of a Service or an Ingress, for record objects.
+    LoadBalancer(Vec<LoadBalancerItem>),
+    /// An EndpointSlice or an Endpoints object, for record objects.
+    Endpoints(EndpointsFact),
+    /// The topology labels of a Node.
+    Node(NodeFact),
+    /// The addresses of a host name.
+    HostAddresses(HostAddressesFact),
+    /// For [`ResourceKind::TrafficPolicy`].
+    TrafficPolicy(Arc<Policy>),
+    /// For [`ResourceKind::PolicyStatus`].
+    PolicyStatus(PolicyStatus),
+    /// For [`ResourceKind::Drain`].
+    Drain(Arc<Drain>),
+    /// For [`ResourceKind::DrainStatus`].
+    DrainStatus(Box<DrainStatus>),
+    /// For [`ResourceKind::ServicePools`] and [`ResourceKind::IngressPools`].
+    Pools(Vec<ReportedPool>),
+    /// For [`ResourceKind::IngressBackends`]: names of Services by the host of their rule, in lower case. Rules
+    /// without a host and the default backend have the empty host.
+    IngressBackends(BTreeMap<String, Vec<Arc<str>>>),
+    /// For [`ResourceKind::NodeNetworks`].
+    NodeNetworks(Vec<IpNet>),
+    /// For [`ResourceKind::DomainRules`].
+    DomainRules(Arc<DomainRules>),
+    /// For [`ResourceKind::Restored`].
+    Restored(Arc<Restored>),
+    /// For [`ResourceKind::DiscoveredService`].
+    Service(Arc<ServiceFact>),
+    /// For [`ResourceKind::DiscoveredSlice`].
+    Slice(Arc<SliceFact>),
+    /// For [`ResourceKind::DiscoveredIngress`].
+    Ingress(Arc<IngressFact>),
+    /// For [`ResourceKind::NodeAddresses`].
+    NodeAddresses(Arc<NodeAddresses>),
+    /// For the kinds of the Gateway API, and [`ResourceKind::Namespace`].
+    Gateway(Arc<GatewayFact>),
+    /// For the kinds of the MCS API.
+    Mcs(Arc<McsFact>),
+    /// For the kinds of Karmada.
+    Karmada(Arc<KarmadaFact>),
+    /// For the kinds of ErieCanal and FSM.
+    Flomesh(Arc<FlomeshFact>),
+    /// For [`ResourceKind::NacosService`].
+    Nacos(Arc<NacosFact>),
+    /// Stored contents that a later release wrote. They have no effect, and are stored again unchanged.
+    Unknown(Vec<crate::ForeignRrset>),
+}
+
+/// An object as last seen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Object {
+    /// Its contents.
+    pub resource: Resource,
+    /// `metadata.creationTimestamp`, which decides between two objects that claim one name.
+    pub created: Option<Timestamp>,
+    /// `metadata.generation`, for `observedGeneration`.
+    pub object_generation: Option<i64>,
+    /// `metadata.uid`, for owner references.
+    pub uid: Option<Arc<str>>,
+    /// Its place in a file.
+    pub origin: Option<Origin>,
+}
+
+/// The change of one object. An object that could not be read is not observed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Observation {
+    /// Identifies the object.
+    pub key: ObjectKey,
+    /// Its current version; `None` if it was deleted.
+    pub object: Option<Arc<Object>>,
+}
+
+/// What the inventories report about clusters. A source that also probes the members observes clusters for other
+/// reasons too.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct InventoryReport {
+    /// The clusters whose entries were just read, because they changed or because the host is reachable again.
+    pub reported: BTreeSet<ClusterName>,
+    /// The clusters that are no longer watched, because their entries were deleted. Their objects are not reported as
+    /// deleted: they are removed with the cluster, and stay while its deletion is held.
+    pub unwatched: BTreeSet<ClusterName>,
+}
+
+impl Resource {
+    /// Whether a key of this kind can have these contents.
+    pub fn fits(&self, kind: ResourceKind) -> bool {
+        use ResourceKind as Kind;
+        match self {
+            Self::Domain(_) => kind == Kind::Domain,
+            Self::Cluster(_) => kind == Kind::Cluster,
+            Self::ServiceRecord(_) => kind == Kind::ServiceRecord,
+            Self::IngressRecord(_) => kind == Kind::IngressRecord,
+            Self::Placement(_) => matches!(kind, Kind::ServicePlacement | Kind::IngressPlacement),
+            Self::ServiceStatus(_) => matches!(kind, Kind::ServiceStatus | Kind::IngressStatus),
+            Self::DnsEndpoint(_) => matches!(kind, Kind::DnsEndpoint(_)),
+            Self::Member => kind == Kind::Member,
+            Self::LoadBalancer(_) => matches!(kind, Kind::Service | Kind::Ingress),
+            Self::Endpoints(_) => matches!(kind, Kind::EndpointSlice | Kind::Endpoints),
+            Self::Node(_) => kind == Kind::Node,
+            Self::HostAddresses(_) => kind == Kind::HostAddresses,
+            _ => kind.is_attached() || kind.is_discovered(),
+        }
+    }
+}
+
+impl Object {
+    /// An object without metadata.
+    pub fn new(resource: Resource) -> Self {
+        Self { resource, created: None, object_generation: None, uid: None, origin: None }
+    }
+
+    /// Returns the same object with other contents.
+    #[must_use]
+    pub fn with_resource(&self, resource: Resource) -> Self {
+        Self { resource, uid: self.uid.clone(), origin: self.origin.clone(), ..*self }
+    }
+}
+
+impl Observation {
+    /// Observes an object without metadata.
+    pub fn new(key: ObjectKey, resource: Resource) -> Self {
+        Self { key, object: Some(Arc::new(Object::new(resource))) }
+    }
+
+    /// Observes that the ServiceImports of a member and their slices have been listed. Without it, a member that has no
+    /// imports could not be told from one that has not been read.
+    pub fn imports_listed(cluster: &ClusterName) -> Self {
+        Self::new(ObjectKey::imports_listed(cluster), Resource::Mcs(McsFact::Listed.into()))
+    }
+
+    /// Returns the notice of a restore that this holds, if any.
+    pub fn restored(&self) -> Option<&Restored> {
+        if let Resource::Restored(restored) = &self.object.as_ref()?.resource { Some(restored) } else { None }
+    }
+}
+
+/// The key of the notice differs for each restored object.
+impl From<Restored> for Observation {
+    fn from(restored: Restored) -> Self {
+        let ObjectKey { kind, namespace, name, .. } = &restored.key;
+        let key = ObjectKey::host(ResourceKind::Restored, namespace, &format!("{kind:?}/{name}"));
+        Self::new(key, Resource::Restored(restored.into()))
+    }
+}
+
+impl InventoryReport {
+    /// The report of a source that observes clusters only by reading their entries.
+    pub fn of(observations: &[Observation]) -> Self {
+        let keys = observations.iter().map(|one| &one.key);
+        let clusters = keys.filter(|key| key.scope == Scope::Host && key.kind == ResourceKind::Cluster);
+        Self { reported: clusters.map(|key| key.name.clone()).collect(), ..Self::default() }
+    }
+}

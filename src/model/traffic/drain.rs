@@ -1,0 +1,293 @@
+//! The Drain and its schedule.
+//!
+//! ```text
+//!   LoweringTTL ─► Moving ─► Waiting ─► Drained
+//!                   ▲  │       ▲ │
+//!                  Paused    Blocked
+//! ```
+//!
+//! Query answers follow the clock, so they move even if the leader is lost. The content of zones follows the phase.
+
+use std::{sync::Arc, time::Duration};
+
+use mcdns_dns::Ttl;
+use serde::{Deserialize, Serialize};
+
+use super::after;
+use crate::{ClusterName, RecordId, Timestamp, WorkloadKind};
+
+/// The share moves in steps of this many percent.
+const STEP_PERCENT: u8 = 10;
+/// Seconds for replicas to see a change, and for requests that have just resolved a name.
+const MARGIN: i64 = 1;
+/// Most names that a status lists.
+const MAX_LISTED: usize = 100;
+
+/// `spec` of a Drain.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drain {
+    /// The cluster or external target that loses its traffic.
+    pub cluster: ClusterName,
+    /// The pool that takes its place; otherwise the policy decides.
+    pub to: Option<ClusterName>,
+    /// Limits the drain to these namespaces.
+    pub namespaces: Vec<Arc<str>>,
+    /// Limits the drain to these records, each written as `[Kind/][namespace/]name`.
+    pub records: Vec<Arc<str>>,
+    /// How long the share takes to move.
+    pub over: Duration,
+    /// The upper limit of the TTL during the drain.
+    pub ttl: Ttl,
+}
+
+/// `status.phase` of a Drain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DrainPhase {
+    /// Answers with the previous TTL may still be cached.
+    #[serde(rename = "LoweringTTL")]
+    LoweringTtl,
+    /// The share moves in steps.
+    Moving,
+    /// No destination is healthy, so the cluster has all its traffic again.
+    Paused,
+    /// Some names keep the cluster; all others have moved.
+    Blocked,
+    /// All names have moved; publishers and caches are catching up.
+    Waiting,
+    /// The cluster can be stopped.
+    Drained,
+}
+
+/// The schedule and progress of a drain, as the leader writes them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainStatus {
+    /// The generation of the spec that this follows from.
+    pub observed_generation: i64,
+    /// The cluster that this is about; the drain starts anew if the spec names another.
+    pub cluster: ClusterName,
+    /// The current phase.
+    pub phase: DrainPhase,
+    /// The share that has moved.
+    pub percent: u8,
+    /// When the TTL was lowered.
+    pub start: Timestamp,
+    /// When the share starts to move.
+    pub move_start: Timestamp,
+    /// When all of it has moved.
+    pub move_end: Timestamp,
+    /// When answers with the previous TTL have expired; `None` until the publishers have the lower one.
+    pub ttl_expiry: Option<Timestamp>,
+    /// When answers with the cluster have expired; `None` until the publishers have withdrawn it.
+    pub answer_expiry: Option<Timestamp>,
+    /// Up to a hundred of the names that keep the cluster.
+    pub blocked: Vec<String>,
+}
+
+/// The publishers' word that they hold the content of a drain's current phase.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Confirmation {
+    /// A TTL that the publishers cannot lower, such as that of a load-balancer alias; otherwise 0.
+    pub fixed_ttl: Ttl,
+}
+
+/// What the records say about a drain.
+#[derive(Debug, Default)]
+pub struct DrainFacts {
+    /// The longest TTL of the affected records, before it was lowered.
+    pub longest_ttl: Ttl,
+    /// Whether any record can move.
+    pub any_moves: bool,
+    /// Whether any record stays because its destination is unhealthy.
+    pub any_unhealthy: bool,
+    /// The names that keep the cluster, sorted.
+    pub blocked: Vec<String>,
+    /// Set once the publishers hold what the current status asks for.
+    pub confirmation: Option<(Confirmation, Timestamp)>,
+}
+
+impl Drain {
+    /// The default of `over`.
+    pub const DEFAULT_OVER: Duration = Duration::from_mins(10);
+    /// The default of `ttl`.
+    pub const DEFAULT_TTL: Ttl = 5;
+
+    /// A drain of all records with the default timing.
+    pub fn new(cluster: ClusterName) -> Self {
+        let (namespaces, records) = (Vec::new(), Vec::new());
+        Self { cluster, to: None, namespaces, records, over: Self::DEFAULT_OVER, ttl: Self::DEFAULT_TTL }
+    }
+
+    /// Whether the drain applies to a record.
+    pub fn applies_to(&self, record: &RecordId) -> bool {
+        (self.namespaces.is_empty() || self.namespaces.contains(&record.name.namespace))
+            && (self.records.is_empty() || self.records.iter().any(|entry| Self::names(entry, record)))
+    }
+
+    /// Whether an entry of `records` names a record.
+    pub fn names(entry: &str, record: &RecordId) -> bool {
+        let (kind, namespace, name) = Self::split_entry(entry);
+        *name == *record.name.name
+            && namespace.is_none_or(|namespace| *namespace == *record.name.namespace)
+            && kind.is_none_or(|kind| kind == record.workload_kind())
+    }
+
+    /// Splits an entry of `records` into kind, namespace and name. Only a kind has capitals.
+    pub fn split_entry(entry: &str) -> (Option<WorkloadKind>, Option<&str>, &str) {
+        let with_kind = entry.split_once('/').and_then(|(kind, rest)| Some((Some(WorkloadKind::parse(kind)?), rest)));
+        let (kind, rest) = with_kind.unwrap_or((None, entry));
+        rest.split_once('/').map_or((kind, None, rest), |(namespace, name)| (kind, Some(namespace), name))
+    }
+
+    /// Returns the status that follows `current` at `now`.
+    pub fn advance(
+        &self,
+        generation: i64,
+        current: Option<&DrainStatus>,
+        facts: &DrainFacts,
+        now: Timestamp,
+    ) -> DrainStatus {
+        let Some(current) = current else {
+            let wait = if facts.longest_ttl > self.ttl { facts.longest_ttl } else { 0 };
+            return self.scheduled(generation, now, now.plus_seconds(wait.into()));
+        };
+        let mut next = self.edited(generation, current);
+        next.blocked = facts.blocked.iter().take(MAX_LISTED).cloned().collect();
+        if let Some((confirmation, at)) = facts.confirmation.filter(|_| generation == current.observed_generation) {
+            let expiry = |ttl: Ttl| at.plus_seconds(i64::from(ttl.max(confirmation.fixed_ttl)) + MARGIN);
+            next.ttl_expiry.get_or_insert(expiry(facts.longest_ttl));
+            if current.phase == DrainPhase::Waiting {
+                next.answer_expiry.get_or_insert(expiry(facts.longest_ttl.min(self.ttl)));
+            }
+        }
+        let is_paused = facts.any_unhealthy && !facts.any_moves;
+        if current.phase == DrainPhase::Paused && !is_paused {
+            next.move_start = next.move_start.max(now);
+            next.move_end = after(next.move_start, self.over);
+        }
+        next.phase = if is_paused {
+            DrainPhase::Paused
+        } else if !current.phase.is_withdrawn() && now < next.move_start {
+            DrainPhase::LoweringTtl
+        } else if !current.phase.is_withdrawn() && now < next.move_end {
+            DrainPhase::Moving
+        } else if !facts.blocked.is_empty() {
+            DrainPhase::Blocked
+        } else if next.drained_at().is_some_and(|at| at <= now || current.phase == DrainPhase::Drained) {
+            DrainPhase::Drained
+        } else {
+            DrainPhase::Waiting
+        };
+        if !matches!(next.phase, DrainPhase::Waiting | DrainPhase::Drained) {
+            next.answer_expiry = None;
+        }
+        if current.phase == DrainPhase::Drained && next.phase != DrainPhase::Drained {
+            next.ttl_expiry = None;
+        }
+        next.percent = next.percent_at(now);
+        next
+    }
+
+    /// Returns the status for a generation of the spec. An edit keeps the schedule, because the cluster may have been
+    /// stopped, but waits again for caches: it may cover further records.
+    pub fn edited(&self, generation: i64, current: &DrainStatus) -> DrainStatus {
+        let mut next = DrainStatus { observed_generation: generation, ..current.clone() };
+        if generation != current.observed_generation {
+            (next.ttl_expiry, next.answer_expiry) = (None, None);
+            if current.phase.is_withdrawn() {
+                next.phase = DrainPhase::Waiting;
+            } else {
+                next.move_end = after(next.move_start, self.over);
+            }
+        }
+        next
+    }
+
+    /// The status of a drain that has just begun.
+    fn scheduled(&self, generation: i64, start: Timestamp, move_start: Timestamp) -> DrainStatus {
+        DrainStatus {
+            observed_generation: generation,
+            cluster: self.cluster.clone(),
+            phase: DrainPhase::LoweringTtl,
+            percent: 0,
+            start,
+            move_start,
+            move_end: after(move_start, self.over),
+            ttl_expiry: None,
+            answer_expiry: None,
+            blocked: Vec::new(),
+        }
+    }
+
+    /// The status without a clock, when every wait counts as over.
+    pub fn completed(&self, generation: i64, facts: &DrainFacts) -> DrainStatus {
+        let expired = Some(Timestamp(0));
+        let status = DrainStatus {
+            phase: DrainPhase::Waiting,
+            ttl_expiry: expired,
+            answer_expiry: expired,
+            ..self.scheduled(generation, Timestamp(0), Timestamp(0))
+        };
+        self.advance(generation, Some(&status), facts, Timestamp(0))
+    }
+}
+
+impl DrainPhase {
+    /// Every phase.
+    pub const ALL: [Self; 6] =
+        [Self::LoweringTtl, Self::Moving, Self::Paused, Self::Blocked, Self::Waiting, Self::Drained];
+
+    /// The text in `status.phase`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::LoweringTtl => "LoweringTTL",
+            Self::Moving => "Moving",
+            Self::Paused => "Paused",
+            Self::Blocked => "Blocked",
+            Self::Waiting => "Waiting",
+            Self::Drained => "Drained",
+        }
+    }
+
+    /// Whether the cluster is out of the zones' content.
+    pub fn is_withdrawn(self) -> bool {
+        matches!(self, Self::Blocked | Self::Waiting | Self::Drained)
+    }
+}
+
+impl DrainStatus {
+    /// Returns the share of query answers that has moved at `now`.
+    pub fn percent_at(&self, now: Timestamp) -> u8 {
+        if self.phase == DrainPhase::Paused {
+            return 0;
+        }
+        let passed = self.steps().take_while(|step| *step <= now || self.phase.is_withdrawn());
+        passed.map(|_| STEP_PERCENT).sum()
+    }
+
+    /// Returns when `Drained` is due, once that is known.
+    pub fn drained_at(&self) -> Option<Timestamp> {
+        Some(self.ttl_expiry?.max(self.answer_expiry?))
+    }
+
+    /// Whether the schedule waits for a [`Confirmation`].
+    pub fn awaits_confirmation(&self) -> bool {
+        self.ttl_expiry.is_none() || self.phase == DrainPhase::Waiting && self.answer_expiry.is_none()
+    }
+
+    /// Returns the first time after `now` at which the share or the phase changes.
+    pub fn next_change(&self, now: Timestamp) -> Option<Timestamp> {
+        match self.phase {
+            DrainPhase::LoweringTtl | DrainPhase::Moving => {
+                std::iter::once(self.move_start).chain(self.steps()).find(|time| now < *time)
+            }
+            DrainPhase::Waiting => self.drained_at().filter(|time| now < *time),
+            DrainPhase::Paused | DrainPhase::Blocked | DrainPhase::Drained => None,
+        }
+    }
+
+    /// The time of each step; the last is `move_end`.
+    fn steps(&self) -> impl Iterator<Item = Timestamp> {
+        let (count, length) = (i64::from(100 / STEP_PERCENT), self.move_end.0.saturating_sub(self.move_start.0).max(0));
+        (0..count).rev().map(move |left| Timestamp(self.move_end.0.saturating_sub(length / count * left)))
+    }
+}

@@ -1,0 +1,39 @@
+//! Traffic management: which of a record's pools answer, and for whom.
+//!
+//! A *pool* is the addresses of one cluster or external target.
+//!
+//! ```text
+//!   eligibility ─► health ─► drains ─► failover ─► weight 0 ─► proximity ─► weights ─► maxAddresses
+//!   └──────────────────── Decision, per change ───────────┘   └────── SteeredName, per query ─────┘
+//! ```
+//!
+//! Each record is decided twice. This server's own [`HealthView`] gives its query answers. The view that the leader has
+//! published gives the zone's content, and so its serial, transfers and publishers.
+
+mod answer;
+mod check;
+mod decision;
+mod drain;
+mod policy;
+mod pool;
+mod view;
+
+pub use answer::{AnswerPool, Selection, Stage, SteeredName};
+pub use check::{AddressVerdict, HealthCheck, ProbeKey, ProbeLimits, ProbeResult, Protocol, Vote};
+pub use decision::{Decision, DrainEffect, PoolDecision, Removal};
+pub use drain::DrainFacts;
+pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
+pub use policy::{
+    Affinity, ExternalTarget, Failover, Policy, PolicyStatus, RecordHealth, TargetRef, Tier, TrafficPolicy, Weights,
+};
+pub use pool::{Eligibility, Location, Pool, ReadyEndpoints, ReportedPool};
+pub use view::HealthView;
+
+use std::time::Duration;
+
+use crate::Timestamp;
+
+/// Returns the time `duration` after `time`, saturating.
+pub fn after(time: Timestamp, duration: Duration) -> Timestamp {
+    Timestamp(time.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
+}

@@ -1,0 +1,218 @@
+//! The TrafficPolicy, after validation.
+
+use std::{collections::BTreeMap, net::IpAddr, num::NonZeroU16, sync::Arc, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use super::{HealthCheck, HealthView};
+use crate::{ClusterName, LabelSelector, RecordId, RecordKey, RecordKind, WorkloadKind};
+
+/// A TrafficPolicy.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Policy {
+    /// `spec.targetRefs`. The record with the three-level names of a workload stands for all its records.
+    pub targets: Vec<RecordId>,
+    /// The rest of its spec.
+    pub spec: Arc<TrafficPolicy>,
+}
+
+/// `spec` of a TrafficPolicy.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrafficPolicy {
+    /// [`Policy::targets`] as publishers see them.
+    pub target_refs: Vec<TargetRef>,
+    /// How addresses are probed.
+    pub health_check: Option<Arc<HealthCheck>>,
+    /// `healthCheck.maxStale`; `None` selects [`TrafficPolicy::DEFAULT_MAX_STALE`].
+    pub max_stale: Option<Duration>,
+    /// The order in which pools take over. Without tiers, all pools are active.
+    pub failover: Failover,
+    /// Whether the nearest pools are preferred.
+    pub proximity: bool,
+    /// With weights, an answer has one pool.
+    pub weights: Option<Weights>,
+    /// Whether a client keeps its pool.
+    pub affinity: Affinity,
+    /// Most addresses in one answer.
+    pub max_addresses: Option<NonZeroU16>,
+    /// Pools outside clusters.
+    pub external_targets: Vec<ExternalTarget>,
+}
+
+/// A [`RecordKey`] without its namespace.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TargetRef {
+    /// The kind of record.
+    pub kind: RecordKind,
+    /// Its name.
+    pub name: Arc<str>,
+}
+
+/// `spec.failover`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Failover {
+    /// In order of preference. Pools in no tier form a last one.
+    pub tiers: Vec<Tier>,
+    /// Tiers join until this share of their placed pools is healthy.
+    pub min_healthy_percent: u8,
+    /// How long a preferred tier must be healthy before traffic returns to it.
+    pub failback_delay: Duration,
+}
+
+/// A set of pools: those that match any of the fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tier {
+    /// Names of clusters and external targets.
+    pub clusters: Vec<ClusterName>,
+    /// Regions, in any case.
+    pub regions: Vec<Arc<str>>,
+    /// Selects clusters by label; it never selects an external target.
+    pub cluster_selector: Option<LabelSelector>,
+}
+
+/// `spec.weights`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Weights {
+    /// By name of the pool. [`Weights::OTHERS`] stands for the pools that are not listed.
+    Static(BTreeMap<ClusterName, u32>),
+    /// In proportion to the ready endpoints.
+    ReadyEndpoints,
+}
+
+/// `spec.affinity`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Affinity {
+    /// Each answer is chosen anew.
+    #[default]
+    None,
+    /// The client's /24 or /56 determines its pool.
+    ClientSubnet,
+}
+
+/// An entry of `externalTargets`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ExternalTarget {
+    /// Used like the name of a cluster.
+    pub name: ClusterName,
+    /// Its addresses.
+    pub addresses: Vec<IpAddr>,
+    /// Its region.
+    pub region: Option<Arc<str>>,
+    /// Its availability zone.
+    pub availability_zone: Option<Arc<str>>,
+    /// Its weight, unless `weights.clusters` lists its name.
+    pub weight: Option<u32>,
+}
+
+/// What the leader publishes in a policy's status for all replicas to act on.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PolicyStatus {
+    /// One entry for each record that the policy governs.
+    pub records: Vec<RecordHealth>,
+}
+
+/// The leader's verdicts and active tiers for one record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordHealth {
+    /// The record.
+    pub record: RecordId,
+    /// The leader's view of it.
+    pub view: HealthView,
+}
+
+impl Policy {
+    /// A policy with these targets. They replace [`TrafficPolicy::target_refs`].
+    pub fn new(targets: Vec<RecordId>, spec: TrafficPolicy) -> Self {
+        let target_refs = targets.iter().map(TargetRef::from).collect();
+        Self { targets, spec: Arc::new(TrafficPolicy { target_refs, ..spec }) }
+    }
+
+    /// Returns [`Policy::selected_by`] of all its targets.
+    pub fn records(&self) -> impl Iterator<Item = RecordId> {
+        self.targets.iter().flat_map(Self::selected_by)
+    }
+
+    /// Returns a target itself and, for a Service or an Ingress, the record object with the same name.
+    pub fn selected_by(target: &RecordId) -> impl Iterator<Item = RecordId> + use<> {
+        let object = target.workload().and_then(|workload| match workload.kind {
+            WorkloadKind::Service => Some(RecordId::object(RecordKind::Service, workload.name)),
+            WorkloadKind::Ingress => Some(RecordId::object(RecordKind::Ingress, workload.name)),
+            _ => None,
+        });
+        [target.clone()].into_iter().chain(object)
+    }
+}
+
+impl From<&RecordId> for TargetRef {
+    fn from(record: &RecordId) -> Self {
+        let RecordKey { kind, name } = record.into();
+        Self { kind, name: name.name }
+    }
+}
+
+impl TrafficPolicy {
+    /// Describes what an output of plain records leaves out, if anything.
+    pub fn static_limitation(&self) -> Option<String> {
+        let fields = [
+            ("spec.proximity", self.proximity),
+            ("spec.weights", self.weights.is_some()),
+            ("spec.affinity", self.affinity != Affinity::None),
+            ("spec.maxAddresses", self.max_addresses.is_some()),
+        ];
+        let fields: Vec<&str> = fields.into_iter().filter_map(|(field, is_set)| is_set.then_some(field)).collect();
+        (!fields.is_empty()).then(|| format!("{}: plain records list all active pools", fields.join(", ")))
+    }
+
+    /// How long the targets of an unreadable cluster are kept by default while they pass their check.
+    pub const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
+
+    /// Whether an answer has one pool. Affinity without weights picks among equal pools.
+    pub fn picks_one_pool(&self) -> bool {
+        self.weights.is_some() || self.affinity == Affinity::ClientSubnet
+    }
+}
+
+impl Failover {
+    /// Returns the index of the first tier that includes a pool. `labels` is `None` for an external target.
+    pub fn tier_of(&self, name: &str, region: Option<&str>, labels: Option<&BTreeMap<String, String>>) -> usize {
+        let includes = |tier: &Tier| {
+            tier.clusters.iter().any(|cluster| **cluster == *name)
+                || region.is_some_and(|region| tier.regions.iter().any(|other| other.eq_ignore_ascii_case(region)))
+                || tier.cluster_selector.as_ref().zip(labels).is_some_and(|(selector, labels)| selector.matches(labels))
+        };
+        self.tiers.iter().position(includes).unwrap_or(self.tiers.len())
+    }
+}
+
+impl Weights {
+    /// The key of [`Weights::Static`] for all pools that are not listed.
+    pub const OTHERS: &str = "*";
+    /// The weight of one ready endpoint, and the default of an external target beside them.
+    pub const PER_ENDPOINT: u32 = 10;
+
+    /// Returns the weight of a cluster. `ready` is `None` if its endpoints cannot be counted.
+    pub fn of_cluster(&self, name: &str, ready: Option<u32>, addresses: usize) -> u32 {
+        match self {
+            Self::Static(weights) => weights.get(name).or_else(|| weights.get(Self::OTHERS)).copied().unwrap_or(0),
+            Self::ReadyEndpoints => {
+                let addresses = u32::try_from(addresses).unwrap_or(u32::MAX);
+                ready.unwrap_or(1).saturating_mul(Self::PER_ENDPOINT).max(addresses)
+            }
+        }
+    }
+
+    /// Returns the weight of an external target.
+    pub fn of_external(&self, target: &ExternalTarget) -> u32 {
+        match self {
+            Self::Static(weights) => {
+                let listed = |name: &str| weights.get(name).copied();
+                listed(&target.name).or(target.weight).or_else(|| listed(Self::OTHERS)).unwrap_or(0)
+            }
+            Self::ReadyEndpoints => target.weight.unwrap_or(Self::PER_ENDPOINT),
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! Plans one name, type by type.
+//!
+//! A type that cannot or may not change is *frozen*: its existing sets stay, and the other types are planned around
+//! them. A, AAAA and CNAME all answer address queries, so they form one *family*; every other type is its own.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::RecordType;
+
+use super::{
+    Beside, Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, Standing, render::difference,
+    takeover::discarded,
+};
+
+const ADDRESS_TYPES: [RecordType; 3] = [RecordType::A, RecordType::AAAA, RecordType::CNAME];
+
+/// Returns the first type of a type's family.
+pub fn type_family(record_type: RecordType) -> RecordType {
+    if ADDRESS_TYPES.contains(&record_type) { RecordType::A } else { record_type }
+}
+
+/// The inputs for one name, and what has been skipped so far.
+#[derive(Clone)]
+pub(super) struct NamePlanner<'a> {
+    standing: &'a Standing,
+    wanted: &'a Group,
+    reason: &'a str,
+    options: PlanOptions,
+    frozen: BTreeSet<RecordType>,
+    pub(super) skipped: Vec<SkipReason>,
+}
+
+impl<'a> NamePlanner<'a> {
+    pub(super) fn new(standing: &'a Standing, wanted: &'a Group, reason: &'a str, options: PlanOptions) -> Self {
+        Self { standing, wanted, reason, options, frozen: BTreeSet::new(), skipped: Vec::new() }
+    }
+
+    pub(super) fn skip(&mut self, why: SkipReason) {
+        if !self.skipped.contains(&why) {
+            self.skipped.push(why);
+        }
+    }
+
+    /// Freezes a type that cannot be published. If no other type of its family can be, the family is frozen.
+    pub(super) fn omit(&mut self, record_type: RecordType) {
+        if families(self.wanted).contains(&type_family(record_type)) {
+            self.frozen.insert(record_type);
+        } else {
+            self.freeze_family(record_type);
+        }
+    }
+
+    /// Keeps existing addresses, and deletes nothing, because the wanted sets may be incomplete.
+    pub(super) fn unsettle(&mut self, why: &str) {
+        let (existing, wanted) = (families(&self.standing.group), families(self.wanted));
+        let mut waiting = &existing - &wanted;
+        let has_addresses = self.standing.all_sets().any(|(set, _)| ADDRESS_TYPES.contains(&set.record_type));
+        if has_addresses || !wanted.contains(&RecordType::A) {
+            waiting.insert(RecordType::A);
+        }
+        for family in waiting {
+            self.freeze_family(family);
+            self.skip(SkipReason::Unsettled(why.to_owned()));
+        }
+    }
+
+    /// Freezes every wanted family for which `matches` is true.
+    pub(super) fn refuse(&mut self, why: &SkipReason, matches: impl Fn(RecordType) -> bool) {
+        for family in families(self.wanted).into_iter().filter(|&family| matches(family)) {
+            self.freeze_family(family);
+            self.skip(why.clone());
+        }
+    }
+
+    /// Returns the change that the policy allows.
+    pub(super) fn plan(&mut self) -> Option<Change> {
+        let change = self.change()?;
+        let change = self.within_policy(change)?;
+        // The guard holds a change that discards another writer's sets, so the rest of the name goes first.
+        let contested: Vec<_> = discarded(self.standing, &change).map(|(set, _)| set.record_type).collect();
+        if contested.is_empty() {
+            return Some(change);
+        }
+        let Some(rest) = self.without(contested.iter().copied()).change() else { return Some(change) };
+        for record_type in contested {
+            self.skip(SkipReason::Unsettled(format!(
+                "mcdns does not reproduce the previous writer's {record_type} records; the next plan holds that change"
+            )));
+        }
+        Some(rest)
+    }
+
+    fn within_policy(&mut self, change: Change) -> Option<Change> {
+        let Some(before) = change.before() else { return Some(change) };
+        let wanted = change.after().map(Group::sets).unwrap_or_default();
+        let policy = self.options.policy;
+        let protected = before.group.sets().iter().map(|set| set.record_type).filter(|&existing| match policy {
+            Policy::Sync => false,
+            Policy::UpsertOnly => !wanted.iter().any(|set| conflicts(set.record_type, existing)),
+            Policy::CreateOnly => true,
+        });
+        let protected: Vec<RecordType> = protected.collect();
+        if protected.is_empty() && (policy == Policy::Sync || !wanted.is_empty()) {
+            return Some(change);
+        }
+        let mut planner = self.without(protected);
+        let rest = planner.change().filter(|rest| rest.after().is_some());
+        self.frozen = planner.frozen;
+        if rest.as_ref().is_none_or(|rest| rest.after() != change.after()) {
+            self.skip(SkipReason::Policy(format!("{} ({})", change.verb(), change.reason())));
+        }
+        rest
+    }
+
+    fn without(&self, types: impl IntoIterator<Item = RecordType>) -> Self {
+        let mut planner = self.clone();
+        for record_type in types {
+            planner.freeze_family(record_type);
+        }
+        planner
+    }
+
+    fn freeze_family(&mut self, record_type: RecordType) {
+        if ADDRESS_TYPES.contains(&record_type) {
+            self.frozen.extend(ADDRESS_TYPES);
+        } else {
+            self.frozen.insert(record_type);
+        }
+    }
+
+    /// The wanted types that are not frozen.
+    fn active_types(&self) -> BTreeSet<RecordType> {
+        self.wanted.sets().iter().map(|set| set.record_type).filter(|one| !self.frozen.contains(one)).collect()
+    }
+
+    fn may_replace(&self, ownership: &Ownership) -> bool {
+        *ownership == Ownership::Ours
+            || self.standing.former_owner(ownership).is_some()
+            || *ownership == Ownership::Unowned && self.options.adopt
+    }
+
+    /// Freezes the wanted types that cannot coexist with the sets that stay.
+    fn freeze_blocked(&mut self) {
+        let standing = self.standing;
+        // Another owner's marker without records: they may be about to be written.
+        if standing.group.is_empty() && matches!(standing.ownership, Ownership::Foreign(_)) {
+            self.refuse(&SkipReason::NotOurs(standing.ownership.clone()), |_| true);
+        }
+        let mut blocked = Vec::new();
+        while let Some((wanted, set, ownership)) = self.active_types().into_iter().find_map(|wanted| {
+            let (set, ownership) = standing.all_sets().find(|(set, ownership)| {
+                if self.may_replace(ownership) {
+                    self.frozen.contains(&set.record_type) && is_cname(wanted) != is_cname(set.record_type)
+                } else {
+                    conflicts(wanted, set.record_type)
+                }
+            })?;
+            Some((wanted, set, ownership))
+        }) {
+            self.freeze_family(wanted);
+            if is_cname(wanted) {
+                self.frozen.extend(standing.all_sets().map(|(set, _)| set.record_type));
+            }
+            blocked.push((wanted, set.record_type, ownership));
+        }
+        let is_partial = !self.active_types().is_empty();
+        for (wanted, existing, ownership) in blocked {
+            self.skip(if self.may_replace(ownership) {
+                SkipReason::Unpublishable(format!("{wanted}: it cannot coexist with the {existing} records that stay"))
+            } else if is_partial && !ADDRESS_TYPES.contains(&wanted) {
+                SkipReason::Unpublishable(format!("{wanted}: {}", SkipReason::NotOurs(ownership.clone())))
+            } else {
+                SkipReason::NotOurs(ownership.clone())
+            });
+        }
+    }
+
+    /// True if an unowned delegation to the wanted name servers exists; it is left alone.
+    fn is_delegated(&self) -> bool {
+        self.wanted.set(RecordType::NS, None).is_some_and(|wanted| {
+            self.standing.all_sets().any(|(set, ownership)| {
+                *ownership == Ownership::Unowned && set.record_type == RecordType::NS && set.content == wanted.content
+            })
+        })
+    }
+
+    /// The change of the types that are not frozen, regardless of the policy.
+    fn change(&mut self) -> Option<Change> {
+        if self.is_delegated() {
+            self.frozen.insert(RecordType::NS);
+        }
+        self.freeze_blocked();
+        let (standing, active) = (self.standing, self.active_types());
+        let mut after: Vec<RecordSet> = Vec::new();
+        after.extend(self.wanted.sets().iter().filter(|set| active.contains(&set.record_type)).cloned());
+        let (mut replaced, mut beside, mut rewrite) = (Vec::new(), Vec::new(), standing.legacy.clone());
+        let mut is_ours = standing.ownership == Ownership::Ours;
+        for (set, ownership) in standing.all_sets() {
+            let is_frozen = self.frozen.contains(&set.record_type);
+            match standing.former_owner(ownership) {
+                // The set keeps its marker, so that the guard still protects it.
+                Some(former) if is_frozen => {
+                    beside.push(Beside { set: set.clone(), ownership: Ownership::Foreign(former.to_owned()) });
+                }
+                Some(former) => {
+                    is_ours = true;
+                    rewrite.get_or_insert_with(|| format!("it names the former owner {former}"));
+                    replaced.push(set.clone());
+                }
+                None if *ownership == Ownership::Ours => {
+                    replaced.push(set.clone());
+                    after.extend(is_frozen.then(|| set.clone()));
+                }
+                None if !is_frozen && active.iter().any(|&wanted| conflicts(wanted, set.record_type)) => {
+                    rewrite.get_or_insert_with(|| "the records are adopted".to_owned());
+                    replaced.push(set.clone());
+                }
+                None => beside.push(Beside { set: set.clone(), ownership: ownership.clone() }),
+            }
+        }
+        let owner = standing.group.owner();
+        let (group, after) = (Group::new(owner.clone(), replaced), Group::new(owner.clone(), after));
+        let is_orphan = is_ours && standing.group.is_empty() && self.frozen.is_empty();
+        if group == after && (active.is_empty() && !is_orphan || !after.is_empty() && rewrite.is_none()) {
+            return None;
+        }
+        let ownership = if is_ours { Ownership::Ours } else { Ownership::Unowned };
+        let before = Standing { group, ownership, beside, ..standing.clone() };
+        Some(self.described(before, after, &rewrite.unwrap_or_default()))
+    }
+
+    fn described(&self, before: Standing, after: Group, rewrite: &str) -> Change {
+        if after.is_empty() {
+            let reason = if before.group.is_empty() { "an orphaned ownership record" } else { "no longer wanted" };
+            return Change::Delete { before, reason: reason.to_owned() };
+        }
+        let reason = match (before.ownership == Ownership::Ours, before.group.is_empty()) {
+            (false, true) => return Change::Create { after, reason: self.reason.to_owned() },
+            (false, false) => format!("{}; adopted, nobody owned it", self.reason),
+            (true, true) => self.reason.to_owned(),
+            (true, false) if before.group == after => format!("the ownership record is rewritten: {rewrite}"),
+            (true, false) => format!("{}; {}", self.reason, difference(&before.group, &after)),
+        };
+        Change::Replace { before, after, reason }
+    }
+}
+
+impl Change {
+    /// The [families](type_family) whose sets this change alters.
+    pub fn changed_families(&self) -> BTreeSet<RecordType> {
+        let before: BTreeSet<_> = self.before().into_iter().flat_map(|before| before.group.sets()).collect();
+        let after: BTreeSet<_> = self.after().into_iter().flat_map(Group::sets).collect();
+        before.symmetric_difference(&after).map(|set| type_family(set.record_type)).collect()
+    }
+
+    /// The part of this change that concerns one family, applied to `standing`. `options` are those of its plan.
+    pub fn part(&self, family: RecordType, standing: Option<&Standing>, options: PlanOptions) -> Option<Self> {
+        let nothing = Standing::new(Group::new(self.owner().clone(), []), Ownership::Unowned);
+        let (standing, wanted) = (standing.unwrap_or(&nothing), self.after().unwrap_or(&nothing.group));
+        let types = standing.all_sets().map(|(set, _)| set).chain(wanted.sets()).map(|set| set.record_type);
+        let others = types.filter(|&one| type_family(one) != family);
+        NamePlanner::new(standing, wanted, self.reason(), options).without(others).change()
+    }
+}
+
+fn families(group: &Group) -> BTreeSet<RecordType> {
+    group.sets().iter().map(|set| type_family(set.record_type)).collect()
+}
+
+fn is_cname(record_type: RecordType) -> bool {
+    record_type == RecordType::CNAME
+}
+
+/// True if two owners cannot hold these types at one name: a family has one owner, and a CNAME excludes every other
+/// type (RFC 2181 section 10.1).
+fn conflicts(one: RecordType, other: RecordType) -> bool {
+    type_family(one) == type_family(other) || is_cname(one) || is_cname(other)
+}

@@ -1,0 +1,257 @@
+//! A plan as text, as JSON and as Markdown, and its checksum.
+
+use std::{collections::BTreeSet, fmt::Write as _};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Finding, OneLine};
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+
+use super::{Change, Group, Plan, RecordSet};
+
+/// Plans, and everything that is missing from them. Its JSON form extends that of [`to_json`].
+#[derive(Debug, Clone, Copy, Serialize)]
+pub struct PlanReport<'a> {
+    /// The plans.
+    pub plans: &'a [Plan],
+    /// One line for each zone that could not be planned.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    pub failed: &'a [String],
+    /// Findings about the input, which may keep records from reaching any publisher.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    pub findings: &'a [Finding],
+}
+
+impl PlanReport<'_> {
+    /// The plans and findings as text. A command prints [`PlanReport::failed`] to its error output.
+    pub fn to_text(self) -> String {
+        let mut out = to_text(self.plans);
+        for finding in self.findings {
+            line(&mut out, &finding.to_string());
+        }
+        out
+    }
+
+    /// The report as Markdown.
+    pub fn to_markdown(self) -> String {
+        let mut out = to_markdown(self.plans);
+        let findings = self.findings.iter().map(|finding| finding.to_string().replacen("\n  help: ", "; help: ", 1));
+        for (title, items) in [("Not planned", self.failed.to_vec()), ("Findings", findings.collect())] {
+            if !items.is_empty() {
+                line(&mut out, &format!("## {title}\n"));
+                for item in &items {
+                    line(&mut out, &format!("* {}", escaped(item)));
+                }
+                out.push('\n');
+            }
+        }
+        out
+    }
+}
+
+/// Plans as text for people: one line for each set, with signs as in a diff.
+pub fn to_text(plans: &[Plan]) -> String {
+    let mut out = String::new();
+    for plan in plans {
+        let (create, replace, delete) = plan.counts();
+        let summary = format!("{create} to create, {replace} to replace, {delete} to delete");
+        text_line(&mut out, &format!("{} {}: {summary}", plan.publisher, plan.zone.fqdn()));
+        for change in &plan.changes {
+            text_change(&mut out, change, "  ");
+        }
+        for held in &plan.held {
+            text_line(&mut out, &format!("  held: {}", held.why));
+            text_line(&mut out, &format!("    to release: mcdns.io/release: {}", held.checksum));
+            for change in &held.changes {
+                text_change(&mut out, change, "    ");
+            }
+        }
+        for skipped in &plan.skipped {
+            text_line(&mut out, &format!("  skipped {}: {}", skipped.owner.fqdn(), skipped.why));
+        }
+        if !plan.changes.is_empty() {
+            text_line(&mut out, &format!("  checksum {}", plan.checksum));
+        }
+    }
+    out
+}
+
+/// Plans as one JSON-ready value: `{"plans": […]}`; see [`Plan`] for the members.
+pub fn to_json(plans: &[Plan]) -> impl Serialize + '_ {
+    #[derive(Serialize)]
+    struct Plans<'a> {
+        plans: &'a [Plan],
+    }
+    Plans { plans }
+}
+
+/// Plans as Markdown: a table for each zone, fit for a review.
+pub fn to_markdown(plans: &[Plan]) -> String {
+    let mut out = String::new();
+    for plan in plans {
+        line(&mut out, &format!("## {} {}\n", escaped(&plan.publisher), escaped(&plan.zone.fqdn())));
+        if plan.changes.is_empty() {
+            line(&mut out, "Nothing to change.");
+        } else {
+            markdown_table(&mut out, &plan.changes);
+            line(&mut out, &format!("\nChecksum: `{}`", plan.checksum));
+        }
+        for held in &plan.held {
+            line(
+                &mut out,
+                &format!("\n### Held: {}\n\nRelease: `{}`\n", escaped(&held.why.to_string()), held.checksum),
+            );
+            markdown_table(&mut out, &held.changes);
+        }
+        if !plan.skipped.is_empty() {
+            line(&mut out, "\n| skipped | why |\n|---|---|");
+        }
+        for skipped in &plan.skipped {
+            line(&mut out, &format!("| {} | {} |", code(&skipped.owner.fqdn()), escaped(&skipped.why.to_string())));
+        }
+        out.push('\n');
+    }
+    out
+}
+
+/// SHA-256 over everything that the changes would do, shortened to 16 octets: without reasons and revisions.
+pub(super) fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) -> String {
+    let mut hash = Sha256::new();
+    let mut add = |part: &str| {
+        hash.update((part.len() as u64).to_be_bytes());
+        hash.update(part.as_bytes());
+    };
+    add(publisher);
+    add(&zone.fqdn());
+    for change in changes {
+        add(change.verb());
+        add(&change.owner().fqdn());
+        let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
+        let after = change.after().map(Group::sets).unwrap_or_default();
+        for (side, sets) in [("before", before), ("after", after)] {
+            add(side);
+            for set in sets {
+                add(&describe(set));
+                for (name, value) in &set.properties {
+                    add(name);
+                    add(value);
+                }
+            }
+        }
+    }
+    let digest = hash.finalize();
+    digest[..16].iter().fold(String::with_capacity(32), |mut text, octet| {
+        let _ = write!(text, "{octet:02x}");
+        text
+    })
+}
+
+/// `60 A 192.0.2.1 192.0.2.2`, with the identifier if there is one.
+fn describe(set: &RecordSet) -> String {
+    let ttl = set.ttl.map_or("-".to_owned(), |ttl| ttl.to_string());
+    let identifier = set.identifier.as_ref().map_or(String::new(), |identifier| format!(" [{identifier}]"));
+    format!("{ttl} {}{identifier} {}", set.record_type, set.values().join(" "))
+}
+
+/// Like [`describe`], with the routing properties of a set that has an identifier.
+fn with_routing(set: &RecordSet) -> String {
+    let properties = set.routing_properties().filter(|_| set.identifier.is_some());
+    let properties: Vec<String> = properties.map(|(name, value)| format!("{name}={value}")).collect();
+    if properties.is_empty() { describe(set) } else { format!("{} ({})", describe(set), properties.join(", ")) }
+}
+
+/// What differs, as text: `A 192.0.2.1 → 192.0.2.2`, `TTL of A 60 → 30`, `CNAME gone`.
+pub(super) fn difference(before: &Group, after: &Group) -> String {
+    let key = |set: &RecordSet| (set.record_type, set.identifier.clone());
+    let keys: BTreeSet<_> = before.sets().iter().chain(after.sets()).map(key).collect();
+    let mut words = Vec::new();
+    for (record_type, identifier) in keys {
+        let name = match &identifier {
+            Some(identifier) => format!("{record_type} [{identifier}]"),
+            None => record_type.to_string(),
+        };
+        match (before.set(record_type, identifier.as_deref()), after.set(record_type, identifier.as_deref())) {
+            (Some(a), Some(b)) if a == b => {}
+            (Some(a), Some(b)) if a.content != b.content => {
+                words.push(format!("{name} {} → {}", short(a), short(b)));
+            }
+            (Some(a), Some(b)) if a.ttl != b.ttl => {
+                let ttl = |set: &RecordSet| set.ttl.map_or("unset".to_owned(), |ttl| ttl.to_string());
+                words.push(format!("TTL of {name} {} → {}", ttl(a), ttl(b)));
+            }
+            (Some(_), Some(_)) => words.push(format!("properties of {name}")),
+            (Some(_), None) => words.push(format!("{name} gone")),
+            (None, Some(b)) => words.push(format!("{name} {} new", short(b))),
+            (None, None) => {}
+        }
+    }
+    words.join(", ")
+}
+
+/// A few values, and how many more.
+fn short(set: &RecordSet) -> String {
+    /// Nobody reads more than this in a line.
+    const SHOWN: usize = 3;
+    let values = set.values();
+    match values.len().checked_sub(SHOWN).filter(|&more| more > 0) {
+        Some(more) => format!("{} and {more} more", values[..SHOWN].join(" ")),
+        None => values.join(" "),
+    }
+}
+
+fn text_change(out: &mut String, change: &Change, indent: &str) {
+    text_line(out, &format!("{indent}{} {}  # {}", change.verb(), change.owner().fqdn(), change.reason()));
+    let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
+    let after = change.after().map(Group::sets).unwrap_or_default();
+    for set in before.iter().filter(|set| !after.contains(set)) {
+        text_line(out, &format!("{indent}  - {}", with_routing(set)));
+    }
+    for set in after {
+        let sign = if before.contains(set) { ' ' } else { '+' };
+        text_line(out, &format!("{indent}  {sign} {}", with_routing(set)));
+    }
+}
+
+fn markdown_table(out: &mut String, changes: &[Change]) {
+    line(out, "| change | name | before | after | why |\n|---|---|---|---|---|");
+    for change in changes {
+        let side = |sets: &[RecordSet]| {
+            let sets: Vec<String> = sets.iter().map(|set| code(&with_routing(set))).collect();
+            sets.join("<br>")
+        };
+        let before = side(change.before().map(|before| before.group.sets()).unwrap_or_default());
+        let after = side(change.after().map(Group::sets).unwrap_or_default());
+        let name = code(&change.owner().fqdn());
+        line(out, &format!("| {} | {name} | {before} | {after} | {} |", change.verb(), escaped(change.reason())));
+    }
+}
+
+/// Markdown that shows the text literally, on one line, also in a table.
+fn escaped(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for character in OneLine(text).to_string().chars() {
+        match character {
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            '&' => out.push_str("&amp;"),
+            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '~' | '$' => out.extend(['\\', character]),
+            _ => out.push(character),
+        }
+    }
+    out
+}
+
+/// A code span, or [`escaped`] text if the content could end the span or its cell, or looks like HTML.
+fn code(text: &str) -> String {
+    if text.contains(['`', '|', '<']) { escaped(text) } else { format!("`{}`", OneLine(text)) }
+}
+
+/// A line for a terminal; names of clusters and what other systems say may have control characters.
+fn text_line(out: &mut String, text: &str) {
+    line(out, &OneLine(text).to_string());
+}
+
+fn line(out: &mut String, text: &str) {
+    out.push_str(text);
+    out.push('\n');
+}

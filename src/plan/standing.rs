@@ -1,0 +1,216 @@
+//! What a publisher holds, and whose it is.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
+
+use mcdns_dns::OwnerName;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use super::{Group, RecordSet};
+
+/// Which installation of ours may change an RRset. Stands in ownership records as `external-dns/owner`, and in etcd as
+/// the member `owner`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct ManagerId(String);
+
+/// A text that is not a valid name of a manager.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error(
+    "`{0}` is not a valid manager name: write 1 to 63 letters, digits, `.`, `_`, `/`, `:` or `-`, and not `default`"
+)]
+pub struct ManagerIdError(String);
+
+/// Whose something is.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Ownership {
+    /// Of this manager.
+    Ours,
+    /// Of somebody else, with the name; also if there is a mark that cannot be read.
+    Foreign(String),
+    /// There is no ownership mark.
+    Unowned,
+}
+
+/// One name as it was read.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Standing {
+    /// The sets with this `ownership`. Empty if only a mark is left.
+    pub group: Group,
+    /// Whose they are.
+    pub ownership: Ownership,
+    /// Sets of the name with another ownership. A change leaves those beside its `before` alone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub beside: Vec<Beside>,
+    /// Why the marks should be rewritten although the sets are right: an old format, or a missing mark.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub legacy: Option<String>,
+    /// The ownership records as they are stored, so that exactly these are deleted (an encrypted one would be different
+    /// each time it is computed).
+    #[serde(skip)]
+    pub marks: Vec<Mark>,
+    /// The former owner that an ownership record still names, if its records are ours now.
+    #[serde(skip)]
+    pub former: Option<String>,
+    /// The system's own version of what was read, for changes that apply only to it (etcd: the largest
+    /// `mod_revision`). Plans do not look at it.
+    #[serde(skip)]
+    pub revision: Option<u64>,
+}
+
+/// A set of somebody else at the same name as ours.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Beside {
+    /// The set.
+    #[serde(flatten)]
+    pub set: RecordSet,
+    /// Whose it is.
+    pub ownership: Ownership,
+}
+
+/// One ownership record as stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mark {
+    /// Its owner name (`_owner-a.www.example.com`, or that of an etcd key).
+    pub owner: OwnerName,
+    /// The TXT set as stored.
+    pub set: RecordSet,
+}
+
+/// A zone as it was read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CurrentZone {
+    apex: Option<OwnerName>,
+    /// Every name that holds something or has a mark left. Names of ownership records themselves are not among them.
+    pub names: BTreeMap<OwnerName, Standing>,
+    /// Names that could not be read, with the reason as text for people: they are not in `names`, and nothing is
+    /// changed there.
+    pub unreadable: BTreeMap<OwnerName, String>,
+}
+
+impl ManagerId {
+    /// The text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for ManagerId {
+    type Err = ManagerIdError;
+
+    /// `default` is refused: it is the default of external-dns, and two managers with the same name delete each other's
+    /// records.
+    fn from_str(text: &str) -> Result<Self, ManagerIdError> {
+        let fits = |octet: u8| octet.is_ascii_alphanumeric() || b"._/:-".contains(&octet);
+        if text.is_empty() || text.len() > 63 || text == "default" || !text.bytes().all(fits) {
+            return Err(ManagerIdError(text.to_owned()));
+        }
+        Ok(Self(text.to_owned()))
+    }
+}
+
+impl TryFrom<String> for ManagerId {
+    type Error = ManagerIdError;
+
+    fn try_from(text: String) -> Result<Self, ManagerIdError> {
+        text.parse()
+    }
+}
+
+impl From<ManagerId> for String {
+    fn from(id: ManagerId) -> Self {
+        id.0
+    }
+}
+
+impl fmt::Display for ManagerId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl fmt::Display for Ownership {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ours => f.write_str("ours"),
+            Self::Foreign(who) => write!(f, "owned by {who}"),
+            Self::Unowned => f.write_str("owned by nobody"),
+        }
+    }
+}
+
+impl Standing {
+    /// A name whose sets each have their own ownership. The group has ours, else those of the first other owner, else
+    /// the unowned ones; the rest is `beside`.
+    pub fn of_sets(owner: OwnerName, sets: impl IntoIterator<Item = (RecordSet, Ownership)>) -> Self {
+        let sets: Vec<Beside> = sets.into_iter().map(|(set, ownership)| Beside { set, ownership }).collect();
+        let ownership = sets.iter().map(|one| &one.ownership).min().cloned().unwrap_or(Ownership::Unowned);
+        let (group, beside): (Vec<_>, Vec<_>) = sets.into_iter().partition(|one| one.ownership == ownership);
+        Self { beside, ..Self::new(Group::new(owner, group.into_iter().map(|one| one.set)), ownership) }
+    }
+
+    /// A name whose sets all have the same ownership.
+    pub fn new(group: Group, ownership: Ownership) -> Self {
+        Self { group, ownership, beside: Vec::new(), legacy: None, marks: Vec::new(), former: None, revision: None }
+    }
+
+    /// The same name with nothing of ours but a mark: the sets of others are beside it.
+    #[must_use]
+    pub fn of_mark_alone(&self) -> Self {
+        let beside = self.all_sets().map(|(set, ownership)| Beside { set: set.clone(), ownership: ownership.clone() });
+        let ours = Group::new(self.group.owner().clone(), []);
+        Self { beside: beside.collect(), ..Self::new(ours, Ownership::Ours) }
+    }
+
+    /// The former owner of the sets with this ownership, if they still have to be taken over.
+    ///
+    /// Until the first set of a name is taken over, they count as ours. Afterwards the remaining ones are `beside`, as
+    /// foreign sets of [`Standing::former`].
+    pub fn former_owner(&self, ownership: &Ownership) -> Option<&str> {
+        let former = self.former.as_deref()?;
+        let is_former = |ownership: &Ownership| matches!(ownership, Ownership::Foreign(owner) if owner == former);
+        let is_untouched = || !self.beside.iter().any(|beside| is_former(&beside.ownership));
+        (is_former(ownership) || *ownership == Ownership::Ours && is_untouched()).then_some(former)
+    }
+
+    /// Every set at the name, whoever owns it.
+    pub fn all_sets(&self) -> impl Iterator<Item = (&RecordSet, &Ownership)> {
+        let group = self.group.sets().iter().map(|set| (set, &self.ownership));
+        group.chain(self.beside.iter().map(|beside| (&beside.set, &beside.ownership)))
+    }
+}
+
+impl CurrentZone {
+    /// A zone with these names.
+    pub fn new(standings: impl IntoIterator<Item = Standing>) -> Self {
+        let names = standings.into_iter().map(|standing| (standing.group.owner().clone(), standing));
+        Self { names: names.collect(), ..Self::default() }
+    }
+
+    /// Sets the apex of the zone.
+    #[must_use]
+    pub fn of(self, apex: &OwnerName) -> Self {
+        Self { apex: Some(apex.clone()), ..self }
+    }
+
+    /// The apex, if it was set.
+    pub fn apex(&self) -> Option<&OwnerName> {
+        self.apex.as_ref()
+    }
+
+    /// Names that are ours.
+    pub fn ours(&self) -> impl DoubleEndedIterator<Item = &OwnerName> {
+        self.names.iter().filter(|(_, standing)| standing.ownership == Ownership::Ours).map(|(name, _)| name)
+    }
+
+    /// Every name that anybody holds.
+    pub fn all(&self) -> BTreeSet<&OwnerName> {
+        self.names.keys().chain(self.unreadable.keys()).collect()
+    }
+}

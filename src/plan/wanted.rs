@@ -1,0 +1,67 @@
+//! What the engine wants at one name, before a publisher converts it to its own form.
+
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
+use mcdns_model::{RecordKey, Routing, steering::ClusterTarget};
+
+/// One owner name as it should be published.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WantedName {
+    /// The name.
+    pub owner: OwnerName,
+    /// The zone that it is in.
+    pub apex: OwnerName,
+    /// What it holds, sorted by type, one RRset each; empty only if `unsettled` says why. Empty levels are CNAMEs here.
+    /// The apex has its SOA (whose serial moves with every change of the zone) and NS; a delegation has NS, and glue is
+    /// a name of its own.
+    pub rrsets: Vec<Rrset>,
+    /// Where the addresses in `rrsets` come from: each target of each cluster in use at this name, sorted by cluster,
+    /// then target. Empty if the addresses do not come from clusters (static records, climbing levels, others'
+    /// DNSEndpoints).
+    pub targets: Vec<ClusterTarget>,
+    /// TTL of the address RRsets, else of the first RRset, in seconds.
+    pub ttl: Ttl,
+    /// The record that has the name; none for static records, the zone itself and others' DNSEndpoints.
+    pub record: Option<RecordKey>,
+    /// Where it comes from, as text for people: `ServiceDNSRecord shop/web: us-east-1, eu-west-1`.
+    pub reason: String,
+    /// Why the contents of the name are not settled yet; none if they are. `rrsets` may then be incomplete: it is
+    /// published only where the publisher holds nothing, and existing records stay.
+    pub unsettled: Option<String>,
+    /// Set if no object asks for the name, and the zone itself needs it.
+    pub infrastructure: Option<Infrastructure>,
+}
+
+/// A DNSEndpoint entry that a plain RRset cannot express: it has routing properties, or is a CNAME at the apex.
+///
+/// For providers that support them, the routed sets of a name replace the RRsets of the same types in
+/// [`WantedName::rrsets`], which hold what the built-in server answers. An alias also replaces A and AAAA.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RoutedSet {
+    /// The entry's records. An alias to a host name is a CNAME here, even if it was written as A or AAAA.
+    pub rrset: Rrset,
+    /// The `recordType` as written, which differs from that of `rrset` only for such an alias.
+    pub record_type: RecordType,
+    /// Its set identifier and properties.
+    pub routing: Routing,
+}
+
+/// Why a zone itself needs a name. A system with name servers of its own needs other records instead.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Infrastructure {
+    /// The delegation to a zone below, or its glue.
+    Delegation,
+    /// The addresses of this program, at a name that only the NS records of the apex use.
+    Server,
+}
+
+impl WantedName {
+    /// The RRset of this type, if there is one.
+    pub fn rrset(&self, record_type: RecordType) -> Option<&Rrset> {
+        self.rrsets.iter().find(|rrset| rrset.record_type == record_type)
+    }
+
+    /// True at the apex of the zone.
+    pub fn is_apex(&self) -> bool {
+        self.owner == self.apex
+    }
+}

@@ -1,0 +1,307 @@
+//! The released forms of what enters the runtime.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Instant,
+};
+
+use futures::{FutureExt as _, future::BoxFuture};
+use mcdns_answer::{
+    AuthoritativeZone, OtherZone, ZoneSigner,
+    assembly::ZoneContents,
+    clients::{ClientOptions, GeoTable},
+};
+use mcdns_config::Settings;
+use mcdns_dns::OwnerName;
+use mcdns_engine::{DeletionGuard, DrainCheckpoint, DynamicRecords, HoldSummary, Options, SharedHolds, TrafficOptions};
+use mcdns_model::{
+    ClusterName, RecordKey,
+    compat::{Diagnostic, HostWord, Observation, convert},
+    discovery::DiscoveryOptions,
+    traffic::{Confirmation, Drain, ProbeKey, ProbeResult},
+};
+use mcdns_state::{HistoryLimits, Recovered, StateDirectory, StateError};
+
+use super::{Subscriber, output::Released};
+use crate::{InitialSync, Note, Overlay, Published, Role, SourceId, internal};
+
+/// A system that the runtime reads. If it cannot be read, it reports that in its status and deletes nothing.
+pub trait Source: Send {
+    /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
+
+    /// Called on SIGHUP with the settings now in force.
+    fn reload(&mut self, _settings: &Settings) -> Option<SourceEvent> {
+        None
+    }
+}
+
+/// What a source has read.
+pub struct SourceEvent {
+    /// The sender.
+    pub source: SourceId,
+    /// Applied in order.
+    pub changes: Vec<Change>,
+    /// The new status of the source; `None` keeps the previous one.
+    pub status: Option<SourceStatus>,
+    /// When the oldest change was read, for the latency metric.
+    pub read_at: Option<Instant>,
+    /// Called before subscribers get the commit, with true if the changes are served.
+    pub on_applied: Option<Box<dyn FnOnce(bool) + Send>>,
+}
+
+/// One change to the runtime's data.
+#[derive(Debug)]
+pub enum Change {
+    /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
+    Objects(Vec<Observation>, Option<HostWord>),
+    /// Results of probes that differ from the last ones reported.
+    Probes(Vec<(ProbeKey, ProbeResult)>),
+    /// New options for the engine, which include static records.
+    Options(Box<Options>),
+    /// New settings for locating clients and for rotation.
+    ClientOptions(Box<ClientOptions>),
+    /// The compiled geolocation database, or that there is none.
+    Geoip(Option<Arc<GeoTable>>),
+    /// The generations that Domains are annotated with, by Domain name.
+    Serials(Vec<(String, Option<Published>)>),
+    /// Zones to serve as they are, each with its file and its note for the state directory.
+    Zones(Vec<(Arc<AuthoritativeZone>, Arc<str>, Note)>),
+    /// Static records to copy to the state directory.
+    Backup(Box<ZoneContents>, Note),
+    /// All deletions that the source itself holds back.
+    Holds(Vec<HoldSummary>),
+    /// All zones that compute their own answers.
+    ExternalZones(Vec<Arc<dyn OtherZone>>),
+    /// All dynamic records of a zone.
+    DynamicRecords(OwnerName, Arc<DynamicRecords>),
+    /// The keys that sign a zone.
+    Signer(OwnerName, Arc<dyn ZoneSigner>),
+}
+
+/// The health of a source.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SourceStatus {
+    /// `None` if the first event of the source has all its objects.
+    pub sync: Option<InitialSync>,
+    /// True if nothing can be read, so that answers are marked as stale.
+    pub lost: bool,
+    /// One line for each part that is out of date.
+    pub stale: Vec<String>,
+    /// The parts that may have names, but were never read, such as `member ohio`. Publishers delete no name meanwhile.
+    pub unread: Vec<String>,
+    /// All current findings.
+    pub findings: Vec<Diagnostic>,
+}
+
+impl SourceEvent {
+    /// An event without a time or a callback.
+    pub fn new(source: SourceId, changes: Vec<Change>, status: Option<SourceStatus>) -> Self {
+        Self { source, changes, status, read_at: None, on_applied: None }
+    }
+}
+
+impl SourceStatus {
+    /// A readable source with these findings.
+    pub fn with_findings(findings: impl IntoIterator<Item = impl Into<Diagnostic>>) -> Self {
+        Self { findings: findings.into_iter().map(Into::into).collect(), ..Self::default() }
+    }
+}
+
+/// Everything that can change the state.
+pub enum Input {
+    /// A source has read something, or a component reports its status.
+    Source(SourceEvent),
+    /// An operator cordons (true) or uncordons a cluster at this replica. An unknown cluster gives no update.
+    Cordon(ClusterName, bool),
+    /// An operator starts or ends (`None`) the drain of this name at this replica.
+    Drain(Arc<str>, Option<Drain>),
+    /// The publishers hold the content that a drain waits for.
+    ConfirmDrain(DrainCheckpoint, Confirmation),
+    /// An operator releases the held objects with this checksum. An unknown checksum gives no update.
+    Release(String),
+    /// The holds and releases of all replicas.
+    SharedHolds(SharedHolds),
+    /// The role of this replica has changed.
+    Role(Role),
+    /// Conditions that the engine does not compute have changed, for these records or for zones.
+    Refresh(BTreeSet<RecordKey>),
+    /// Only time has passed.
+    Tick,
+}
+
+/// What a [`State`](crate::State) starts from.
+#[derive(Default)]
+pub struct Setup {
+    /// Options of the engine; `None` if only whole zones are served.
+    pub options: Option<Options>,
+    /// Options of traffic management.
+    pub traffic: TrafficOptions,
+    /// Options of discovery.
+    pub discovery: DiscoveryOptions,
+    /// The zones that accept updates, with their stored records.
+    pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
+    /// Thresholds for holding deletions.
+    pub deletion_guard: DeletionGuard,
+    /// Limits of the history without a state directory.
+    pub history: HistoryLimits,
+    /// The state directory.
+    pub state: Option<OpenState>,
+    /// The first event of each source.
+    pub events: Vec<SourceEvent>,
+    /// Needed if two sources can report the same object.
+    pub overlay: Option<Overlay>,
+    /// Replicas agree on serials through a leader, and an [`Input::Role`] will follow.
+    pub replicated: bool,
+    /// An empty federation is a mistake, and gets a finding.
+    pub expects_objects: bool,
+}
+
+/// A locked state directory with its contents.
+pub type OpenState = (Arc<StateDirectory>, Recovered);
+
+/// What a command plugs into the runtime.
+#[derive(Default)]
+pub struct Components {
+    /// The initial state.
+    pub setup: Setup,
+    /// Polled in turn.
+    pub sources: Vec<Box<dyn Source>>,
+    /// Called in order.
+    pub subscribers: Vec<Box<dyn Subscriber>>,
+}
+
+impl Components {
+    /// Adds a source with its first event.
+    pub fn add_source(&mut self, (source, first): (impl Source + 'static, SourceEvent)) {
+        self.sources.push(Box::new(source));
+        self.setup.events.push(first);
+    }
+}
+
+/// Opens the state directory, if the settings name one.
+pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> {
+    Ok(internal::open_state(settings)?.map(|(state, recovered)| (state, recovered.into())))
+}
+
+impl<T: internal::Source> Source for T {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        internal::Source::next(self).map(Into::into).boxed()
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
+        internal::Source::reload(self, settings).map(Into::into)
+    }
+}
+
+impl internal::Source for Released<dyn Source> {
+    fn next(&mut self) -> BoxFuture<'_, internal::SourceEvent> {
+        self.0.next().map(Into::into).boxed()
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<internal::SourceEvent> {
+        self.0.reload(settings).map(Into::into)
+    }
+}
+
+macro_rules! convert_events {
+    ($($from:ident)::+ => $($to:ident)::+) => {
+        impl From<$($from)::+::Change> for $($to)::+::Change {
+            fn from(change: $($from)::+::Change) -> Self {
+                use $($from)::+::Change;
+                match change {
+                    Change::Objects(objects, report) => Self::Objects(convert(&objects), report.as_ref().map(Into::into)),
+                    Change::Probes(value) => Self::Probes(value),
+                    Change::Options(value) => Self::Options(value),
+                    Change::ClientOptions(value) => Self::ClientOptions(value),
+                    Change::Geoip(value) => Self::Geoip(value),
+                    Change::Serials(value) => Self::Serials(value),
+                    Change::Zones(value) => Self::Zones(value),
+                    Change::Backup(first, second) => Self::Backup(first, second),
+                    Change::Holds(value) => Self::Holds(value),
+                    Change::ExternalZones(value) => Self::ExternalZones(value),
+                    Change::DynamicRecords(first, second) => Self::DynamicRecords(first, second),
+                    Change::Signer(first, second) => Self::Signer(first, second),
+                }
+            }
+        }
+
+        impl From<$($from)::+::SourceStatus> for $($to)::+::SourceStatus {
+            fn from(status: $($from)::+::SourceStatus) -> Self {
+                let $($from)::+::SourceStatus { sync, lost, stale, unread, findings } = status;
+                Self { sync, lost, stale, unread, findings: convert(&findings) }
+            }
+        }
+
+        impl From<$($from)::+::SourceEvent> for $($to)::+::SourceEvent {
+            fn from(event: $($from)::+::SourceEvent) -> Self {
+                let $($from)::+::SourceEvent { source, changes, status, read_at, on_applied } = event;
+                let changes = changes.into_iter().map(Into::into).collect();
+                Self { source, changes, status: status.map(Into::into), read_at, on_applied }
+            }
+        }
+    };
+}
+
+convert_events!(super::input => internal);
+convert_events!(internal => super::input);
+
+impl From<Input> for internal::Input {
+    fn from(input: Input) -> Self {
+        match input {
+            Input::Source(event) => Self::Source(event.into()),
+            Input::Refresh(records) => Self::Refresh(convert(&records)),
+            Input::Cordon(first, second) => Self::Cordon(first, second),
+            Input::Drain(first, second) => Self::Drain(first, second),
+            Input::ConfirmDrain(first, second) => Self::ConfirmDrain(first, second),
+            Input::Release(value) => Self::Release(value),
+            Input::SharedHolds(value) => Self::SharedHolds(value),
+            Input::Role(value) => Self::Role(value),
+            Input::Tick => Self::Tick,
+        }
+    }
+}
+
+impl From<Setup> for internal::Setup {
+    fn from(setup: Setup) -> Self {
+        let Setup {
+            options,
+            traffic,
+            discovery,
+            dynamic_records,
+            deletion_guard,
+            history,
+            state,
+            events,
+            overlay,
+            replicated,
+            expects_objects,
+        } = setup;
+        let state = state.map(|(state, recovered)| (state, recovered.into()));
+        let events = events.into_iter().map(Into::into).collect();
+        Self {
+            options,
+            traffic,
+            discovery,
+            dynamic_records,
+            deletion_guard,
+            history,
+            state,
+            events,
+            overlay,
+            replicated,
+            expects_objects,
+        }
+    }
+}
+
+impl From<Components> for internal::Components {
+    fn from(Components { setup, sources, subscribers }: Components) -> Self {
+        Self {
+            setup: setup.into(),
+            sources: sources.into_iter().map(|source| Box::new(Released(source)) as _).collect(),
+            subscribers: subscribers.into_iter().map(|subscriber| Box::new(Released(subscriber)) as _).collect(),
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! The released items that have successors.
+
+mod input;
+mod methods;
+mod output;
+
+pub use self::{input::*, output::*};

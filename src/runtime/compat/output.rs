@@ -1,0 +1,108 @@
+//! The released forms of what leaves the runtime.
+
+use std::{collections::BTreeSet, future, time::Duration};
+
+use futures::future::BoxFuture;
+use mcdns_engine::compat::{TrafficChanges, Update};
+use mcdns_model::{
+    RecordKey,
+    compat::{Diagnostic, convert},
+};
+
+use crate::{Published, SourceId, State, internal};
+
+/// The result of one step. Its changes are already served.
+#[derive(Debug, Default)]
+pub struct Commit {
+    /// True for the first commit, which has everything that was recovered or read at start-up.
+    pub initial: bool,
+    /// What the engine computed, in order.
+    pub updates: Vec<Update>,
+    /// Changes of probes, policies and drains.
+    pub traffic: TrafficChanges,
+    /// Further records whose status may have changed.
+    pub statuses: BTreeSet<RecordKey>,
+    /// Findings that were not reported before.
+    pub new_findings: Vec<(SourceId, Diagnostic)>,
+    /// True at most every two seconds after changes: the time for work whose cost grows with the number of records.
+    pub review: bool,
+    /// Generations that the leader must write to Domains, by Domain name.
+    pub serials: Vec<(String, Published)>,
+    /// True if an internal error kept a change from being served.
+    pub failed: bool,
+    /// How long the step took. The event loop sets this.
+    pub duration: Duration,
+    /// The time from reading the change to serving it. The event loop sets this.
+    pub latency: Duration,
+}
+
+/// A component that acts on commits. It reports back with [`RuntimeHandle::send`](crate::RuntimeHandle::send).
+pub trait Subscriber: Send {
+    /// Called on the runtime's thread after every step; it must not block.
+    fn commit(&mut self, commit: &Commit, state: &State);
+
+    /// Completes when the subscriber needs a commit although no source has changed. Dropping it must lose nothing.
+    fn wake(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(future::pending())
+    }
+
+    /// Called once at shutdown, after the last commit.
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(future::ready(()))
+    }
+}
+
+/// Lets the runtime use an implementation of a released trait.
+pub(super) struct Released<T: ?Sized>(pub(super) Box<T>);
+
+macro_rules! convert_commit {
+    ($from:ty => $to:ty) => {
+        impl From<&$from> for $to {
+            fn from(commit: &$from) -> Self {
+                Self {
+                    initial: commit.initial,
+                    updates: convert(&commit.updates),
+                    traffic: (&commit.traffic).into(),
+                    statuses: convert(&commit.statuses),
+                    new_findings: commit.new_findings.iter().map(|(source, new)| (*source, new.into())).collect(),
+                    review: commit.review,
+                    serials: commit.serials.clone(),
+                    failed: commit.failed,
+                    duration: commit.duration,
+                    latency: commit.latency,
+                }
+            }
+        }
+    };
+}
+
+convert_commit!(Commit => internal::Commit);
+convert_commit!(internal::Commit => Commit);
+
+impl<T: internal::Subscriber> Subscriber for T {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        internal::Subscriber::commit(self, &commit.into(), state);
+    }
+
+    fn wake(&mut self) -> BoxFuture<'_, ()> {
+        internal::Subscriber::wake(self)
+    }
+
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        internal::Subscriber::stop(self)
+    }
+}
+
+impl internal::Subscriber for Released<dyn Subscriber> {
+    fn commit(&mut self, commit: &internal::Commit, state: &State) {
+        self.0.commit(&commit.into(), state);
+    }
+
+    fn wake(&mut self) -> BoxFuture<'_, ()> {
+        self.0.wake()
+    }
+
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        self.0.stop()
+    }
+}

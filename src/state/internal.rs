@@ -1,0 +1,23 @@
+//! Items that the crates of mcdns share. They are no interface.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{Object, ObjectKey};
+
+use crate::{Chain, History, Serials};
+
+/// What was known when the program ended.
+#[derive(Debug)]
+pub struct Recovered {
+    /// Every object as last observed, sorted by key.
+    pub objects: Vec<(ObjectKey, Arc<Object>)>,
+    /// Notes by key.
+    pub notes: BTreeMap<String, serde_json::Value>,
+    /// Serials of zones; writes its changes to disk by itself.
+    pub serials: Arc<Serials>,
+    /// Change history; writes its changes to disk by itself.
+    pub history: Arc<History>,
+    /// What was published of every zone; see [`record_difference`](crate::StateDirectory::record_difference).
+    pub differences: BTreeMap<OwnerName, Chain>,
+}
