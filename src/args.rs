@@ -58,7 +58,7 @@ const STYLES: Styles = Styles::styled()
 #[derive(Debug, Parser)]
 #[command(
     name = "mcdns",
-    version,
+    version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("SOURCE_COMMIT"), ")"),
     about = "Authoritative DNS for federated Kubernetes clusters",
     long_about = "mcdns watches the member clusters of a federation for Services and Ingresses that are \
                   reachable, and serves DNS records for them at three levels: availability zone, region, global. It is an \

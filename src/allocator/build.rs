@@ -5,7 +5,7 @@
 
 use std::{env, error::Error, fs, path::Path};
 
-fn main() -> Result<(), Box<dyn Error>> {
+pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     // Without any such line, Cargo reruns the script whenever a file of the package changes.
     println!("cargo::rerun-if-env-changed=CC");
     if env::var("CARGO_CFG_TARGET_OS")? == "linux" {

@@ -91,6 +91,16 @@ fn a_missing_temporary_directory_is_reported_with_its_fix() {
 }
 
 #[test]
+fn the_version_flag_and_the_build_metric_name_the_version_and_the_commit() {
+    let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("SOURCE_COMMIT"));
+    assert_eq!(run(&["--version"]).expect_code(0).stdout, format!("mcdns {version} ({commit})\n"));
+    let demo = Program::start(&DEMO);
+    let (_, page) = demo.page("/metrics");
+    assert!(page.contains(&format!("\nmcdns_build_info{{version=\"{version}\",commit=\"{commit}\"}} 1\n")), "{page}");
+    demo.stop().expect_code(0);
+}
+
+#[test]
 fn the_allocator_options_are_linked_into_the_binary() {
     let finished = finish(mcdns(&["--version"]).env("_RJEM_MALLOC_CONF", "confirm_conf:true")).expect_code(0);
     assert!(finished.stderr.contains("Set conf value: dirty_decay_ms:0"), "{}", finished.stderr);
