@@ -99,6 +99,26 @@ pub const RNACOS: Tool = Tool { name: "rnacos", version: "0.8.8", recipe: Recipe
 pub const TYPESCRIPT: Tool = Tool { name: "tsc", version: "5.9.3", recipe: Recipe::Npm("typescript"), conda: None };
 /// Biome, a linter for JavaScript and CSS.
 pub const BIOME: Tool = Tool { name: "biome", version: "2.6.11", recipe: Recipe::Npm("@biomejs/biome"), conda: None };
+/// mdBook, which builds the site.
+pub const MDBOOK: Tool =
+    Tool { name: "mdbook", version: "0.5.2", recipe: Recipe::Crate, conda: Some(("mdbook", "0.5.2")) };
+/// lychee, a link checker.
+pub const LYCHEE: Tool =
+    Tool { name: "lychee", version: "0.23.0", recipe: Recipe::Crate, conda: Some(("lychee", "0.23.0")) };
+/// actionlint, a linter for GitHub workflows.
+pub const ACTIONLINT: Tool = Tool {
+    name: "actionlint",
+    version: "1.7.12",
+    recipe: Recipe::GoInstall("github.com/rhysd/actionlint/cmd/actionlint"),
+    conda: Some(("actionlint", "1.7.12")),
+};
+/// crane, a client and test server for OCI registries.
+pub const CRANE: Tool = Tool {
+    name: "crane",
+    version: "0.21.6",
+    recipe: Recipe::GoInstall("github.com/google/go-containerregistry/cmd/crane"),
+    conda: Some(("crane", "0.21.6")),
+};
 /// The last release of mcdns, for upgrade tests.
 pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "976648e", recipe: Recipe::Commit, conda: None };
 
