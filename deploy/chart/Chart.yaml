@@ -3,6 +3,7 @@ name: mcdns
 description: Authoritative DNS server and record publisher for services in multiple Kubernetes clusters
 type: application
 # The chart and the program are one; `cargo xtask generate` holds both against the workspace's version.
+# `cargo xtask dist` adds the commit to the packaged chart, as the annotation org.opencontainers.image.revision.
 version: 0.1.0
 appVersion: 0.1.0
 kubeVersion: ">=1.24.0-0"

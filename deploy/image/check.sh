@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the program with the image's files as its whole world: check.sh ROOT ENTRYPOINT FEDERATION, in namespaces of its
-# own, with nothing but the state directory to write to. It must observe the federation and answer for it.
+# own, with nothing but the state directory to write to. It must answer for the federation, then run the demo.
 set -eu
 root=$1 entrypoint=$2 federation=$3
 
@@ -21,24 +21,34 @@ if touch "$root/anything" 2> /dev/null; then
 fi
 ip link set lo up
 chroot "$root" "$entrypoint" --version
-chroot "$root" "$entrypoint" run /federation --hosts /federation/hosts --state-dir /var/lib/mcdns \
-    --listen 127.0.0.1:5300 --admin 127.0.0.1:8080 > "$root/var/lib/mcdns/log" 2>&1 &
-program=$!
-trap 'kill $program 2> /dev/null || true; wait $program || true' EXIT
-tries=0
-until curl --silent --fail http://127.0.0.1:8080/readyz; do
-    tries=$((tries + 1))
-    if [ "$tries" -gt 300 ] || ! kill -0 "$program"; then
-        cat "$root/var/lib/mcdns/log" >&2
-        echo "it did not become ready" >&2
+log=$root/var/lib/mcdns/log
+
+# Starts the program with the arguments after the first two, and waits until the query $1 has an answer that matches $2.
+answers() {
+    query=$1 expected=$2
+    shift 2
+    env -i "$(command -v chroot)" "$root" "$entrypoint" "$@" --listen 127.0.0.1:5300 --admin 127.0.0.1:8080 > "$log" 2>&1 &
+    program=$!
+    tries=0
+    until curl --silent --fail --noproxy '*' http://127.0.0.1:8080/readyz &&
+        dig @127.0.0.1 -p 5300 +short $query | grep "$expected"; do
+        tries=$((tries + 1))
+        if [ "$tries" -gt 300 ] || ! kill -0 "$program"; then
+            cat "$log" >&2
+            echo "mcdns $1 did not answer $query" >&2
+            exit 1
+        fi
+        sleep 0.1
+    done
+    kill "$program"
+    wait "$program"
+    if grep ERROR "$log" >&2; then
+        echo "mcdns $1 logged errors" >&2
         exit 1
     fi
-    sleep 0.1
-done
-dig @127.0.0.1 -p 5300 +noall +answer +comments example.com SOA | tee "$root/var/lib/mcdns/answer"
-grep -q 'status: NOERROR' "$root/var/lib/mcdns/answer"
-grep -q 'SOA' "$root/var/lib/mcdns/answer"
-if grep ERROR "$root/var/lib/mcdns/log" >&2; then
-    echo "something is missing around it" >&2
-    exit 1
-fi
+}
+
+answers 'example.com SOA' 'example\.com\. [0-9]' run /federation --hosts /federation/hosts --state-dir /var/lib/mcdns
+# Only the demo needs a temporary directory.
+mount -t tmpfs tmpfs "$root/tmp"
+answers 'hello.example.com A' '^127\.' demo

@@ -1,4 +1,4 @@
-//! `cargo xtask dist`: the release archive, the packaged chart and their checksums.
+//! `cargo xtask dist`: the release archive, the image, the packaged chart and their checksums.
 
 use std::{
     fs,
@@ -13,43 +13,81 @@ use crate::{
     console::say,
     image,
     process::{cargo, command, output, run, target},
+    publish,
 };
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The label of the image, and the annotation of the chart, that holds the commit.
+pub(crate) const REVISION: &str = "org.opencontainers.image.revision";
+/// The directory of the artifacts, below Cargo's target directory.
+pub(crate) const ARTIFACTS: &str = "dist-artifacts";
+const CHECKSUMS: &str = "SHA256SUMS";
 /// Each shell, with the file name under which it finds completions.
 const COMPLETIONS: [(&str, &str); 3] = [("bash", "mcdns.bash"), ("zsh", "_mcdns"), ("fish", "mcdns.fish")];
 
-/// How to build.
+/// Which binary to pack.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Options {
-    /// Test the packaging with an unoptimised binary, in target/dist-check.
+    /// Test the packaging with an unoptimised binary. `dist` then writes to target/dist-check, and also tests
+    /// `publish` with a registry on loopback.
     #[arg(long)]
     pub(crate) check: bool,
+    /// Pack this binary instead of building one. The image gets the shared libraries that it needs.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) binary: Option<PathBuf>,
+}
+
+/// The program to pack.
+#[derive(Debug)]
+pub(crate) struct Binary {
+    pub(crate) path: PathBuf,
+    /// The commit that it reports.
+    pub(crate) commit: String,
+    /// Paths of the shared libraries to put beside it in the image.
+    pub(crate) libraries: Vec<String>,
+}
+
+impl Binary {
+    /// Builds the binary, unless `options` name one.
+    pub(crate) fn provide(top: &Path, options: &Options) -> Result<Self> {
+        let (path, libraries) = match &options.binary {
+            Some(file) => {
+                let path = file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?;
+                // `ldd` fails for a static binary.
+                let listed = output(command(top, "ldd", &[]).arg(&path)).unwrap_or_default();
+                (path, listed.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect())
+            }
+            None => (compile(top, options)?, Vec::new()),
+        };
+        Ok(Self { commit: commit_of(&path)?, path, libraries })
+    }
 }
 
 /// Builds the artifacts for this platform, and verifies them.
 pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
-    let binary = compile(top, options)?;
-    let out = Path::new(&target(top)?).join(if options.check { "dist-check" } else { "dist-artifacts" });
+    let binary = Binary::provide(top, options)?;
+    let out = Path::new(&target(top)?).join(if options.check { "dist-check" } else { ARTIFACTS });
     if out.exists() {
         fs::remove_dir_all(&out).with_context(|| format!("cannot remove {}", out.display()))?;
     }
     let name = format!("mcdns-{VERSION}-{}", output(&mut command(top, "rustc", &["--print", "host-tuple"]))?.trim());
-    let (archive, chart, content) = (format!("{name}.tar.gz"), format!("mcdns-{VERSION}.tgz"), out.join(&name));
+    let (archive, content) = (format!("{name}.tar.gz"), out.join(&name));
 
-    stage(top, &binary, &content).with_context(|| format!("cannot fill {}", content.display()))?;
+    stage(top, &binary.path, &content).with_context(|| format!("cannot fill {}", content.display()))?;
     run(&mut command(&out, "tar", &["-czf", &archive, &name]))?;
     fs::remove_dir_all(&content)?;
-    let helm = tools::HELM.provide()?.to_string_lossy().into_owned();
-    run(command(&out, &helm, &["package"]).arg(top.join("deploy/chart")))?;
-    fs::write(out.join("SHA256SUMS"), output(&mut command(&out, "sha256sum", &[&archive, &chart]))?)?;
-
-    output(&mut command(&out, &helm, &["lint", "--strict", &chart]))?;
     run(&mut command(&out, "tar", &["-xzf", &archive]))?;
-    let version = output(&mut command(&out, &content.join("kubectl-mcdns").to_string_lossy(), &["--version"]))?;
-    ensure!(version.trim().ends_with(VERSION), "the unpacked binary reports {version:?}, not version {VERSION}");
+    commit_of(&content.join("kubectl-mcdns")).context("the unpacked binary does not run")?;
     fs::remove_dir_all(&content)?;
-    say(format_args!("wrote {archive}, {chart} and SHA256SUMS to {}", out.display()));
+
+    package_chart(top, &out, &binary.commit, "mcdns")?;
+    if cfg!(target_os = "linux") {
+        image::write(top, &binary, &out)?;
+        if options.check {
+            publish::check(top, &out, &binary.commit)?;
+        }
+    }
+    say(format_args!("wrote {} to {}", write_checksums(&out)?.join(", "), out.display()));
     Ok(())
 }
 
@@ -57,10 +95,18 @@ pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
 fn compile(top: &Path, options: &Options) -> Result<PathBuf> {
     let (profile, folder) = if options.check { ("dev", "debug") } else { ("dist", "dist") };
     if cfg!(target_os = "linux") {
-        return Ok(image::build_static(top, profile)?.join("mcdns"));
+        return image::build_static(top, profile);
     }
     run(&mut cargo(top, &["build", "--locked", "--profile", profile]))?;
     Ok(Path::new(&target(top)?).join(folder).join("mcdns"))
+}
+
+/// The commit that `binary` reports. Its version must be that of the workspace.
+fn commit_of(binary: &Path) -> Result<String> {
+    let line = output(&mut command(Path::new("/"), &binary.to_string_lossy(), &["--version"]))?;
+    let commit = line.trim().strip_prefix(&format!("mcdns {VERSION} (")).and_then(|rest| rest.strip_suffix(')'));
+    let unexpected = || format!("{} reports {:?}, not `mcdns {VERSION} (COMMIT)`", binary.display(), line.trim());
+    commit.map(str::to_owned).with_context(unexpected)
 }
 
 /// Writes the content of the archive to `folder`.
@@ -76,4 +122,41 @@ fn stage(top: &Path, binary: &Path, folder: &Path) -> Result<()> {
         fs::copy(top.join(file), folder.join(file))?;
     }
     Ok(())
+}
+
+/// Packages the chart in `out`, annotated with `commit` and with `repository` as its default image.
+pub(crate) fn package_chart(top: &Path, out: &Path, commit: &str, repository: &str) -> Result<PathBuf> {
+    let scratch = tempfile::tempdir()?;
+    let source = scratch.path().join("mcdns");
+    output(command(top, "cp", &["-R", "deploy/chart"]).arg(&source))?;
+    let replace = |file: &str, old: &str, new: &str| {
+        let text = fs::read_to_string(source.join(file))?;
+        ensure!(text.contains(old), "{file} of the chart lacks {old:?}");
+        Ok(fs::write(source.join(file), text.replacen(old, new, 1))?)
+    };
+    replace("Chart.yaml", "\nversion:", &format!("\nannotations: {{{REVISION}: \"{commit}\"}}\nversion:"))?;
+    replace("values.yaml", "\n  repository: mcdns\n", &format!("\n  repository: {repository}\n"))?;
+    let (helm, chart) = (tools::HELM.provide()?, out.join(format!("mcdns-{VERSION}.tgz")));
+    output(command(out, &helm.to_string_lossy(), &["package"]).arg(source))?;
+    output(command(out, &helm.to_string_lossy(), &["lint", "--strict"]).arg(&chart))?;
+    Ok(chart)
+}
+
+/// The names of the artifacts in `out`, sorted.
+pub(crate) fn artifacts(out: &Path) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(out).with_context(|| format!("cannot list {}; run `cargo xtask dist`", out.display()))? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.retain(|name| name.starts_with(&format!("mcdns-{VERSION}")));
+    names.sort();
+    Ok(names)
+}
+
+/// Writes the checksums of the artifacts in `out`. Returns the names of the artifacts and of that file.
+pub(crate) fn write_checksums(out: &Path) -> Result<Vec<String>> {
+    let mut names = artifacts(out)?;
+    fs::write(out.join(CHECKSUMS), output(command(out, "sha256sum", &[]).args(&names))?)?;
+    names.push(CHECKSUMS.to_owned());
+    Ok(names)
 }

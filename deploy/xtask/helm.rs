@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::process::{command, output};
 
 /// The Kubernetes that a chart is rendered for where nobody is asked; Helm's own choice changes with its version.
-const KUBERNETES: &str = "1.35.0";
+pub(crate) const KUBERNETES: &str = "1.35.0";
 
 /// A Helm that is there.
 #[derive(Debug)]

@@ -1,107 +1,210 @@
-//! The container image without a container engine: the static binary is built by the script that the container file
-//! runs, the last stage is laid out in a folder as it says, and the program runs with that folder as its whole world.
+//! The container image, built without a container engine.
+//!
+//! The container file stays the one definition: its script builds the static binary, and its last stage becomes the
+//! single layer and the configuration of an archive in the OCI image layout. The same binary and CA certificates always
+//! give the same digest.
 
 use std::{
+    collections::BTreeMap,
     env::consts::ARCH,
     fs,
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, bail, ensure};
-use clap::Args;
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::{Value, json};
 
 use crate::{
     console::say,
-    process::{command, run, target},
+    dist::{Binary, Options, REVISION, VERSION},
+    process::{command, output, run, target},
+    registry::{self, Image, Loopback},
 };
 
 const CONTAINERFILE: &str = "deploy/image/Containerfile";
-/// What is answered for in the check.
+/// The federation that the check serves.
 const FEDERATION: &str = "deploy/demo/two-regions";
+/// The end of the file name of an image.
+pub(crate) const SUFFIX: &str = ".oci.tar";
+/// Makes the output of `tar` independent of the time and the umask.
+const TAR: [&str; 4] = ["--format=ustar", "--mtime=@0", "--mode=u=rwX,go=rX,a-s", "--numeric-owner"];
+const ROOT: &str = "0:0";
 
-/// What to build.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Wanted {
-    /// Build unoptimised, which is quicker: the image's files are checked, not its speed.
-    #[arg(long)]
-    pub(crate) check: bool,
-}
-
-/// What the last stage of a container file says.
+/// The last stage of a container file.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Stage {
-    /// Name or image that it starts from.
     from: String,
-    /// Files with their places.
-    copies: Vec<(String, String)>,
+    copies: Vec<Copied>,
     user: String,
+    ports: Vec<String>,
     entrypoint: String,
 }
 
-/// Builds, lays out and runs.
-pub(crate) fn run_image(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
-    let text = fs::read_to_string(top.join(CONTAINERFILE)).with_context(|| format!("cannot read {CONTAINERFILE}"))?;
-    let stage = last_stage(&text)?;
-    ensure!(stage.from == "scratch", "the image starts from {}, which is more than nothing", stage.from);
-    ensure!(
-        stage.user.split(':').next().is_some_and(|user| user.parse::<u32>().is_ok_and(|user| user > 0)),
-        "a pod that may not run as root needs a user that is a number, not `{}`",
-        stage.user
-    );
-    let out = build_static(top, if wanted.check { "dev" } else { "dist" })?;
-    let root = out.with_file_name("root");
-    if root.exists() {
-        fs::remove_dir_all(&root).with_context(|| format!("cannot empty {}", root.display()))?;
-    }
-    for (from, to) in &stage.copies {
-        lay(&from_host(from, &out), &root.join(to.trim_start_matches('/')))?;
-    }
-    let mut check = command(
-        top,
-        "unshare",
-        &["--user", "--map-root-user", "--mount", "--net", "--pid", "--fork", "--kill-child", "deploy/image/check.sh"],
-    );
-    run(check.arg(&root).arg(&stage.entrypoint).arg(FEDERATION)).context("the program does not run as the image")?;
-    say(format_args!("the image's files are in {}", root.display()));
+/// A file or an empty directory that a stage copies.
+#[derive(Debug, PartialEq, Eq)]
+struct Copied {
+    from: String,
+    to: String,
+    /// `UID:GID`.
+    owner: String,
+}
+
+/// `cargo xtask image`: writes the image, and runs it from a registry on loopback.
+pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
+    let folder = Path::new(&target(top)?).join("image");
+    let archive = write(top, &Binary::provide(top, options)?, &folder)?;
+    let registry = Loopback::start()?;
+    check(top, &Image::open(&archive)?.push(&registry.repository())?)?;
+    say(format_args!("wrote {}", archive.display()));
     Ok(())
 }
 
-/// Builds the statically linked Linux binary, and returns the directory that contains it.
-pub(crate) fn build_static(top: &Path, profile: &str) -> anyhow::Result<PathBuf> {
+/// Builds the statically linked Linux binary.
+pub(crate) fn build_static(top: &Path, profile: &str) -> Result<PathBuf> {
     let folder = Path::new(&target(top)?).join("image");
     let out = folder.join("out");
-    let arch = match ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
+    let mut build = command(top, "deploy/image/build.sh", &[architecture()?, profile]);
+    run(build.arg(&out).env("CARGO_TARGET_DIR", &folder))?;
+    Ok(out.join("mcdns"))
+}
+
+fn architecture() -> Result<&'static str> {
+    match ARCH {
+        "x86_64" => Ok("amd64"),
+        "aarch64" => Ok("arm64"),
         other => bail!("there is no image for {other}"),
-    };
-    run(command(top, "deploy/image/build.sh", &[arch, profile]).arg(&out).env("CARGO_TARGET_DIR", &folder))?;
-    Ok(out)
-}
-
-/// Where a file of the build stage is on this machine.
-fn from_host(path: &str, out: &Path) -> PathBuf {
-    path.strip_prefix("/out/").map_or_else(|| PathBuf::from(path), |name| out.join(name))
-}
-
-fn lay(from: &Path, to: &Path) -> anyhow::Result<()> {
-    if from.is_dir() {
-        return fs::create_dir_all(to).with_context(|| format!("cannot make {}", to.display()));
     }
-    fs::create_dir_all(to.parent().context("a file in a folder")?)?;
-    fs::copy(from, to).map(|_| ()).with_context(|| format!("cannot copy {}", from.display()))
 }
 
-fn last_stage(text: &str) -> anyhow::Result<Stage> {
+/// Writes the image of `binary` to `folder`, and returns its path.
+pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBuf> {
+    let text = fs::read_to_string(top.join(CONTAINERFILE)).with_context(|| format!("cannot read {CONTAINERFILE}"))?;
+    let mut stage = last_stage(&text)?;
+    ensure!(stage.from == "scratch", "the image must start from scratch, not from {}", stage.from);
+    ensure!(
+        stage.user.split(':').next().is_some_and(|user| user.parse::<u32>().is_ok_and(|user| user > 0)),
+        "runAsNonRoot needs a numeric user other than 0, not `{}`",
+        stage.user
+    );
+    let libraries = binary.libraries.iter().map(|file| (file.clone(), file.clone(), ROOT.to_owned()));
+    stage.copies.extend(libraries.map(|(from, to, owner)| Copied { from, to, owner }));
+
+    let scratch = tempfile::tempdir()?;
+    let (root, layout) = (scratch.path().join("root"), scratch.path().join("layout"));
+    fs::create_dir_all(layout.join("blobs/sha256"))?;
+    write_layer(&stage, &binary.path, &root, &layout.join("layer"))?;
+    let uncompressed = sha256(&layout, "layer")?;
+    run(&mut command(&layout, "gzip", &["--no-name", "layer"]))?;
+    let layer = add_blob(&layout, "layer.gz", "layer.v1.tar+gzip")?;
+    let add_json = |kind: &str, content: Value| {
+        fs::write(layout.join(kind), content.to_string())?;
+        add_blob(&layout, kind, &format!("{kind}.v1+json"))
+    };
+    let ports: BTreeMap<_, _> = stage.ports.iter().map(|port| (port, json!({}))).collect();
+    let config = json!({
+        "architecture": architecture()?,
+        "os": "linux",
+        "config": {
+            "User": stage.user,
+            "Entrypoint": [stage.entrypoint],
+            // Container engines add this when they build; `kubectl exec POD -- mcdns` relies on it.
+            "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
+            "ExposedPorts": ports,
+            "Labels": {"org.opencontainers.image.version": VERSION, REVISION: binary.commit},
+        },
+        "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{uncompressed}")]},
+    });
+    let manifest = json!({
+        "schemaVersion": 2,
+        "mediaType": "application/vnd.oci.image.manifest.v1+json",
+        "config": add_json("config", config)?,
+        "layers": [layer],
+    });
+    let mut manifest = add_json("manifest", manifest)?;
+    manifest["platform"] = json!({"architecture": architecture()?, "os": "linux"});
+    manifest["annotations"] =
+        json!({"org.opencontainers.image.ref.name": format!("mcdns:{VERSION}"), REVISION: binary.commit});
+    fs::write(layout.join("index.json"), json!({"schemaVersion": 2, "manifests": [manifest]}).to_string())?;
+    fs::write(layout.join("oci-layout"), json!({"imageLayoutVersion": "1.0.0"}).to_string())?;
+
+    fs::create_dir_all(folder)?;
+    let archive = folder.join(format!("mcdns-{VERSION}-linux-{}{SUFFIX}", architecture()?));
+    let mut tar = command(&layout, "tar", &TAR);
+    tar.args(["--owner=0", "--group=0", "--sort=name", "-cf"]).arg(&archive);
+    output(tar.args(["oci-layout", "index.json", "blobs"]))?;
+    Ok(archive)
+}
+
+/// Copies the files of `stage` to `root`, and archives them with their owners in `layer`.
+fn write_layer(stage: &Stage, binary: &Path, root: &Path, layer: &Path) -> Result<()> {
+    let mut owners = BTreeMap::new();
+    for Copied { from, to, owner } in &stage.copies {
+        let name = Path::new(to.trim_start_matches('/'));
+        let file = root.join(name);
+        fs::create_dir_all(file.parent().unwrap_or(root))?;
+        match from.as_str() {
+            "/out/state" => fs::create_dir(file),
+            "/out/mcdns" => fs::copy(binary, file).map(drop),
+            other => fs::copy(other, file).map(drop),
+        }
+        .with_context(|| format!("cannot copy {from} into the image"))?;
+        for parent in name.ancestors().filter(|parent| parent.file_name().is_some()) {
+            owners.entry(parent).or_insert(ROOT);
+        }
+        owners.insert(name, owner);
+    }
+    for (name, owner) in owners {
+        let (user, group) = owner.split_once(':').with_context(|| format!("the owner {owner} is not UID:GID"))?;
+        let mut tar = command(root, "tar", &TAR);
+        output(tar.args(["--no-recursion", "--owner", user, "--group", group, "-rf"]).arg(layer).arg(name))?;
+    }
+    Ok(())
+}
+
+/// Moves the file `name` among the blobs of `layout`, and returns its descriptor.
+fn add_blob(layout: &Path, name: &str, kind: &str) -> Result<Value> {
+    let (digest, size) = (sha256(layout, name)?, fs::metadata(layout.join(name))?.len());
+    fs::rename(layout.join(name), layout.join("blobs/sha256").join(&digest))?;
+    let media_type = format!("application/vnd.oci.image.{kind}");
+    Ok(json!({"mediaType": media_type, "digest": format!("sha256:{digest}"), "size": size}))
+}
+
+fn sha256(folder: &Path, name: &str) -> Result<String> {
+    let line = output(&mut command(folder, "sha256sum", &[name]))?;
+    Ok(line.split(' ').next().unwrap_or_default().to_owned())
+}
+
+/// Pulls the image `reference`, and runs its entry point in new namespaces with only the files of the image.
+pub(crate) fn check(top: &Path, reference: &str) -> Result<()> {
+    let platform = format!("--platform=linux/{}", architecture()?);
+    run(&mut registry::crane(&["validate", "--remote", reference])?)?;
+    let config: Value = serde_json::from_str(&output(&mut registry::crane(&["config", &platform, reference])?)?)?;
+    let entrypoint = config["config"]["Entrypoint"][0].as_str().context("the image has no entry point")?;
+    let root = tempfile::tempdir()?;
+    let files = root.path().join("files.tar");
+    run(registry::crane(&["export", &platform, reference])?.arg(&files))?;
+    run(command(root.path(), "tar", &["--no-same-owner", "-xf"]).arg(&files))?;
+    fs::remove_file(files)?;
+    let namespaces = ["--user", "--map-root-user", "--mount", "--net", "--pid", "--fork", "--kill-child"];
+    let mut check = command(top, "unshare", &namespaces);
+    run(check.arg("deploy/image/check.sh").arg(root.path()).args([entrypoint, FEDERATION]))
+        .context("the image does not run")
+}
+
+fn last_stage(text: &str) -> Result<Stage> {
     let mut stage = Stage::default();
     for line in text.replace("\\\n", " ").lines() {
-        let words: Vec<&str> = line.split_whitespace().filter(|word| !word.starts_with("--")).collect();
+        let (flags, words): (Vec<&str>, Vec<&str>) = line.split_whitespace().partition(|word| word.starts_with("--"));
         match &words[..] {
             ["FROM", from, ..] => stage = Stage { from: (*from).to_owned(), ..Stage::default() },
-            ["COPY", from, to] => stage.copies.push(((*from).to_owned(), (*to).to_owned())),
+            ["COPY", from, to] => {
+                let owner = flags.iter().find_map(|flag| flag.strip_prefix("--chown=")).unwrap_or(ROOT).to_owned();
+                stage.copies.push(Copied { from: (*from).to_owned(), to: (*to).to_owned(), owner });
+            }
             ["USER", user] => (*user).clone_into(&mut stage.user),
+            ["EXPOSE", ports @ ..] => stage.ports.extend(ports.iter().map(ToString::to_string)),
             ["ENTRYPOINT", entrypoint] => {
-                let words: Vec<String> = serde_json::from_str(entrypoint).context("ENTRYPOINT is no JSON list")?;
+                let words: Vec<String> = serde_json::from_str(entrypoint).context("ENTRYPOINT is not a JSON list")?;
                 stage.entrypoint = words.into_iter().next().context("ENTRYPOINT is empty")?;
             }
             _ => {}
@@ -118,11 +221,12 @@ mod tests {
     #[test]
     fn the_last_stage_is_read_as_a_builder_reads_it() {
         let text = "FROM --platform=x rust AS build\nCOPY . .\nUSER root\nFROM scratch\n\
-            COPY --from=build --chown=1:1 /out/a \\\n  /b\nUSER 65532:65532\nENTRYPOINT [\"/b\"]\n";
+            COPY --from=build --chown=1:1 /out/a \\\n  /b\nUSER 65532:65532\nEXPOSE 53/udp\nENTRYPOINT [\"/b\"]\n";
         let expected = Stage {
             from: "scratch".to_owned(),
-            copies: vec![("/out/a".to_owned(), "/b".to_owned())],
+            copies: vec![Copied { from: "/out/a".to_owned(), to: "/b".to_owned(), owner: "1:1".to_owned() }],
             user: "65532:65532".to_owned(),
+            ports: vec!["53/udp".to_owned()],
             entrypoint: "/b".to_owned(),
         };
         assert_eq!(last_stage(text).expect("a stage"), expected);
@@ -130,14 +234,32 @@ mod tests {
 
     #[test]
     fn what_the_container_file_copies_is_what_the_build_makes() {
-        let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let top = crate::top().unwrap();
         let stage = last_stage(&fs::read_to_string(top.join(CONTAINERFILE)).expect("the file")).expect("a stage");
         let script = fs::read_to_string(top.join("deploy/image/build.sh")).expect("the script");
-        let made: Vec<&str> = stage.copies.iter().filter_map(|(from, _)| from.strip_prefix("/out/")).collect();
+        let made: Vec<&str> = stage.copies.iter().filter_map(|copy| copy.from.strip_prefix("/out/")).collect();
         assert!(made.contains(&"mcdns"), "{made:?}");
         for name in made {
             assert!(script.contains(&format!("\"$folder/{name}\"")), "build.sh does not make {name}");
         }
-        assert!(stage.copies.iter().any(|(_, to)| *to == stage.entrypoint), "{stage:?}");
+        assert!(stage.copies.iter().any(|copy| copy.to == stage.entrypoint), "{stage:?}");
+    }
+
+    #[test]
+    fn the_image_is_reproducible_and_its_user_owns_only_the_writable_directories() {
+        let (top, scratch) = (crate::top().unwrap(), tempfile::tempdir().unwrap());
+        let binary = Binary { path: top.join("deploy/image/build.sh"), commit: "abc1234".into(), libraries: vec![] };
+        let [first, second] = ["a", "b"].map(|folder| write(&top, &binary, &scratch.path().join(folder)).unwrap());
+        assert!(fs::read(&first).unwrap() == fs::read(second).unwrap(), "two builds differ");
+
+        let read = |name: &str| output(command(&top, "tar", &["-xOf"]).arg(&first).arg(name)).unwrap();
+        let blob = |descriptor: &Value| format!("blobs/{}", descriptor["digest"].as_str().unwrap().replace(':', "/"));
+        let index: Value = serde_json::from_str(&read("index.json")).unwrap();
+        let manifest: Value = serde_json::from_str(&read(&blob(&index["manifests"][0]))).unwrap();
+        let mut list = command(&top, "sh", &["-c", r#"tar -xOf "$0" "$1" | tar --numeric-owner -tvz"#]);
+        let list = output(list.arg(&first).arg(blob(&manifest["layers"][0]))).unwrap();
+        let owned = list.lines().filter(|line| line.starts_with("drwxr-xr-x 65532/65532 "));
+        assert_eq!(owned.filter_map(|line| line.rsplit(' ').next()).collect::<Vec<_>>(), ["tmp/", "var/lib/mcdns/"]);
+        assert!(list.lines().any(|line| line.starts_with("-rwxr-xr-x 0/0 ") && line.ends_with("/bin/mcdns")), "{list}");
     }
 }

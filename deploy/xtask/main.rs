@@ -6,6 +6,7 @@
 
 mod bench;
 mod dist;
+mod docs;
 mod e2e;
 mod fuzz;
 mod generate;
@@ -13,11 +14,14 @@ mod grafana;
 mod helm;
 mod image;
 mod instructions;
+mod publish;
+mod registry;
 mod rooms;
 mod scan;
 mod script;
 mod steps;
 mod suite;
+mod workflows;
 
 use std::{
     path::{Path, PathBuf},
@@ -62,11 +66,16 @@ enum Command {
         #[arg(long)]
         check: bool,
     },
-    /// Build a static binary as the container file does, and run it with nothing around it.
+    /// Build the manual as a site in target/site, and check all links and anchors.
+    Docs(docs::Options),
+    /// Write the OCI image without a container engine, push it to a registry on loopback, and run it from there.
     #[command(after_help = "Example:\n  cargo xtask image --check")]
-    Image(image::Wanted),
-    /// Build the release archive, the packaged chart and their checksums.
+    Image(dist::Options),
+    /// Build the release archive, the image, the packaged chart and their checksums.
     Dist(dist::Options),
+    /// Push the images that `dist` built, and a chart that installs them, to a registry.
+    #[command(after_help = "Example:\n  cargo xtask publish registry.example/team/mcdns")]
+    Publish(publish::Options),
     /// Hold the packages' dependencies against the rules of the rooms.
     CheckRooms,
     /// Build for release, measure speed and memory, and compare with other name servers.
@@ -107,9 +116,11 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::Test { only, all } => steps::test(&top, only, *all),
         Command::E2e(wanted) => e2e::run(&top, wanted).map(|counts| console::say(format_args!("\n{counts}"))),
         Command::Dist(options) => dist::build(&top, options),
+        Command::Publish(options) => publish::run(&top, options),
+        Command::Docs(options) => docs::build(&top, options),
         Command::Interop => e2e::compare_with_coredns(&top),
         Command::Generate { check } => generate::run(&top, *check),
-        Command::Image(wanted) => image::run_image(&top, wanted),
+        Command::Image(options) => image::build(&top, options),
         Command::CheckRooms => rooms::run(&top),
         Command::Bench(wanted) => bench::measure(&top, wanted),
         Command::Fuzz(wanted) => fuzz::run(&top, wanted),

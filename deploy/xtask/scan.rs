@@ -89,7 +89,8 @@ fn scan(file: &Path, text: &str, hits: &mut Vec<Hit>) {
     }
 }
 
-fn walk(folder: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
+/// Collects the files below `folder`, except build output.
+pub(crate) fn walk(folder: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     let mut entries: Vec<_> = fs::read_dir(folder)
         .and_then(Iterator::collect::<Result<_, _>>)
         .with_context(|| format!("cannot list {}", folder.display()))?;

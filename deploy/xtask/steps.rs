@@ -11,10 +11,11 @@ use clap::ValueEnum;
 
 use crate::{
     console::{say, time},
-    dist, e2e, generate, grafana, image, instructions,
+    dist, docs, e2e, generate, grafana, instructions,
     process::{cargo, command, run},
     rooms, scan, script,
     suite::{self, Counts},
+    workflows,
 };
 
 /// One step of the test command. Steps after `Tests` need `--all` or `--only`.
@@ -32,6 +33,10 @@ pub(crate) enum Step {
     Generated,
     /// Type-check and lint the script and style sheet of the web console.
     Script,
+    /// Build the site, and check links, anchors and the pages that other files name.
+    Docs,
+    /// Lint the GitHub workflows.
+    Workflows,
     /// Lint source and tests.
     Clippy,
     /// Run unit, integration and documentation tests.
@@ -46,7 +51,7 @@ pub(crate) enum Step {
     E2e,
     /// Compare instructions per query with the recorded count.
     Instructions,
-    /// Run the static binary with only the files of the container image, then package and unpack it.
+    /// Build the release artifacts, publish them to a registry on loopback, and run the demo from the image.
     Image,
 }
 
@@ -94,6 +99,8 @@ impl Step {
             Self::Rooms => rooms::run(top),
             Self::Generated => generate::run(top, true).and_then(|()| grafana::test_alerts(top)),
             Self::Script => script::run(top),
+            Self::Docs => docs::build(top, &docs::Options::default()),
+            Self::Workflows => workflows::lint(top),
             Self::Clippy => {
                 run(cargo(top, &["clippy", "--workspace", "--quiet"]).args([
                     "--all-targets",
@@ -116,10 +123,7 @@ impl Step {
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
             Self::Instructions => instructions::check(top, false),
-            Self::Image => {
-                image::run_image(top, &image::Wanted { check: true })?;
-                dist::build(top, &dist::Options { check: true })
-            }
+            Self::Image => dist::build(top, &dist::Options { check: true, binary: None }),
         }
     }
 }
