@@ -27,7 +27,8 @@ log=$root/var/lib/mcdns/log
 answers() {
     query=$1 expected=$2
     shift 2
-    env -i "$(command -v chroot)" "$root" "$entrypoint" "$@" --listen 127.0.0.1:5300 --admin 127.0.0.1:8080 > "$log" 2>&1 &
+    env -i "$(command -v chroot)" "$root" "$entrypoint" "$@" \
+        --listen 127.0.0.1:5300 --admin 127.0.0.1:8080 > "$log" 2>&1 &
     program=$!
     tries=0
     until curl --silent --fail --noproxy '*' http://127.0.0.1:8080/readyz &&
