@@ -1,5 +1,7 @@
 //! Computes a plan from what is there and what is wanted.
 
+mod name;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, iter,
@@ -9,9 +11,9 @@ use std::{
 use mcdns_dns::{OwnerName, RecordType};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing, name::NamePlanner,
-};
+use self::name::NamePlanner;
+pub use self::name::type_family;
+use super::{Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
 
 /// What one name should hold, in the publisher's form.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -24,17 +24,17 @@ mod change;
 mod compute;
 mod group;
 mod guard;
-mod name;
+
 mod render;
 mod standing;
 mod takeover;
 mod wanted;
 
 pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
-pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_names, plan_with_omissions};
+pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_names, plan_with_omissions, type_family};
 pub use group::{Content, Group, RecordSet};
 pub use guard::{Guard, GuardOptions, World};
-pub use name::type_family;
+
 pub use render::{PlanReport, to_json, to_markdown, to_text};
 pub use standing::{Beside, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership, Standing};
 pub use wanted::{Infrastructure, RoutedSet, WantedName};

@@ -10,6 +10,7 @@
 //! folder that has no room fails too: whoever adds a room adds its rules ([`table`]) in the same change.
 
 mod graph;
+mod modules;
 mod table;
 
 use std::{collections::BTreeSet, fmt, fs, path::Path};
@@ -21,7 +22,7 @@ use crate::{
     process::{cargo, output},
 };
 use graph::{Package, Use, Workspace};
-use table::{Room, Tests, room_of};
+use table::{INTERFACE, PURE, Room, Tests, room_of};
 
 /// A rule that a package breaks.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +45,13 @@ pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
             package.reaches = reaches(top, &package.name)?;
         }
     }
-    let breaches = check(&workspace);
+    let mut breaches = check(&workspace);
+    for package in workspace.packages.iter().filter(|package| PURE.contains(&package.folder.as_str())) {
+        if let Some(cycle) = modules::cycle(&top.join(&package.folder))? {
+            let fact = format!("its modules import each other: {}", cycle.join(" -> "));
+            breaches.push(breach(package, fact, "move what both need into a module below them"));
+        }
+    }
     for breach in &breaches {
         say(format_args!("{breach}"));
     }
@@ -106,6 +113,17 @@ fn check_neighbour(
 ) {
     // A room without rules has its own breach.
     let Some(target) = room_of(&neighbour.folder) else { return };
+    if target.folder == INTERFACE {
+        if used.kind != Use::Development && room.tests != Tests::Only {
+            let fact = format!("uses {} ({})", neighbour.name, used.kind);
+            breaches.push(breach(
+                package,
+                fact,
+                "the program uses the internal crates, and not their released interface",
+            ));
+        }
+        return;
+    }
     let allowed = match used.kind {
         Use::Normal | Use::Build => room.may_use.allows(target),
         Use::Development => room.may_use.allows(target) || room.tests_may_use.allows(target),

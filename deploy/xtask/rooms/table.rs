@@ -27,6 +27,8 @@ pub(super) struct Room {
 pub(super) enum Rooms {
     All,
     These(&'static [&'static str]),
+    /// The pure crates of [`PURE`], and these.
+    PureAnd(&'static [&'static str]),
 }
 
 /// Is the room there for tests alone?
@@ -42,6 +44,11 @@ pub(super) struct Never {
     pub(super) crates: &'static [&'static str],
     pub(super) reason: &'static str,
 }
+
+/// The crates without I/O. Their top-level modules form no cycle either.
+pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/answer", "src/plan", "src/engine"];
+/// The released interface of the pure crates. Every test may use it, and the program must not.
+pub(super) const INTERFACE: &str = "src/core";
 
 const NOBODY: Rooms = Rooms::These(&[]);
 const SUPPORT: Rooms = Rooms::These(&["tests/support"]);
@@ -90,6 +97,18 @@ const PRESENTATION: Never = Never {
     reason: "it belongs to the root package; a library returns typed errors and prints nothing",
 };
 
+const fn pure(folder: &'static str, may_use: Rooms) -> Room {
+    Room {
+        folder,
+        may_use,
+        tests_may_use: Rooms::These(&["tests/fuzzing"]),
+        tests: Tests::Not,
+        never: &[RUNTIME, NETWORK, SYSTEM, CHANCE, KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[RUNTIME, NETWORK, KUBERNETES, VENDORS],
+        reason: "the pure crates depend on each other in one direction, and on no other crate of mcdns",
+    }
+}
+
 pub(super) const ROOMS: &[Room] = &[
     Room {
         folder: "",
@@ -100,15 +119,12 @@ pub(super) const ROOMS: &[Room] = &[
         reaches_never: &[],
         reason: "the root is the one place where everything meets",
     },
-    Room {
-        folder: "src/core",
-        may_use: NOBODY,
-        tests_may_use: Rooms::These(&["tests/fuzzing"]),
-        tests: Tests::Not,
-        never: &[RUNTIME, NETWORK, SYSTEM, CHANCE, KUBERNETES, VENDORS, PRESENTATION],
-        reaches_never: &[RUNTIME, NETWORK, KUBERNETES, VENDORS],
-        reason: "the core is pure and knows nobody",
-    },
+    pure("src/dns", NOBODY),
+    pure("src/model", Rooms::These(&["src/dns"])),
+    pure("src/answer", Rooms::These(&["src/dns", "src/model"])),
+    pure("src/plan", Rooms::These(&["src/dns", "src/model"])),
+    pure("src/engine", Rooms::These(&["src/dns", "src/model", "src/answer", "src/plan"])),
+    pure(INTERFACE, Rooms::PureAnd(&[])),
     Room {
         folder: "src/api",
         may_use: NOBODY,
@@ -128,8 +144,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/sources",
-        may_use: Rooms::These(&[
-            "src/core",
+        may_use: Rooms::PureAnd(&[
             "src/api",
             "src/skydns",
             "src/aws",
@@ -151,7 +166,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/control",
-        may_use: Rooms::These(&["src/core", "src/api", "src/backoff", "src/config", "src/publish", "src/runtime"]),
+        may_use: Rooms::PureAnd(&["src/api", "src/backoff", "src/config", "src/publish", "src/runtime"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -164,7 +179,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/skydns",
-        may_use: Rooms::These(&["src/core"]),
+        may_use: Rooms::PureAnd(&[]),
         tests_may_use: NOBODY,
         tests: Tests::Not,
         never: &[RUNTIME, NETWORK, SYSTEM, CHANCE, KUBERNETES, VENDORS, PRESENTATION],
@@ -173,7 +188,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/publish",
-        may_use: Rooms::These(&["src/core", "src/backoff"]),
+        may_use: Rooms::PureAnd(&["src/backoff"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -187,7 +202,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/serve",
-        may_use: Rooms::These(&["src/core", "src/skydns", "src/backoff"]),
+        may_use: Rooms::PureAnd(&["src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[
@@ -201,7 +216,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/state",
-        may_use: Rooms::These(&["src/core", "src/backoff"]),
+        may_use: Rooms::PureAnd(&["src/backoff"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[NETWORK, KUBERNETES, VENDORS, PRESENTATION],
@@ -219,7 +234,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/etcd",
-        may_use: Rooms::These(&["src/core"]),
+        may_use: Rooms::PureAnd(&[]),
         tests_may_use: NOBODY,
         tests: Tests::Not,
         never: &[KUBERNETES, PRESENTATION, Never { crates: &["aws-*"], reason: "it talks to etcd only" }],
@@ -228,7 +243,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/aws",
-        may_use: Rooms::These(&["src/core"]),
+        may_use: Rooms::PureAnd(&[]),
         tests_may_use: NOBODY,
         tests: Tests::Not,
         never: &[KUBERNETES, PRESENTATION],
@@ -237,7 +252,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/config",
-        may_use: Rooms::These(&["src/core", "src/serve", "src/skydns", "src/state"]),
+        may_use: Rooms::PureAnd(&["src/serve", "src/skydns", "src/state"]),
         tests_may_use: NOBODY,
         tests: Tests::Not,
         never: &[VENDORS, PRESENTATION],
@@ -246,7 +261,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/catalog",
-        may_use: Rooms::These(&["src/core", "src/serve", "src/state"]),
+        may_use: Rooms::PureAnd(&["src/serve", "src/state"]),
         tests_may_use: NOBODY,
         tests: Tests::Not,
         never: &[RUNTIME, KUBERNETES, VENDORS, PRESENTATION],
@@ -255,7 +270,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/runtime",
-        may_use: Rooms::These(&["src/catalog", "src/config", "src/core", "src/publish", "src/serve", "src/state"]),
+        may_use: Rooms::PureAnd(&["src/catalog", "src/config", "src/publish", "src/serve", "src/state"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, VENDORS, PRESENTATION],
@@ -264,7 +279,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/probe",
-        may_use: Rooms::These(&["src/config", "src/core", "src/runtime", "src/sources"]),
+        may_use: Rooms::PureAnd(&["src/config", "src/runtime", "src/sources"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, VENDORS, PRESENTATION],
@@ -273,7 +288,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/authority",
-        may_use: Rooms::These(&["src/config", "src/control", "src/core", "src/runtime", "src/serve", "src/state"]),
+        may_use: Rooms::PureAnd(&["src/config", "src/control", "src/runtime", "src/serve", "src/state"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[VENDORS, PRESENTATION],
@@ -282,12 +297,11 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/admin",
-        may_use: Rooms::These(&[
+        may_use: Rooms::PureAnd(&[
             "src/authority",
             "src/probe",
             "src/config",
             "src/control",
-            "src/core",
             "src/publish",
             "src/runtime",
             "src/serve",
@@ -302,7 +316,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "providers/*",
-        may_use: Rooms::These(&["src/aws", "src/etcd", "src/core", "src/publish", "src/skydns", "src/backoff"]),
+        may_use: Rooms::PureAnd(&["src/aws", "src/etcd", "src/publish", "src/skydns", "src/backoff"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, PRESENTATION],
@@ -320,7 +334,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "tests/support",
-        may_use: Rooms::These(&["src/core", "src/api", "tests/tools"]),
+        may_use: Rooms::PureAnd(&["src/api", "tests/tools"]),
         tests_may_use: NOBODY,
         tests: Tests::Only,
         never: &[],
@@ -408,6 +422,7 @@ impl Rooms {
         match self {
             Self::All => true,
             Self::These(folders) => folders.contains(&room.folder),
+            Self::PureAnd(folders) => PURE.contains(&room.folder) || folders.contains(&room.folder),
         }
     }
 }
@@ -428,6 +443,7 @@ impl fmt::Display for Rooms {
             Self::All => f.write_str("every room"),
             Self::These([]) => f.write_str("no other room"),
             Self::These(folders) => f.write_str(&folders.join(", ")),
+            Self::PureAnd(folders) => f.write_str(&[&PURE[..], folders].concat().join(", ")),
         }
     }
 }

@@ -50,17 +50,17 @@ fn only_breach(packages: Vec<Package>) -> String {
 
 #[test]
 fn rooms_that_keep_to_the_design_break_nothing() {
-    let core = || package("src/core");
+    let core = || package("src/model");
     let root = with(with(package(""), Use::Normal, "src/serve"), Use::Normal, "clap");
-    let serve = with(with(package("src/serve"), Use::Normal, "src/core"), Use::Normal, "tokio");
+    let serve = with(with(package("src/serve"), Use::Normal, "src/model"), Use::Normal, "tokio");
     let route53 = with(with(package("providers/route53"), Use::Normal, "src/publish"), Use::Normal, "aws-sdk-route53");
-    let publish = with(package("src/publish"), Use::Normal, "src/core");
+    let publish = with(package("src/publish"), Use::Normal, "src/model");
     assert_eq!(breaches(vec![root, core(), serve, publish, route53]), Vec::<String>::new());
 }
 
 #[test]
 fn the_core_with_a_runtime_is_refused_with_the_edge_and_the_reason() {
-    let found = only_breach(vec![with(package("src/core"), Use::Normal, "tokio")]);
+    let found = only_breach(vec![with(package("src/model"), Use::Normal, "tokio")]);
     assert!(found.contains("uses tokio (in what is shipped)"), "{found}");
     assert!(found.contains("a pure room has no runtime"), "{found}");
 }
@@ -73,22 +73,29 @@ fn a_pattern_covers_a_family_of_crates() {
 
 #[test]
 fn tests_of_the_core_may_use_what_its_code_may_not() {
-    assert_eq!(breaches(vec![with(package("src/core"), Use::Development, "rand")]), Vec::<String>::new());
+    assert_eq!(breaches(vec![with(package("src/model"), Use::Development, "rand")]), Vec::<String>::new());
 }
 
 #[test]
 fn what_the_core_is_built_with_at_any_depth_counts() {
-    let mut core = package("src/core");
+    let mut core = package("src/model");
     core.reaches.insert("mio".to_owned());
     let found = only_breach(vec![core]);
-    assert!(found.contains("reaches mio; `cargo tree -p mcdns-src-core -e normal -i mio`"), "{found}");
+    assert!(found.contains("reaches mio; `cargo tree -p mcdns-src-model -e normal -i mio`"), "{found}");
+}
+
+#[test]
+fn only_tests_use_the_released_interface() {
+    let uses = |kind| vec![with(package(""), kind, "src/core"), package("src/core")];
+    assert_eq!(breaches(uses(Use::Development)), Vec::<String>::new());
+    assert!(only_breach(uses(Use::Normal)).contains("not their released interface"));
 }
 
 #[test]
 fn a_source_that_sees_the_server_is_refused() {
     let found = only_breach(vec![with(package("src/sources"), Use::Normal, "src/serve"), package("src/serve")]);
     assert!(found.contains("src/sources uses src/serve"), "{found}");
-    assert!(found.contains("it may use src/core, src/api, src/skydns"), "{found}");
+    assert!(found.contains("src/engine, src/api, src/skydns"), "{found}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use mcdns_dns::RecordType;
 
-use super::{
+use crate::{
     Beside, Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, Standing, render::difference,
     takeover::discarded,
 };
