@@ -8,5 +8,7 @@ mod findings;
 mod markers;
 mod objects;
 mod records;
+#[cfg(test)]
+mod tests;
 
 pub use self::{clusters::*, convert::*, extension::*, findings::*, markers::*, objects::*, records::*};

@@ -1,0 +1,76 @@
+//! The successors must sort and round-trip exactly like the released forms, which are also the stored ones.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::{
+    EndpointEntry, EndpointFamily, EndpointId, ForeignRrset, NamespacedName, RecordId, RecordKey, RecordKind,
+    Requester, Resource, ResourceKind, Scope, WorkloadKind, stored, traffic::Drain,
+};
+
+/// Short names of characters on both sides of `@`, so that one is often the beginning of another.
+fn name() -> impl Strategy<Value = NamespacedName> {
+    ("[mn]", "a[-.1a]{0,2}").prop_map(|(namespace, name)| NamespacedName::new(&namespace, &name))
+}
+
+fn record() -> impl Strategy<Value = RecordId> {
+    let workload = (prop::sample::select(&WorkloadKind::ALL[..]), prop::option::of("[*a/@]{0,2}"));
+    let requester = prop_oneof![
+        prop::sample::select(&[RecordKind::Service, RecordKind::Ingress][..]).prop_map(Requester::Object),
+        workload.prop_map(|(kind, host)| Requester::Workload { kind, host: host.map(Into::into) }),
+    ];
+    (name(), requester).prop_map(|(name, requester)| RecordId { name, requester })
+}
+
+fn endpoint() -> impl Strategy<Value = EndpointId> {
+    (name(), prop::sample::select(&EndpointFamily::ALL[..])).prop_map(|(name, family)| EndpointId { name, family })
+}
+
+fn through_json(observation: &crate::Observation) -> crate::Observation {
+    serde_json::from_str(&serde_json::to_string(observation).unwrap()).unwrap()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4096))]
+
+    #[test]
+    fn records_keep_their_order_and_their_text(one in record(), other in record()) {
+        let [key, other_key] = [&one, &other].map(RecordKey::from);
+        prop_assert_eq!(one.cmp(&other), key.cmp(&other_key));
+        prop_assert_eq!(one.compare_by_name(&other), (&key.name, key.kind).cmp(&(&other_key.name, other_key.kind)));
+        prop_assert_eq!(RecordId::from(&key), one);
+    }
+
+    #[test]
+    fn endpoints_keep_their_order_and_their_family(one in endpoint(), other in endpoint()) {
+        let [key, other_key] = [&one, &other].map(|id| ObjectKey::from(&id.key()));
+        prop_assert_eq!(one.cmp(&other), key.cmp(&other_key));
+        prop_assert_eq!(crate::ObjectKey::from(&key), one.key());
+    }
+}
+
+#[test]
+fn a_dns_endpoint_cannot_pose_as_an_envelope() {
+    let Fact::ForeignRrsets(forged) = Extension::Drain(Drain::new("ohio".into()).into()).to_fact() else { panic!() };
+    let key = crate::ObjectKey::host(ResourceKind::DnsEndpoint(EndpointFamily::KubeFed), "shop", "web");
+    let entries = forged.into_iter().map(EndpointEntry::from).collect();
+    let observation = crate::Observation::new(key, Resource::DnsEndpoint(entries));
+    assert_eq!(through_json(&observation), observation);
+}
+
+#[test]
+fn an_envelope_of_a_later_release_is_stored_again_unchanged() {
+    let targets = vec![r#"{"Later":1}"#.to_owned()];
+    let envelope = ForeignRrset { record_type: "mcdns extension".to_owned(), targets, ..ForeignRrset::default() };
+    let object = Some(Object::new(Fact::ForeignRrsets(vec![envelope])).into());
+    let stored = Observation { key: ExtensionKind::Gateway.host_key("shop", "web"), object };
+    assert_eq!(Observation::from(&through_json(&(&stored).into())), stored);
+}
+
+#[test]
+fn the_lines_of_a_checksum_have_the_released_order() {
+    let key =
+        |name| ResourceKind::DiscoveredService.key(Scope::Member("c1".into()), &NamespacedName::new("shop", name));
+    let lines: Vec<_> = stored::checksum_lines(&["web", "web-2"].map(key).into()).collect();
+    assert_eq!(lines, ["Service shop/web-2 in c1mcdns.io/service", "Service shop/web in c1mcdns.io/service"]);
+}
