@@ -1,10 +1,13 @@
 //! Why a name has the answer it has.
 
+use std::collections::BTreeMap;
+
 use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_model::{
     RecordId,
     check::FindingCode,
+    health::Health,
     steering::{Choice, Contribution},
 };
 use serde::{Deserialize, Serialize};
@@ -20,6 +23,9 @@ use super::{
     traffic::Coverage,
 };
 use crate::{adapters::NameTemplate, options::EmptyLevels};
+
+/// The conditions in the status of each record, as `Type=Status Reason: message`.
+pub type WrittenConditions = BTreeMap<RecordId, Vec<String>>;
 
 /// Everything there is to say about one name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -94,7 +100,17 @@ enum Role {
 impl Engine {
     /// Why `name` has the answer it has.
     pub fn explain(&self, name: &OwnerName) -> Explanation {
-        let mut explanation = self.explain_name(name);
+        self.explain_with(name, None)
+    }
+
+    /// Like [`Engine::explain`], for an engine whose objects in members were inferred from the statuses of the records.
+    /// The conditions in those statuses replace the computed ones.
+    pub fn explain_from_statuses(&self, name: &OwnerName, conditions: &WrittenConditions) -> Explanation {
+        self.explain_with(name, Some(conditions))
+    }
+
+    fn explain_with(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
+        let mut explanation = self.explain_name(name, written);
         explanation.hints.extend(self.endpoint_hints(name));
         explanation.hints.extend(self.cluster_set_hints(name));
         explanation.hints.extend(self.dynamic_hints(name));
@@ -109,7 +125,7 @@ impl Engine {
         explanation
     }
 
-    fn explain_name(&self, name: &OwnerName) -> Explanation {
+    fn explain_name(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
         let zone = self.zones.zone_of(name).map(|index| &self.zones.list[index]);
         let published = self.published();
         let winner = published.winner(name);
@@ -139,12 +155,12 @@ impl Engine {
                 None => format!("{name} is not in any zone of this server, so queries for it are refused"),
             };
             explanation.hints = if records.is_empty() { self.zones_hint() } else { records };
-            explanation.record = winner.map(|winner| self.explain_record(name, winner.claimant()));
+            explanation.record = winner.map(|winner| self.explain_record(name, winner.claimant(), written));
             return explanation;
         };
         if let Some(cut) = self.cut_over(name) {
             let winner = winner.filter(|_| !published.is_reserved(name));
-            let record = winner.map(|winner| self.explain_record(name, winner.claimant()));
+            let record = winner.map(|winner| self.explain_record(name, winner.claimant(), written));
             explanation.verdict = match &record {
                 Some(record) => {
                     format!(
@@ -162,7 +178,7 @@ impl Engine {
                 if fixed { "static records of the zone" } else { "the zone itself (its servers and delegations)" };
             explanation.verdict = format!("{name} is reserved by {holder}");
         } else if let Some(winner) = &winner {
-            let record = self.explain_record(name, winner.claimant());
+            let record = self.explain_record(name, winner.claimant(), written);
             explanation.verdict = format!("{name} is the {} of {}", record.role, record.record);
             explanation.record = Some(record);
         } else if let Some(workload) = self.stand_in_at(name) {
@@ -181,7 +197,7 @@ impl Engine {
             explanation.hints = self.missing_hints(name);
         } else if let Some(wildcard) = self.wildcard_over(name) {
             // The name is explained by the wildcard.
-            let over = self.explain(&wildcard);
+            let over = self.explain_with(&wildcard, written);
             explanation.verdict = format!("{name} is covered by a wildcard: {}", over.verdict);
             explanation.record = over.record;
         } else {
@@ -239,7 +255,7 @@ impl Engine {
         // The first of those that have equally many.
         let best = services.rev().max_by_key(|(_, state)| state.names_with_addresses().count());
         let Some((key, state)) = best else { return Vec::new() };
-        let mut found = std::collections::BTreeMap::new();
+        let mut found = BTreeMap::new();
         for name in state.names_with_addresses() {
             let level = match self.role(name, key) {
                 Role::Global => (0, "global"),
@@ -270,12 +286,19 @@ impl Engine {
         unopposed.map(Claimant::key).filter(move |key| Some(key) != winner.as_ref())
     }
 
-    fn explain_record(&self, name: &OwnerName, claimant: &Claimant) -> RecordExplanation {
+    fn explain_record(
+        &self,
+        name: &OwnerName,
+        claimant: &Claimant,
+        written: Option<&WrittenConditions>,
+    ) -> RecordExplanation {
         let key = claimant.key();
         let role = self.role(name, &key);
         let origin = self.record_object(&key).and_then(|object| object.origin.clone());
-        let mut conditions = self.status_of(&key).map_or_else(Vec::new, |status| status.conditions);
-        conditions.extend(self.held_conditions(&key));
+        let mut conditions = written.and_then(|written| written.get(&key)).cloned().unwrap_or_else(|| {
+            self.status_of(&key).iter().flat_map(|status| &status.conditions).map(ToString::to_string).collect()
+        });
+        conditions.extend(self.held_conditions(&key).iter().map(ToString::to_string));
 
         let computed = self.context().compute(&key, true).unwrap_or_default();
         let (traffic, coverage) = (computed.traffic.as_deref(), role.coverage(name));
@@ -283,7 +306,7 @@ impl Engine {
             .chosen
             .contributions
             .iter()
-            .map(|one| self.explain_cluster(one, &coverage, &key, &computed))
+            .map(|one| self.explain_cluster(one, &coverage, &key, &computed, written.is_some()))
             .collect();
         let state = self.records.get(&key);
         // This server's answers take precedence over the zone's content.
@@ -324,7 +347,7 @@ impl Engine {
             origin: origin.map(|origin| format!("{}:{}", origin.file, origin.line)),
             role: role.to_string(),
             holds,
-            conditions: conditions.iter().map(RecordCondition::to_string).collect(),
+            conditions,
             clusters,
         }
     }
@@ -355,6 +378,7 @@ impl Engine {
         coverage: &Coverage,
         key: &RecordId,
         computed: &Computed,
+        is_inferred: bool,
     ) -> ClusterExplanation {
         let locality = self.clusters.states.get(&one.cluster).map(|state| &state.locality);
         let region = locality.and_then(|locality| locality.region.as_deref());
@@ -368,7 +392,13 @@ impl Engine {
         let elsewhere = one.choice.is_used() && !here;
         let mut used = one.choice.is_used() && here;
         let (choice, workload) = (one.choice.describe(computed.terms), self.model.workload(key));
-        let mut reason = choice.to_string();
+        let mut reason = match self.clusters.states.get(&one.cluster) {
+            _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
+            // A status does not say why a cluster has no target.
+            Some(state) if state.cordoned => Choice::Cordoned.to_string(),
+            Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
+            _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
+        };
         let expected =
             workload.filter(|_| one.choice == Choice::Absent).and_then(|it| it.expected_object(&one.cluster));
         reason.extend(expected.map(|object| format!(" ({object})")));

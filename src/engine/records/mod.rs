@@ -59,7 +59,7 @@ pub use digest::{ZoneDigests, zone_digest};
 pub use dynamic::{DynamicRecords, UpdateTarget};
 pub use endpoints::EndpointRrset;
 pub use engine::Engine;
-pub use explain::{ClusterExplanation, Explanation, RecordExplanation};
+pub use explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenConditions};
 
 pub use hold::{DeletionGuard, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
 pub use memory::Memory;
