@@ -1,16 +1,22 @@
-//! Drives [`State::step`] with random changes, source failures, leader changes, handovers and restarts.
+//! Drives [`State::step`] with random changes of all sources, policies and drains, and with source failures, leader
+//! changes, handovers and restarts.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+
+#[path = "../../core/tests/records/generators.rs"]
+mod generators;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_core::{
     answer::Snapshot,
     check::FindingCode,
+    discovery::DiscoveryOptions,
     dns::{OwnerName, Serial},
-    model::{HostWord, Kind, ObjectKey, Observation, RecordKey, Timestamp},
+    model::{ExtensionKind, HostWord, Kind, ObjectKey, Observation, RecordKey, Timestamp},
     plan::WantedName,
-    records::{Engine, Options, zone_digest},
+    records::{DeletionGuard, Engine, Options, zone_digest},
+    traffic::Drain,
 };
 use mcdns_runtime::{
     Change, Commit, InitialSync, Input, OpenState, Overlay, Published, Role, Setup, SourceEvent, SourceId,
@@ -20,6 +26,8 @@ use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
 use proptest::prelude::*;
 use support::federation::{APEX, Federation, Shape};
+
+use crate::generators::{Draw, SOURCES, draw};
 
 const SOURCE: SourceId = SourceId("simulated");
 const START: Timestamp = Timestamp(1_800_000_000_000);
@@ -37,7 +45,11 @@ enum Event {
         index: usize,
         exists: bool,
     },
+    /// An object of a discovery source, a policy or a drain changes.
+    Object(Draw),
     Cordon(usize, bool),
+    /// An operator starts or ends a drain at this replica.
+    Drain(usize, bool),
     Readable(bool),
     Leader(bool),
     /// The watch delivers the serials that the leader wrote.
@@ -61,12 +73,24 @@ fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
+fn event_with_discovery() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        10 => event(),
+        10 => draw().prop_map(Event::Object),
+        1 => (1..4usize, prop::bool::weighted(0.7)).prop_map(|(cluster, starts)| Event::Drain(cluster, starts)),
+        // Long enough for grace periods and the phases of a drain.
+        2 => (0..200_000i64).prop_map(Event::Wait),
+    ]
+}
+
 /// Three copies of the zone, each updated only from what one kind of subscriber reads in a commit.
 #[derive(Default)]
 struct Mirrors {
     patched: Snapshot,
     published: BTreeMap<OwnerName, WantedName>,
     written: BTreeMap<RecordKey, Vec<WantedName>>,
+    /// The objects as the engine has accepted them.
+    accepted: BTreeMap<ObjectKey, Observation>,
 }
 
 impl Subscriber for Mirrors {
@@ -74,7 +98,8 @@ impl Subscriber for Mirrors {
         let engine = state.engine();
         for update in &commit.updates {
             self.patched = self.patched.apply(&update.patch).unwrap();
-            for changed in engine.changed_names(update).into_values() {
+            self.accepted.extend(update.accepted.iter().map(|one| (one.key.clone(), one.clone())));
+            if let Some(changed) = engine.changed_names(update).remove(&apex()) {
                 if commit.initial || changed.whole_zone {
                     self.published = wanted(engine);
                 }
@@ -93,6 +118,8 @@ impl Subscriber for Mirrors {
 struct Simulation {
     directory: tempfile::TempDir,
     replicated: bool,
+    discovery: DiscoveryOptions,
+    deletion_guard: DeletionGuard,
     now: Timestamp,
     state: State,
     store: Arc<SnapshotStore>,
@@ -105,11 +132,20 @@ struct Simulation {
 }
 
 impl Simulation {
-    fn new(replicated: bool) -> Self {
-        let truth: BTreeMap<_, _> = federation().observations().map(|one| (one.key.clone(), one)).collect();
+    /// Discovery is enabled if there are `discovered` objects to start with.
+    fn new(replicated: bool, discovered: &[Draw]) -> Self {
+        let mut objects: Vec<_> = federation().observations().collect();
+        let (mut discovery, mut deletion_guard) = Default::default();
+        if !discovered.is_empty() {
+            objects.extend(generators::base().into_iter().chain(discovered.iter().map(|draw| draw.observation())));
+            (discovery, deletion_guard) = (generators::options(&SOURCES), generators::no_guard());
+        }
+        let truth: BTreeMap<_, _> = objects.into_iter().map(|one| (one.key.clone(), one)).collect();
         let mut this = Self {
             directory: tempfile::tempdir().unwrap(),
             replicated,
+            discovery,
+            deletion_guard,
             now: START,
             state: State::start(Setup::default(), Arc::default(), START).0,
             store: Arc::default(),
@@ -132,6 +168,11 @@ impl Simulation {
                 self.change(Observation { object: record.object.filter(|_| exists), ..record });
             }
             Event::Cordon(index, cordoned) => self.step(Input::Cordon(nth(Kind::Cluster, index).key.name, cordoned)),
+            Event::Object(draw) => self.change(draw.observation()),
+            Event::Drain(number, starts) => {
+                let drain = Drain::new(format!("c{number}").into());
+                self.step(Input::Drain(drain.cluster.clone(), starts.then_some(drain)));
+            }
             Event::Readable(true) => {
                 let backlog = self.backlog.take().unwrap_or_default();
                 self.send(vec![Change::Objects(backlog.into_values().collect(), None)]);
@@ -156,6 +197,8 @@ impl Simulation {
                 let (state, events) = (Some(self.open()), vec![self.event(Vec::new())]);
                 let setup = Setup {
                     options: Some(Options::default()),
+                    discovery: self.discovery.clone(),
+                    deletion_guard: self.deletion_guard,
                     state,
                     events,
                     replicated: self.replicated,
@@ -204,6 +247,28 @@ impl Simulation {
         }
     }
 
+    /// A new engine that reads the source once. It gets only that history which the source does not have.
+    fn rebuild(&self) -> Engine {
+        use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, NacosService, TlsRoute};
+        let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
+            let keeps_history = matches!(
+                one.key.extension_kind(),
+                Some(Gateway | ListenerSet | HttpRoute | GrpcRoute | TlsRoute | KarmadaBinding | NacosService)
+            );
+            if keeps_history { &self.mirrors.accepted[&one.key] } else { one }.clone()
+        });
+        let (engine, mut rebuilt) =
+            (self.state.engine(), Engine::new(Options::default()).with_discovery(self.discovery.clone()));
+        rebuilt.preset_cordons(engine.asked_cordons().clone());
+        let discovers = !self.discovery.sources.is_empty();
+        if discovers {
+            rebuilt.remember(engine.memory());
+            rebuilt.remember_traffic(engine.traffic_memory());
+        }
+        rebuilt.observe_with(&objects.collect::<Vec<_>>(), &HostWord::default(), discovers.then_some(self.now));
+        rebuilt
+    }
+
     fn served(&self) -> (Serial, u128) {
         let snapshot = self.store.load();
         (snapshot.zone(&apex()).unwrap().soa().serial, digest(&snapshot))
@@ -211,17 +276,21 @@ impl Simulation {
 }
 
 /// Checks the invariants, and returns the serial and the content after each event.
-fn simulate(replicated: bool, events: &[Event]) -> Vec<(Serial, u128)> {
-    let mut simulation = Simulation::new(replicated);
+fn simulate(replicated: bool, discovered: &[Draw], events: &[Event]) -> Vec<(Serial, u128)> {
+    let mut simulation = Simulation::new(replicated, discovered);
     let mut trace = Vec::new();
     for &event in events.iter().chain(&[Event::Readable(true)]) {
-        let before = simulation.served();
+        let (before, steered) = (simulation.served(), steering(&simulation.store.load()));
         simulation.apply(event);
         let (after, lost) = (simulation.served(), simulation.backlog.is_some());
         assert!(after.0 >= before.0, "the serial went back after {event:?}");
         assert!(replicated || (after.0 == before.0) == (after.1 == before.1), "the serial must follow the content");
-        if (lost && !matches!(event, Event::Cordon(..))) || matches!(event, Event::Restart | Event::Leader(_)) {
+        // Time ends grace periods and advances drains, whether or not the source is readable.
+        let is_local = matches!(event, Event::Cordon(..) | Event::Drain(..))
+            || (matches!(event, Event::Wait(_)) && !discovered.is_empty());
+        if (lost && !is_local) || matches!(event, Event::Restart | Event::Leader(_)) {
             assert_eq!(after.1, before.1, "answers changed after {event:?}");
+            assert_eq!(steering(&simulation.store.load()), steered, "steering changed after {event:?}");
         }
         assert_eq!(
             simulation.state.status(simulation.now).condition,
@@ -229,12 +298,18 @@ fn simulate(replicated: bool, events: &[Event]) -> Vec<(Serial, u128)> {
         );
         trace.push(after);
     }
-    let mut rebuilt = Engine::new(Options::default());
-    rebuilt.preset_cordons(simulation.state.engine().asked_cordons().clone());
-    rebuilt.observe_with(&simulation.truth.values().cloned().collect::<Vec<_>>(), &HostWord::default(), None);
-    let mirrors = &simulation.mirrors;
+    let (rebuilt, mirrors) = (simulation.rebuild(), &simulation.mirrors);
+    assert_eq!(steering(&simulation.store.load()), steering(rebuilt.snapshot()));
     assert_eq!([simulation.served().1, digest(&mirrors.patched)], [digest(rebuilt.snapshot()); 2]);
-    assert_eq!(mirrors.published, wanted(&rebuilt));
+    // Publishers are not told if an empty level passes from a discovered record to a record object, because its CNAME
+    // stays the same.
+    let comparable = |mut names: BTreeMap<OwnerName, WantedName>| {
+        for name in names.values_mut().filter(|name| !discovered.is_empty() && name.targets.is_empty()) {
+            (name.record, name.reason) = Default::default();
+        }
+        names
+    };
+    assert_eq!(comparable(mirrors.published.clone()), comparable(wanted(&rebuilt)));
     for key in rebuilt.record_keys().chain(mirrors.written.keys()) {
         assert_eq!(mirrors.written[key], names_of(&rebuilt, key));
     }
@@ -246,14 +321,28 @@ proptest! {
 
     #[test]
     fn invariants_hold_and_runs_repeat(replicated: bool, events in prop::collection::vec(event(), 1..60)) {
-        prop_assert_eq!(simulate(replicated, &events), simulate(replicated, &events));
+        prop_assert_eq!(simulate(replicated, &[], &events), simulate(replicated, &[], &events));
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default() })]
+
+    #[test]
+    fn invariants_hold_with_discovery_policies_and_drains(
+        replicated: bool,
+        discovered in prop::collection::vec(draw(), 1..60),
+        events in prop::collection::vec(event_with_discovery(), 1..60),
+    ) {
+        simulate(replicated, &discovered, &events);
     }
 }
 
 #[test]
 fn a_serial_whose_content_this_replica_lacks_survives_a_restart() {
     let down = |record| Event::Endpoints { record, cluster: 0, ready: 0 };
-    let trace = simulate(true, &[Event::Wait(2000), down(0), down(1), Event::Restart, Event::Serials, Event::Restart]);
+    let trace =
+        simulate(true, &[], &[Event::Wait(2000), down(0), down(1), Event::Restart, Event::Serials, Event::Restart]);
     assert_eq!(trace[5].0, trace[0].0.next(), "{trace:?}");
 }
 
@@ -310,6 +399,12 @@ fn apex() -> OwnerName {
 
 fn digest(snapshot: &Snapshot) -> u128 {
     zone_digest(snapshot.authoritative(&apex()).unwrap())
+}
+
+/// What policies and drains make of the answers.
+fn steering(snapshot: &Snapshot) -> BTreeMap<OwnerName, String> {
+    let table = snapshot.steering();
+    table.names().map(|name| (name.clone(), format!("{:?}", table.get(name)))).collect()
 }
 
 /// All names except the apex, whose SOA publishers do not write.

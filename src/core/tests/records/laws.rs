@@ -1,10 +1,13 @@
 //! What holds for every federation: order of input does not matter, an incremental result is the full one, and
 //! no generated name breaks the limits of DNS.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_core::{
-    answer::Soa,
+    answer::{Soa, Zone},
     dns::{RecordType, Rrset},
     model::{
         ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact, HostAddressesFact,
@@ -12,11 +15,14 @@ use mcdns_core::{
         pack_endpoints,
     },
     records::{DynamicRecords, Engine, Options, Scenario},
-    traffic::Drain,
+    traffic::{AddressVerdict, Drain, ProbeResult},
 };
-use proptest::prelude::*;
+use proptest::{collection::vec, prelude::*, sample::subsequence, strategy::ValueTree, test_runner::TestRunner};
 
-use crate::records::federation::{SYSTEM, entry, items};
+use crate::records::{
+    federation::{SYSTEM, entry, items},
+    generators::{self, Draw, SOURCES, draw},
+};
 
 /// Few names, so that objects meet each other.
 fn label() -> impl Strategy<Value = String> {
@@ -189,6 +195,94 @@ fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
         engine.record_keys().map(|key| format!("{key} {:?} {:?}", engine.record_status(key), engine.endpoints(key)));
     let findings = engine.findings().iter().map(ToString::to_string).collect();
     (zones, records.collect(), findings)
+}
+
+/// Reports a result for every probe: addresses that end in 2 fail.
+fn probe(engine: &mut Engine, now: Option<Timestamp>) {
+    let results = engine.probes().map(|(key, _)| {
+        let fails = key.address.to_string().ends_with('2');
+        (key.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
+    });
+    assert_eq!(engine.observe_probes(results.collect(), now).refused, []);
+}
+
+/// [`results`], and what discovery, policies and drains add to them.
+fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<String> {
+    let (zones, records, findings) = results(engine);
+    let mut all: BTreeSet<String> = zones.into_iter().chain(records).chain(findings).collect();
+    let steering = engine.snapshot().steering();
+    all.extend(steering.names().map(|name| format!("{name} {:?}", steering.get(name))));
+    all.extend(engine.policy_names().map(|name| format!("{name} {:?}", engine.policy_report(name))));
+    all.extend(engine.drain_names().map(|name| format!("{name} {:?}", engine.drain_report(name, now))));
+    all.extend(engine.probes().map(|probe| format!("{probe:?}")));
+    all.extend(engine.host_names().map(ToString::to_string));
+    // The explanation of an imported name covers the views of the other clusters.
+    for name in
+        ["a.n.svc.clusterset.local", "b.n.svc.clusterset.local", "a.n.galactic.svc.example.com", "www.example.com"]
+    {
+        let mut explanation = engine.explain(&name.parse().expect("a name"));
+        all.extend(explanation.hints.drain(..).map(|hint| format!("{name}: {hint}")));
+        all.insert(format!("{explanation:?}"));
+    }
+    all
+}
+
+/// Guards the generators: a source whose objects never gave a name would pass every property.
+#[test]
+fn generated_objects_give_names_in_every_source() {
+    let mut runner = TestRunner::deterministic();
+    let mut objects = generators::base();
+    objects.extend((0..300).map(|_| draw().new_tree(&mut runner).expect("a value").current().observation()));
+    objects.retain(|one| one.object.is_some() && !matches!(one.key.kind, Kind::ServiceRecord | Kind::IngressRecord));
+    let addresses = |sources: &[_]| {
+        let mut engine = Engine::new(Options::default()).with_discovery(generators::options(sources));
+        engine.observe(&objects, None);
+        let rrsets = engine.snapshot().zones().flat_map(Zone::expanded).flat_map(|(_, rrsets)| rrsets);
+        rrsets.filter(|rrset| rrset.record_type == RecordType::A).count()
+    };
+    assert_eq!(addresses(&[]), 0);
+    for source in SOURCES {
+        assert!(addresses(&[source]) > 0, "{source:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn with_discovery_an_incremental_result_is_the_full_one(
+        sources in prop_oneof![Just(SOURCES.to_vec()), subsequence(SOURCES.to_vec(), 1..4)],
+        start in vec(draw(), 0..60),
+        steps in vec((vec(draw(), 0..4), prop::option::weighted(0.15, observation()), prop_oneof![0..2_i64, 0..200_i64]), 1..12),
+    ) {
+        let engine = || Engine::new(Options::default()).with_discovery(generators::options(&sources));
+        let mut incremental = engine();
+        incremental.set_deletion_guard(generators::no_guard());
+        let mut known = BTreeMap::new();
+        let mut time = 100_000;
+        let mut batch = generators::base();
+        batch.extend(start.into_iter().map(Draw::observation));
+        for (draws, other, seconds) in [(Vec::new(), None, 0)].into_iter().chain(steps) {
+            batch.extend(draws.into_iter().map(Draw::observation).chain(other));
+            time += seconds * 1000;
+            let now = Some(Timestamp(time));
+            let update = incremental.observe(&std::mem::take(&mut batch), now);
+            prop_assert_eq!(update.refused, []);
+            // These include what a fact keeps of its previous version, as the state directory does.
+            known.extend(update.accepted.into_iter().map(|one| (one.key.clone(), one)));
+            probe(&mut incremental, now);
+
+            let mut full = engine();
+            full.remember(incremental.memory());
+            full.remember_traffic(incremental.traffic_memory());
+            let objects: Vec<_> = known.values().rev().filter(|one| one.object.is_some()).cloned().collect();
+            prop_assert_eq!(full.observe(&objects, now).refused, []);
+            probe(&mut full, now);
+            let [incremental, full] = [&incremental, &full].map(|engine| results_with_traffic(engine, now));
+            let only = |one: &BTreeSet<String>, other| one.difference(other).cloned().collect::<Vec<_>>().join("\n");
+            prop_assert!(incremental == full, "incremental:\n{}\nfull:\n{}", only(&incremental, &full), only(&full, &incremental));
+        }
+    }
 }
 
 proptest! {

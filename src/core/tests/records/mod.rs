@@ -12,6 +12,7 @@ mod cordons;
 mod endpoint_table;
 mod federation;
 mod foreign;
+mod generators;
 mod holds;
 mod laws;
 mod mistakes;
