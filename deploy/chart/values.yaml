@@ -33,7 +33,7 @@ replicas: 2
 systemNamespace: kube-federation-system
 
 # A Domain for the chart to create. It also sets `sources.discovery.domain` and enables the source `labels`, unless
-# `settings` says otherwise. Helm never deletes the Domain. See docs/sources/README.md.
+# `settings` says otherwise. Helm never deletes the Domain. See docs/reference/sources/README.md.
 domain:
   # -- Name of the Domain, which is a label of every three-level name: web.shop.NAME.svc.ZONE. Empty creates none.
   name: ""
@@ -83,7 +83,7 @@ dnsEndpoints:
 # Container ports. The Service uses the standard ports. Ports below 1024 use the sysctl
 # net.ipv4.ip_unprivileged_port_start, which the "restricted" profile allows, instead of a capability.
 ports:
-  # -- DNS over UDP and TCP. To change it later, upgrade with `--force` (see docs/upgrade.md).
+  # -- DNS over UDP and TCP. To change it later, upgrade with `--force` (see docs/guides/upgrade.md).
   dns: 5300
   # -- DNS over TLS.
   tls: 8530
@@ -97,7 +97,7 @@ ports:
   peers: 8444
 
 # Access to the web console and the API on the admin port. /healthz, /readyz and /metrics never need a token or TLS.
-# See docs/console.md and docs/api.md.
+# See docs/guides/console.md and docs/reference/api.md.
 admin:
   # -- Requests that must come from loopback or carry a token: `actions`, or `all` to include reads.
   authenticate: actions
@@ -119,7 +119,7 @@ advertise: []
 
 encrypted:
   # -- Secret of type kubernetes.io/tls in the release namespace. Enables DNS over TLS, QUIC and HTTPS. To add it later,
-  # upgrade with `--force` (see docs/upgrade.md).
+  # upgrade with `--force` (see docs/guides/upgrade.md).
   secretName: ""
   # -- DNS over TLS (RFC 7858) on 853/tcp.
   dot: true
@@ -128,7 +128,7 @@ encrypted:
   # -- DNS over HTTPS (RFC 8484) on 443/tcp.
   doh: true
 
-# Where clients are, for TrafficPolicies with `proximity`. See docs/settings.md.
+# Where clients are, for TrafficPolicies with `proximity`. See docs/reference/settings.md.
 clients:
   # -- Client networks, each `{cidr, cluster}` or `{cidr, region}`.
   networks: []
@@ -141,7 +141,7 @@ clients:
     # -- Path of the database within that volume.
     file: GeoLite2-City.mmdb
 
-# Health checks of TrafficPolicies, and the exchange of their results with servers elsewhere. See docs/health-checks.md
+# Health checks of TrafficPolicies, and the exchange of their results with servers elsewhere. See docs/reference/health-checks.md
 # and examples/traffic.yaml. All Secrets are in the release namespace.
 probes:
   # -- The only networks that are probed. Empty allows all.
@@ -170,7 +170,7 @@ probes:
     # -- The networks of the peers, if the load balancer supports filtering.
     loadBalancerSourceRanges: []
 
-# -- Additional mcdns settings (see docs/settings.md). They override the settings that the chart generates. The roles
+# -- Additional mcdns settings (see docs/reference/settings.md). They override the settings that the chart generates. The roles
 # follow the sources that are enabled here, and `update` and `dnssec` of the zones (see examples/public-zone.yaml).
 settings: {}
 # settings:
@@ -188,7 +188,7 @@ service:
   externalTrafficPolicy: Local
   # -- Service annotations. See examples/eks.yaml for a Network Load Balancer.
   annotations: {}
-  # -- Load balancer implementation. Immutable; docs/upgrade.md has a workaround.
+  # -- Load balancer implementation. Immutable; docs/guides/upgrade.md has a workaround.
   loadBalancerClass: ""
   # -- Client networks to allow, if the load balancer supports filtering.
   loadBalancerSourceRanges: []
@@ -201,14 +201,14 @@ service:
 
 state:
   # -- emptyDir: state survives a container restart, but not pod replacement. persistent: a StatefulSet with one volume
-  # per pod, so a new pod can answer for unreachable members. Read docs/upgrade.md before changing it.
+  # per pod, so a new pod can answer for unreachable members. Read docs/guides/upgrade.md before changing it.
   kind: emptyDir
-  # -- Volume size. Size and class of persistent state are immutable; docs/upgrade.md has a workaround.
+  # -- Volume size. Size and class of persistent state are immutable; docs/guides/upgrade.md has a workaround.
   size: 1Gi
   # -- StorageClass of persistent state. Empty uses the cluster default.
   storageClass: ""
 
-# -- Container resources. See docs/benchmarks.md for measured memory use.
+# -- Container resources. See docs/reference/benchmarks.md for measured memory use.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
   limits: {memory: 512Mi}

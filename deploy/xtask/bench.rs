@@ -27,7 +27,7 @@ pub(crate) struct Benchmarks {
     /// Also build from nothing, in a folder of its own, and say how long that took.
     #[arg(long)]
     build: bool,
-    /// Print the table as Markdown, for docs/benchmarks.md.
+    /// Print the table as Markdown, for docs/reference/benchmarks.md.
     #[arg(long)]
     markdown: bool,
 }

@@ -1,4 +1,4 @@
-//! The admin port: probes, metrics, the API and the console. `docs/api.md` lists the routes.
+//! The admin port: probes, metrics, the API and the console. `docs/reference/api.md` lists the routes.
 //!
 //! ```text
 //!   request ─► access::guard ─┬─ /api/v1 (JSON) ───┐    one module per subject     ┌─ views and commands ─► runtime

@@ -38,7 +38,7 @@ fn fits(schema: &Value, value: &Value) -> bool {
 
 #[test]
 fn the_documented_example_fits() {
-    let page = include_str!("../../docs/settings.md");
+    let page = include_str!("../../docs/reference/settings.md");
     let (_, rest) = page.split_once("<!-- example -->\n```yaml").expect("an example");
     let (example, _) = rest.split_once("```").expect("its end");
     assert!(fits(&crate::schema(), &serde_saphyr::from_str(example).expect("YAML")));

@@ -67,7 +67,7 @@ fn first_cells(text: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_table_of_findings_is_that_of_the_code() {
-    let path = page("findings.md");
+    let path = page("reference/findings.md");
     let text = read(&path);
     let (before, written, after) = marked(&text, "generated: findings");
     let mut table = "\n| code | severity | means |\n|---|---|---|\n".to_owned();
@@ -85,7 +85,7 @@ fn the_table_of_findings_is_that_of_the_code() {
 
 #[test]
 fn the_permissions_of_the_manual_are_those_that_join_gives() {
-    let text = read(&page("members.md"));
+    let text = read(&page("guides/members.md"));
     let (_, written, _) = marked(&text, "generated: permissions");
     let code = |words: &[&str]| words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>();
     let mut table = "| where | what | verbs |\n|---|---|---|\n".to_owned();
@@ -104,7 +104,7 @@ fn the_permissions_of_the_manual_are_those_that_join_gives() {
 
 #[test]
 fn the_manual_names_every_right_page_and_demo_of_the_sources() {
-    let (index, members) = (read(&page("sources/README.md")), read(&page("members.md")));
+    let (index, members) = (read(&page("reference/sources/README.md")), read(&page("guides/members.md")));
     let (_, table, _) = marked(&members, "rights of sources");
     for source in source_names() {
         assert!(index.contains(&format!("`{source}`")), "the index omits {source}");
@@ -118,7 +118,7 @@ fn the_manual_names_every_right_page_and_demo_of_the_sources() {
         }
         assert_eq!(written, expected, "the rights of {source}");
     }
-    for folder in [page("sources"), top().join("deploy/demo/sources")] {
+    for folder in [page("reference/sources"), top().join("deploy/demo/sources")] {
         for entry in fs::read_dir(folder).expect("a folder") {
             let name = entry.expect("an entry").file_name().into_string().expect("a name");
             assert!(name == "README.md" || index.contains(&format!("{name})")), "the index has no link to {name}");
@@ -128,7 +128,7 @@ fn the_manual_names_every_right_page_and_demo_of_the_sources() {
 
 #[test]
 fn every_flag_of_join_is_in_the_manual() {
-    let text = read(&page("members.md"));
+    let text = read(&page("guides/members.md"));
     let mut command = <mcdns::args::Arguments as clap::CommandFactory>::command();
     let join = command.find_subcommand_mut("join").expect("the command");
     for argument in join.get_arguments().filter(|argument| !argument.is_global_set()) {
@@ -140,7 +140,7 @@ fn every_flag_of_join_is_in_the_manual() {
 
 #[test]
 fn every_code_and_reason_in_the_rule_book_exists() {
-    let rules = read(&page("names-and-levels.md"));
+    let rules = read(&page("reference/names-and-levels.md"));
     let codes: BTreeSet<&str> = FindingCode::ALL.iter().map(|code| code.as_str()).collect();
     let words = rules.split('`').skip(1).step_by(2);
     let written: Vec<&str> = words
@@ -177,7 +177,7 @@ fn every_code_and_reason_in_the_rule_book_exists() {
 
 #[test]
 fn the_settings_example_is_accepted_and_no_key_is_left_out() {
-    let text = read(&page("settings.md"));
+    let text = read(&page("reference/settings.md"));
     let (_, example, _) = marked(&text, "example");
     let yaml = example.trim().strip_prefix("```yaml").and_then(|rest| rest.strip_suffix("```")).expect("a block");
     let folder = tempfile::tempdir().expect("a folder");
@@ -300,7 +300,7 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     let exposition = exposition + &site.start().page("/metrics").1;
     let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     let exposed: BTreeSet<String> = types.map(str::to_owned).collect();
-    let written = first_cells(&read(&page("commands.md")));
+    let written = first_cells(&read(&page("reference/commands.md")));
     let written: BTreeSet<String> = written.into_iter().filter(|cell| cell.starts_with("mcdns_")).collect();
     assert!(exposed.len() > 10, "{exposition}");
     assert_eq!(written, exposed);
@@ -346,7 +346,7 @@ fn writer_report() -> WriterReport {
 
 #[test]
 fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
-    let text = read(&page("eks.md"));
+    let text = read(&page("tutorials/route53.md"));
     let policies = ["route53-policy.json", "route53-health-checks-policy.json"].map(|file| {
         serde_json::from_str::<serde_json::Value>(&read(&top().join("deploy/aws").join(file))).expect("JSON")
     });
@@ -365,7 +365,7 @@ fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
 #[test]
 fn every_link_between_pages_leads_somewhere() {
     let mut pages = vec![top().join("README.md")];
-    for folder in [page(""), page("decisions"), page("sources")] {
+    for folder in ["tutorials", "guides", "reference", "reference/sources", "internals", "internals/decisions"].map(page) {
         let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
         pages.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "md")));
     }

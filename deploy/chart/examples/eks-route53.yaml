@@ -1,4 +1,4 @@
-# Publishes to Route 53 from EKS; see docs/eks.md. Clients query Route 53, so the pods need no load balancer. The IAM
+# Publishes to Route 53 from EKS; see docs/tutorials/route53.md. Clients query Route 53, so the pods need no load balancer. The IAM
 # policies are in deploy/aws.
 serviceAccount:
   annotations:
@@ -20,6 +20,6 @@ settings:
 # Lets a new pod publish the last known targets of an unreachable member.
 state:
   kind: persistent
-  # EKS does not provide this StorageClass; see docs/install.md.
+  # EKS does not provide this StorageClass; see docs/guides/install.md.
   storageClass: gp3
 priorityClassName: system-cluster-critical

@@ -1,4 +1,4 @@
-# A signed zone in which an ACME client may answer DNS-01 challenges. See docs/dnssec.md and docs/dynamic-updates.md.
+# A signed zone in which an ACME client may answer DNS-01 challenges. See docs/guides/dnssec.md and docs/guides/dynamic-updates.md.
 # The TSIG key comes from a Secret:
 #   openssl rand -base64 32 | tr -d '\n' > acme.secret
 #   kubectl --namespace kube-federation-system create secret generic mcdns-update-keys --from-file=acme=acme.secret

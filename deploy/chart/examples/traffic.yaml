@@ -1,5 +1,5 @@
 # One of several installations that share the results of their health checks, and that send clients to the nearest
-# region; see docs/health-checks.md. Each installation needs the same token, and a certificate for its name in `peers`:
+# region; see docs/reference/health-checks.md. Each installation needs the same token, and a certificate for its name in `peers`:
 #   kubectl --namespace kube-federation-system create secret generic mcdns-peer-token --from-file=token
 #   kubectl --namespace kube-federation-system create secret tls mcdns-peer-tls --cert tls.crt --key tls.key
 #   kubectl --namespace kube-federation-system create secret generic mcdns-peer-ca --from-file=ca.crt

@@ -44,7 +44,7 @@ const SAME: [(&str, &str, usize); 24] = [
     ("svc A", "NOERROR", 0),
 ];
 
-/// The differences that `docs/sources/cluster-set.md` lists: a question, the answer of mcdns, and that of CoreDNS.
+/// The differences that `docs/reference/sources/cluster-set.md` lists: a question, the answer of mcdns, and that of CoreDNS.
 const DIFFERENT: [(&str, &str, &str); 6] = [
     ("dns-version TXT", "NOERROR [1.0.0]", "NOERROR [1.1.0]"),
     ("c1.db.shop.svc A", "NOERROR []", "NXDOMAIN []"),

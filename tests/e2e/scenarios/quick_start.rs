@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/quick-start.md`, unchanged, against a host and two separate members.
+//! Runs the commands of `docs/tutorials/federation-zone.md`, unchanged, against a host and two separate members.
 //!
 //! The clusters have no kubelets or controllers, so the test supplies nodes, the mcdns pod, endpoints and load
 //! balancers. Every other object must come from the page.
@@ -23,7 +23,7 @@ const IMAGE_WARNING: &str = "is not a published image";
 
 #[test]
 fn the_quick_start_works_with_separate_members() {
-    let page = fs::read_to_string(programs::repository().join("docs/quick-start.md")).expect("the page");
+    let page = fs::read_to_string(programs::repository().join("docs/tutorials/federation-zone.md")).expect("the page");
     let [install, join, deploy, find_server] = blocks(&page, "sh")[..] else {
         panic!("expected four sh blocks in the quick start");
     };

@@ -1,4 +1,4 @@
-//! Follows docs/traffic-guides.md, with its objects, settings and commands.
+//! Follows docs/guides/traffic.md, with its objects, settings and commands.
 
 use std::{collections::BTreeMap, fs};
 
@@ -108,7 +108,7 @@ impl Guide {
 
 /// Returns the guides by title.
 fn read() -> BTreeMap<String, Guide> {
-    let page = fs::read_to_string(programs::repository().join("docs/traffic-guides.md")).expect("the guides");
+    let page = fs::read_to_string(programs::repository().join("docs/guides/traffic.md")).expect("the guides");
     let guide = |section: &str| {
         let mut guide = Guide::default();
         for block in section.split("```").skip(1).step_by(2) {

@@ -12,7 +12,7 @@ const MARK: &str = "<!-- corefile -->\n```text\n";
 
 #[test]
 fn coredns_accepts_every_corefile_in_the_manual() {
-    let pages = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs")).unwrap();
+    let pages = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/tutorials")).unwrap();
     let pages = pages.map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
     let corefiles: Vec<_> = pages.flat_map(|page| corefiles(&fs::read_to_string(page).unwrap())).collect();
     assert!(!corefiles.is_empty());

@@ -1,4 +1,4 @@
-# Needs a Nacos server on this machine; see docs/sources/nacos.md. The directory supplies only the Domain.
+# Needs a Nacos server on this machine; see docs/reference/sources/nacos.md. The directory supplies only the Domain.
 version: 1
 sources:
   directory: .
