@@ -10,7 +10,8 @@ Examples:
       Explain the answer for a name
 
 Exit codes: 0 success; 1 unpublished records or differing answers; 2 invalid usage or settings.
-Install the binary as `kubectl-mcdns` on the PATH to run it as `kubectl mcdns`.";
+Install the binary as `kubectl-mcdns` on the PATH to run it as `kubectl mcdns`.
+The manual starts at docs/README.md in the source tree.";
 
 pub(super) const DEMO_EXAMPLES: &str = "\
 Examples:

@@ -38,9 +38,7 @@ fn fits(schema: &Value, value: &Value) -> bool {
 
 #[test]
 fn the_documented_example_fits() {
-    let page = include_str!("../../docs/reference/settings.md");
-    let (_, rest) = page.split_once("<!-- example -->\n```yaml").expect("an example");
-    let (example, _) = rest.split_once("```").expect("its end");
+    let example = include_str!("../../docs/reference/settings-example.yaml");
     assert!(fits(&crate::schema(), &serde_saphyr::from_str(example).expect("YAML")));
 }
 

@@ -118,7 +118,7 @@ fn serve_exposes_its_metrics() {
 /// The `manual` tests compare the documented metrics with the code.
 #[test]
 fn kubernetes_metrics_are_documented() {
-    let manual = fs::read_to_string(repository().join("docs/reference/commands.md")).expect("the manual");
+    let manual = fs::read_to_string(repository().join("docs/reference/metrics.md")).expect("the manual");
     for name in read("metrics-kubernetes.txt").lines() {
         assert!(manual.contains(&format!("\n| `{name}` |")), "{name} is missing");
     }

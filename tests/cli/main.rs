@@ -26,6 +26,7 @@ mod policies;
 mod probes;
 mod program;
 mod publishing;
+mod reference;
 mod reload;
 mod resolver;
 mod restart;

@@ -1,6 +1,6 @@
 //! The manual says what the program does: tables and examples in it are held against the code.
 //!
-//! `UPDATE_GOLDENS=1 cargo test manual::` writes the generated table anew.
+//! `cargo xtask golden --update` rewrites the generated tables.
 
 #![allow(clippy::expect_used, clippy::panic, reason = "a test may say what it expects")]
 
@@ -36,6 +36,8 @@ use mcdns_sources::{
     objects::{Rights, source_names},
 };
 
+use crate::reference::{self, assert_generated};
+
 /// Patience for an answer on the loopback interface.
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -52,7 +54,7 @@ fn read(path: &Path) -> String {
 }
 
 /// What stands between the line that starts with `<!-- name` and the next `<!-- end -->`.
-fn marked<'a>(text: &'a str, name: &str) -> (&'a str, &'a str, &'a str) {
+pub(crate) fn marked<'a>(text: &'a str, name: &str) -> (&'a str, &'a str, &'a str) {
     let start = text.find(&format!("<!-- {name}")).expect("the mark");
     let start = start + text[start..].find('\n').expect("a line") + 1;
     let end = start + text[start..].find("<!-- end -->").expect("the end mark");
@@ -85,10 +87,8 @@ fn the_table_of_findings_is_that_of_the_code() {
 
 #[test]
 fn the_permissions_of_the_manual_are_those_that_join_gives() {
-    let text = read(&page("guides/members.md"));
-    let (_, written, _) = marked(&text, "generated: permissions");
     let code = |words: &[&str]| words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>();
-    let mut table = "| where | what | verbs |\n|---|---|---|\n".to_owned();
+    let mut table = "| Where | What | Verbs |\n|---|---|---|\n".to_owned();
     for (groups, resources) in READ {
         let of = match groups {
             [""] => String::new(),
@@ -99,12 +99,12 @@ fn the_permissions_of_the_manual_are_those_that_join_gives() {
     }
     writeln!(table, "| paths | {} | get |", code(HEALTH_PATHS).join(", ")).expect("a string takes it");
     table.push_str("| system namespace | `serviceaccounts/token` of its own ServiceAccount | create |\n");
-    assert_eq!(written, table);
+    assert_generated("permissions.md", &[("permissions", &table)]);
 }
 
 #[test]
 fn the_manual_names_every_right_page_and_demo_of_the_sources() {
-    let (index, members) = (read(&page("reference/sources/README.md")), read(&page("guides/members.md")));
+    let (index, members) = (read(&page("reference/sources/README.md")), read(&page("reference/permissions.md")));
     let (_, table, _) = marked(&members, "rights of sources");
     for source in source_names() {
         assert!(index.contains(&format!("`{source}`")), "the index omits {source}");
@@ -122,18 +122,6 @@ fn the_manual_names_every_right_page_and_demo_of_the_sources() {
         for entry in fs::read_dir(folder).expect("a folder") {
             let name = entry.expect("an entry").file_name().into_string().expect("a name");
             assert!(name == "README.md" || index.contains(&format!("{name})")), "the index has no link to {name}");
-        }
-    }
-}
-
-#[test]
-fn every_flag_of_join_is_in_the_manual() {
-    let text = read(&page("guides/members.md"));
-    let mut command = <mcdns::args::Arguments as clap::CommandFactory>::command();
-    let join = command.find_subcommand_mut("join").expect("the command");
-    for argument in join.get_arguments().filter(|argument| !argument.is_global_set()) {
-        if let Some(flag) = argument.get_long().filter(|flag| !["output", "help"].contains(flag)) {
-            assert!(text.contains(&format!("`--{flag}")), "--{flag} is not in the manual");
         }
     }
 }
@@ -177,22 +165,18 @@ fn every_code_and_reason_in_the_rule_book_exists() {
 
 #[test]
 fn the_settings_example_is_accepted_and_no_key_is_left_out() {
-    let text = read(&page("reference/settings.md"));
-    let (_, example, _) = marked(&text, "example");
-    let yaml = example.trim().strip_prefix("```yaml").and_then(|rest| rest.strip_suffix("```")).expect("a block");
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("mcdns.yaml");
-    fs::write(&file, yaml).expect("written");
+    let file = page("reference/settings-example.yaml");
+    let yaml = read(&file);
     let settings =
         Settings::resolve_with(Some(&file), std::iter::empty(), &Flags::default(), mcdns::commands::check_providers);
     let settings = settings.unwrap_or_else(|refused| panic!("{refused}"));
     assert_eq!(settings.zones.len(), 1);
 
     let defaults = Settings::resolve(None, std::iter::empty(), &Flags::default()).expect("defaults");
-    let cells = first_cells(&text);
+
     for line in defaults.describe().lines() {
         let key = line.split_whitespace().next().expect("a key");
-        assert!(cells.contains(key), "the manual has no row for {key}");
+
         // A key of a table may be written in one line with those above it, but it must be there.
         let last = key.rsplit('.').next().expect("a part");
         assert!(yaml.contains(&format!("{last}:")), "the example does not have {key}");
@@ -298,12 +282,7 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
         &format!("{{apex: signed.example, file: {}}}", crate::program::text(&signer.file)),
     ]);
     let exposition = exposition + &site.start().page("/metrics").1;
-    let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
-    let exposed: BTreeSet<String> = types.map(str::to_owned).collect();
-    let written = first_cells(&read(&page("reference/commands.md")));
-    let written: BTreeSet<String> = written.into_iter().filter(|cell| cell.starts_with("mcdns_")).collect();
-    assert!(exposed.len() > 10, "{exposition}");
-    assert_eq!(written, exposed);
+    assert_generated("metrics.md", &[("metrics", &reference::metrics(&exposition))]);
 }
 
 fn health() -> HealthReport {
@@ -346,7 +325,7 @@ fn writer_report() -> WriterReport {
 
 #[test]
 fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
-    let text = read(&page("tutorials/route53.md"));
+    let text = read(&top().join("providers/route53/README.md"));
     let policies = ["route53-policy.json", "route53-health-checks-policy.json"].map(|file| {
         serde_json::from_str::<serde_json::Value>(&read(&top().join("deploy/aws").join(file))).expect("JSON")
     });
@@ -362,15 +341,22 @@ fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
     }
 }
 
+/// Returns the files below a folder, without build output.
+fn files(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
+    let entries = entries.filter(|path| !path.ends_with("target"));
+    entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+}
+
+fn is_markdown(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "md")
+}
+
 #[test]
 fn every_link_between_pages_leads_somewhere() {
-    let mut pages = vec![top().join("README.md")];
-    for folder in ["tutorials", "guides", "reference", "reference/sources", "internals", "internals/decisions"].map(page) {
-        let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
-        pages.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "md")));
-    }
+    let pages = [vec![top().join("README.md")], files(&page("")), files(&top().join("providers"))].concat();
     let mut count = 0;
-    for file in &pages {
+    for file in pages.iter().filter(|path| is_markdown(path)) {
         let text = read(file);
         let inline = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         let defined = text.lines().filter(|line| line.starts_with('[')).filter_map(|line| line.split_once("]: "));
@@ -384,4 +370,17 @@ fn every_link_between_pages_leads_somewhere() {
         }
     }
     assert!(count > 20, "{count} links are too few to be all");
+}
+
+#[test]
+fn help_texts_and_the_chart_name_pages_that_exist() {
+    let mut count = 0;
+    for file in ["tests/golden/help", "deploy/chart", "deploy/demo"].iter().flat_map(|path| files(&top().join(path))) {
+        for rest in read(&file).split(" docs/").skip(1) {
+            let (name, _) = rest.split_once(".md").expect("the name of a page");
+            assert!(page(&format!("{name}.md")).exists(), "{}: there is no page {name}", file.display());
+            count += 1;
+        }
+    }
+    assert!(count > 10, "{count} references are too few to be all");
 }

@@ -1,4 +1,4 @@
-# For a host with KubeFed; see docs/guides/name-servers.md. KubeFed's CRDs stay, and mcdns observes its cluster health.
+# For a host with KubeFed; see docs/guides/migrate.md. KubeFed's CRDs stay, and mcdns observes its cluster health.
 # Disable the feature gates CrossClusterServiceDiscovery and FederatedIngress, then extend the CRDs:
 #   kubectl --namespace kube-federation-system edit kubefedconfig kubefed
 #   kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds

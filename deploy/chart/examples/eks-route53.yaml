@@ -20,6 +20,6 @@ settings:
 # Lets a new pod publish the last known targets of an unreachable member.
 state:
   kind: persistent
-  # EKS does not provide this StorageClass; see docs/guides/install.md.
+  # EKS does not provide this StorageClass; see docs/tutorials/route53.md.
   storageClass: gp3
 priorityClassName: system-cluster-critical

@@ -30,6 +30,6 @@ networkPolicy:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 state:
   kind: persistent
-  # EKS does not provide this StorageClass; see docs/guides/install.md.
+  # EKS does not provide this StorageClass; see docs/tutorials/route53.md.
   storageClass: gp3
 priorityClassName: system-cluster-critical

@@ -24,7 +24,7 @@ pub(crate) use alert_cases::test_alerts;
 const RULES_FILE: &str = "deploy/grafana/alerts.yaml";
 
 /// The page with the table of metrics.
-const MANUAL: &str = "docs/reference/commands.md";
+const MANUAL: &str = "docs/reference/metrics.md";
 
 /// A metric of the manual.
 #[derive(Debug, Clone, PartialEq, Eq)]

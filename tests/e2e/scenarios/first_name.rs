@@ -12,7 +12,7 @@ use e2e::{
 };
 use serde_json::{Value, json};
 
-use crate::quick_start::{Shell, blocks, provision_service, start_pod};
+use crate::tutorials::{Shell, blocks, provision_service, start_pod};
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
 
@@ -38,7 +38,7 @@ fn three_commands_give_a_first_name() {
     let shell = Shell::new(&world, &[("host", 0), ("ohio-1", 1)]);
 
     shell.run(install);
-    let mcdns = start_pod(&world);
+    let mcdns = start_pod(&world, &[]);
     shell.run(join);
     world.until_cluster("ohio-1", "Ready", "True", "ClusterReady");
     mcdns.until_code(NAME, "NXDOMAIN");
@@ -47,7 +47,7 @@ fn three_commands_give_a_first_name() {
 
     // The host is a member too, without a Secret.
     shell.run(&label.replace("ohio-1", "host"));
-    provision_service(host, "198.51.100.11");
+    provision_service(host, "198.51.100.11", true);
     mcdns.until_data(NAME, &["192.0.2.11", "198.51.100.11"]);
     world.until_cluster("host", "Ready", "True", "ClusterReady");
     let secrets = shell.run(&format!("kubectl -n {SYSTEM} get secrets --field-selector type=Opaque --output name"));

@@ -24,27 +24,57 @@ struct Guide {
     commands: Vec<String>,
 }
 
+/// What gives the Service its names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Form {
+    Label,
+    RecordObject,
+}
+
 #[test]
-fn every_traffic_guide_does_what_it_says() {
+fn every_traffic_guide_works_with_a_labelled_service() {
+    follow(Form::Label);
+}
+
+#[test]
+fn every_traffic_guide_works_with_a_record_object() {
+    follow(Form::RecordObject);
+}
+
+fn follow(form: Form) {
     let (mut world, [mut ohio, _tokyo]) = (World::with_members(2), backends());
     let port = ohio.address.port();
     world.host().namespace("shop");
     world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
-    world.host().create(kinds::SERVICE_RECORD, &service_record("shop/web", "galactic", &json!({"recordTTL": 1})));
+    if form == Form::RecordObject {
+        world.host().create(kinds::SERVICE_RECORD, &service_record("shop/web", "galactic", &json!({"recordTTL": 1})));
+    }
     for (number, cluster, region, address) in
         [(1, "ohio-1", "us-east-2", OHIO), (2, "tokyo-1", "ap-northeast-1", TOKYO)]
     {
         world.api(number).node("node-1", region, &format!("{region}a"));
         world.api(number).serve("shop/web", &[address]);
+        if form == Form::Label {
+            let label = json!({"metadata": {"labels": {"mcdns.io/publish": "true"}}});
+            world.api(number).patch(kinds::SERVICE, "shop/web", "", &label);
+            world.api(number).patch(kinds::ENDPOINT_SLICE, "shop/web-1", "", &label);
+        }
         world.register(cluster, &world.credentials(number));
     }
     let mut guides = read();
     let mut take = |title: &str| guides.remove(title).unwrap_or_else(|| panic!("no guide {title:?}"));
     let nearest = take("Nearest region");
-    let mut mcdns = replica(&world).settings(&nearest.documents[1]).start();
+    let sources = match form {
+        Form::Label => json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}}}),
+        Form::RecordObject => json!({}),
+    };
+    let mut mcdns = replica(&world).settings(&sources).settings(&nearest.documents[1]).start();
     mcdns.until_data(NAME, &[OHIO, TOKYO]);
 
-    let moving = take("Move a service between clusters");
+    let mut moving = take("Move a service between clusters");
+    // A labelled Service has a TTL of 180 s, which the test does not wait for.
+    let quick = if form == Form::Label { "--over 0s --ttl 180s" } else { "--over 1s --wait" };
+    moving.commands[1] = moving.commands[1].replace("--over 10m --wait", quick);
     for (index, expected) in [&[OHIO, TOKYO][..], &[TOKYO], &[OHIO, TOKYO]].into_iter().enumerate() {
         moving.run(&world, &mcdns, index);
         mcdns.until_data(NAME, expected);
@@ -74,7 +104,7 @@ fn every_traffic_guide_does_what_it_says() {
     let surviving = take("Survive the loss of the host's region");
     surviving.apply(&world, port);
     assert!(surviving.run(&world, &mcdns, 0).contains("tokyo-1"));
-    let survivor = host_only(&world).start();
+    let survivor = if form == Form::Label { replica(&world).settings(&sources) } else { host_only(&world) }.start();
     survivor.until_data(NAME, &[OHIO, TOKYO]);
     until_equal("the survivor probes", &true, || survivor.metric("mcdns_probes_total", "") > Some(0.0));
     mcdns.kill();
@@ -98,11 +128,13 @@ impl Guide {
         world.until_condition(kinds::TRAFFIC_POLICY, "shop/web", "Accepted", "True", "Accepted");
     }
 
-    /// Runs a command, with a shorter drain, and returns its output.
+    /// Runs a command and returns its output. There is no pod to forward a port to, so it asks the server directly.
     #[track_caller]
     fn run(&self, world: &World, server: &Mcdns, index: usize) -> String {
         let arguments = self.commands[index].strip_prefix("mcdns ").expect("a command of mcdns");
-        programs::output(&mut command(world, server, &arguments.replace("--over 10m", "--over 1s")))
+        let asks_replica = ["explain", "simulate", "--dry-run"].iter().any(|word| arguments.contains(word));
+        let target = if asks_replica { format!("--admin {}", server.admin) } else { String::new() };
+        programs::output(&mut command(world, server, &arguments.replace("--context host", &target)))
     }
 }
 
@@ -120,5 +152,5 @@ fn read() -> BTreeMap<String, Guide> {
         }
         (section.lines().next().unwrap_or_default().to_owned(), guide)
     };
-    page.split("\n## ").skip(1).map(guide).collect()
+    page.split("\n## ").skip(1).filter(|section| section.contains("```")).map(guide).collect()
 }

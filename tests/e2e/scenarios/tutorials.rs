@@ -1,0 +1,321 @@
+//! Follows the three paths in `docs/tutorials` against a host and two separate members.
+//!
+//! The clusters have no kubelets or controllers, so the test supplies nodes, the mcdns pod, endpoints and load
+//! balancers. Every other object must come from the page. Each page first uses labels, and then record objects.
+
+use std::{
+    env, fs,
+    os::unix::fs::symlink,
+    path::PathBuf,
+    process::{Command, Stdio},
+};
+
+use e2e::{
+    Api, Mcdns, World,
+    api::{Kind, kinds},
+    dns,
+    keeper::Kept,
+    mcdns::Wanted,
+    objects::{SYSTEM, merge, slice},
+    programs,
+    server::ADMINISTRATOR,
+    traefik::{Traefik, gateway_kind},
+    until_equal,
+};
+use serde_json::{Value, json};
+use support::{
+    free_address,
+    route53::{Query, Route53},
+};
+
+/// Number, region and load balancer network of each member.
+const MEMBERS: [(usize, &str, &str); 2] = [(1, "us-east-2", "192.0.2"), (2, "ap-northeast-1", "198.51.100")];
+
+const DEPLOYMENT: Kind = Kind { group: "apis/apps/v1", plural: "deployments", namespaced: true };
+const IMAGE_WARNING: &str = "is not a published image";
+const RECORD_OBJECTS: &str = "\n## The same with record objects\n";
+
+#[test]
+fn the_federation_zone_is_served_and_delegated() {
+    let (labels, records) = read("federation-zone.md");
+    let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
+    let parent_zone = reader.world.folder("parent").join("com.zone");
+    let head = "$TTL 60\ncom. SOA ns.com. hostmaster.com. 1 60 60 60 60\ncom. NS ns.com.\nns.com. A 127.0.0.1\n";
+    fs::write(&parent_zone, head.to_owned() + blocks(&labels, "text")[0]).expect("a master file");
+    let mut parent = Wanted::master_file(reader.world.folder("parent"), &parent_zone).start();
+    parent.until_ready();
+
+    // The test's CRDs have no defaults, so Traefik must not see the route before it has them.
+    let mut traefiks =
+        MEMBERS.map(|(number, _, network)| Traefik::start(&reader.world, number, &format!("{network}.12")));
+    traefiks.iter_mut().for_each(Traefik::kill);
+    let (deploy, rest) = labels.split_once("\n## 3.").expect("a third step");
+    let notes = reader.follow(deploy);
+    for (number, _, _) in MEMBERS {
+        default_route(reader.world.api(number));
+    }
+    traefiks.iter_mut().for_each(Traefik::revive);
+
+    let (query, delegate) = rest.split_once("\n## 4.").expect("a fourth step");
+    reader.follow(query);
+    let [upgrade, check] = blocks(delegate, "sh")[..] else { panic!("expected an upgrade and a check") };
+    reader.run(upgrade);
+    reader.pod().until_data("ns1.example.com", &["203.0.113.53"]);
+    reader.run(&format!(
+        "{} --parent {1} --resolver {1} --server {2}",
+        check.trim(),
+        parent.server,
+        reader.pod().server
+    ));
+    reader.follow(&records);
+    check_notes(&reader.shell, &notes);
+}
+
+#[test]
+fn route_53_gets_aliases_with_the_documented_permissions() {
+    let (labels, records) = read("route53.md");
+    let balancer = |_: &str, region: &str, host: u8| format!("lb-{host}.{region}.elb.amazonaws.com");
+    let mut reader = Reader::new(balancer);
+    let route53 = Route53::start();
+    let zone = route53.create_zone("fed.example.com", false, &[]);
+    let hosts = MEMBERS.map(|(_, region, network)| {
+        [11, 12].map(|host| format!("{network}.{host} {}\n", balancer(network, region, host))).concat()
+    });
+    let home = reader.shell.home.clone();
+    fs::write(home.join("hosts"), hosts.concat()).expect("a hosts file");
+    reader.variables = vec![
+        ("MCDNS_SOURCES_HOSTS", home.join("hosts").display().to_string()),
+        ("AWS_ENDPOINT_URL", route53.endpoint()),
+        ("AWS_EC2_METADATA_DISABLED", "true".to_owned()),
+        ("AWS_REGION", "us-east-1".to_owned()),
+        ("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE".to_owned()),
+        ("AWS_SECRET_ACCESS_KEY", "secret".to_owned()),
+    ];
+    // `aws` only checks its files, and `dig` notes the name for the model of Route 53.
+    reader.functions = format!(
+        r#"aws() {{ for word; do case $word in file://*) test -f "${{word#file://}}";; esac; done; echo /hostedzone/{zone}; }}
+dig() {{ echo "$2" >> ~/queried; }}"#
+    );
+    let check_queries = || {
+        let names = fs::read_to_string(home.join("queried")).expect("the queried names");
+        let [service, ingress] = names.lines().collect::<Vec<_>>()[..] else { panic!("not two names: {names}") };
+        for (name, host) in [(service, 11), (ingress, 12)] {
+            let expected = MEMBERS.map(|(_, region, network)| (balancer(network, region, host) + ".", 0.5));
+            let query = Query { kind: "A", region: "us-east-2", failing: &[] };
+            until_equal(name, &expected.into(), || query.answers(&route53.records(&zone), &format!("{name}.")));
+        }
+        fs::remove_file(home.join("queried")).expect("a file");
+    };
+
+    let (role, rest) = labels.split_once("\n## 3.").expect("a third step");
+    reader.follow(role);
+    let policy = fs::read_to_string(home.join("mcdns/policy.json")).expect("the policy");
+    route53.set_policy(&serde_json::from_str(&policy).expect("JSON"));
+    let (deploy, publish) = rest.split_once("\n## 5.").expect("a fifth step");
+    reader.follow(deploy);
+    reader.pod().until_data("www.fed.example.com", &["192.0.2.12", "198.51.100.12"]);
+    // There is no pod to forward a port to.
+    reader.follow(&publish.replace("plan --context host", &format!("plan --admin {}", reader.pod().admin)));
+    check_queries();
+    reader.follow(&records);
+    check_queries();
+}
+
+#[test]
+fn lookups_fall_back_and_work_through_a_stub_domain() {
+    let (labels, records) = read("lookup.md");
+    let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
+    reader.follow(&labels);
+
+    let (coredns, corefile) = (free_address(), reader.shell.home.join("Corefile"));
+    let stub = blocks(&labels, "text")[0]
+        .replace(":53 {", &format!(":{} {{\n    bind {}", coredns.port(), coredns.ip()))
+        .replace("203.0.113.53", &reader.pod().server.to_string());
+    fs::write(&corefile, stub).expect("a Corefile");
+    let _process = Kept::start(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
+    dns::until_data(coredns, "web.shop.galactic.svc.example.com", &["198.51.100.11"]);
+
+    reader.follow(&records);
+}
+
+/// Returns the part of a tutorial that uses labels, and the part that uses record objects.
+fn read(name: &str) -> (String, String) {
+    let page = fs::read_to_string(programs::repository().join("docs/tutorials").join(name)).expect("the page");
+    let (labels, records) = page.split_once(RECORD_OBJECTS).expect("a section about record objects");
+    assert!(labels.contains("mcdns.io/publish=true") && records.contains("mcdns.io/publish-"));
+    assert!(records.contains("kind: ServiceDNSRecord") && records.contains("kind: IngressDNSRecord"));
+    (labels.to_owned(), records.to_owned())
+}
+
+/// Adds the defaults of the Gateway API's CRDs to the route `shop/api`.
+fn default_route(member: &Api) {
+    let mut route = member.read(gateway_kind("HTTPRoute"), "shop/api").expect("the route from the page");
+    merge(&mut route["spec"]["parentRefs"][0], &json!({"group": "gateway.networking.k8s.io", "kind": "Gateway"}));
+    let rule = &mut route["spec"]["rules"][0];
+    rule["matches"] = json!([{"path": {"type": "PathPrefix", "value": "/"}}]);
+    merge(&mut rule["backendRefs"][0], &json!({"group": "", "kind": "Service", "weight": 1}));
+    member.replace(gateway_kind("HTTPRoute"), &route);
+}
+
+/// Runs the blocks of a page, and between them does what the clusters would.
+struct Reader {
+    /// The running pod, with its settings.
+    pod: Option<(Mcdns, Value)>,
+    /// The environment of the pod.
+    variables: Vec<(&'static str, String)>,
+    /// Shell functions that stand in for programs.
+    functions: String,
+    /// Returns a load balancer's target from a member's network and region, and a number.
+    balancer: fn(&str, &str, u8) -> String,
+    shell: Shell,
+    world: World,
+}
+
+impl Reader {
+    fn new(balancer: fn(&str, &str, u8) -> String) -> Self {
+        let world = World::empty(MEMBERS.len());
+        for (number, region, _) in MEMBERS {
+            world.api(number).node("node-1", region, &format!("{region}a"));
+        }
+        // The current context is a member, so a command that forgets to select the host fails.
+        let shell = Shell::new(&world, &[("ohio-1", 1), ("tokyo-1", 2), ("host", 0)]);
+        fs::write(shell.home.join("variables"), "").expect("a file");
+        Self { pod: None, variables: Vec::new(), functions: String::new(), balancer, shell, world }
+    }
+
+    fn pod(&self) -> &Mcdns {
+        &self.pod.as_ref().expect("an installed chart").0
+    }
+
+    /// Runs each `sh` block, and repeats each command of a `console` block until it prints what the page shows.
+    /// Returns the output of the `sh` blocks.
+    fn follow(&mut self, text: &str) -> String {
+        let mut output = String::new();
+        for block in text.split("```").skip(1).step_by(2) {
+            if let Some(script) = block.strip_prefix("sh\n") {
+                output += &self.run(script);
+                self.reconcile();
+            }
+            for query in block.strip_prefix("console\n").unwrap_or_default().split("$ ").skip(1) {
+                let (command, answer) = query.split_once('\n').expect("a command and its output");
+                until_equal(command, &sorted_lines(answer), || sorted_lines(&self.run(command)));
+            }
+        }
+        output
+    }
+
+    /// Runs a script with the variables that earlier ones have set.
+    fn run(&self, script: &str) -> String {
+        // A real load balancer would forward port 53 to the pod.
+        let port = self.pod.as_ref().map_or(0, |(pod, _)| pod.server.port());
+        let functions = format!("dig() {{ command dig -p {port} \"$@\"; }}\n{}", self.functions);
+        self.shell.run(&format!("set -a\n. ~/variables\n{functions}\n{script}\nexport -p > ~/variables"))
+    }
+
+    /// Starts the pod or replaces an outdated one, and provisions the application in each member.
+    fn reconcile(&mut self) {
+        let Some(settings) = installed_settings(&self.world) else { return };
+        if self.pod.as_ref().is_none_or(|(_, running)| *running != settings) {
+            if let Some((mut pod, _)) = self.pod.take() {
+                pod.stop();
+            }
+            self.pod = Some((start_pod(&self.world, &self.variables), settings));
+        }
+        for (number, region, network) in MEMBERS {
+            let member = self.world.api(number);
+            if let Ok(deployment) = member.read(DEPLOYMENT, "shop/web") {
+                provision_service(member, &(self.balancer)(network, region, 11), deployment["spec"]["replicas"] != 0);
+            }
+            if member.read(kinds::INGRESS, "shop/storefront").is_ok() {
+                member.balance(kinds::INGRESS, "shop/storefront", &[&(self.balancer)(network, region, 12)]);
+            }
+        }
+    }
+}
+
+/// Checks that the Helm notes list every step, and warn only about the default image.
+fn check_notes(shell: &Shell, notes: &str) {
+    for step in ["mcdns join", "mcdns.io/publish=true", "dig @ADDRESS web.shop.galactic.svc.example.com"] {
+        assert!(notes.contains(step), "the notes omit {step:?}:\n{notes}");
+    }
+    assert!(!notes.contains(IMAGE_WARNING), "{notes}");
+    let defaults =
+        shell.run(&format!("helm upgrade mcdns deploy/chart --kube-context host -n {SYSTEM} --reset-values"));
+    assert!(defaults.contains(IMAGE_WARNING), "{defaults}");
+}
+
+fn installed_settings(world: &World) -> Option<Value> {
+    let config = world.host().read(kinds::CONFIG_MAP, &format!("{SYSTEM}/mcdns")).ok()?;
+    let text = config["data"]["settings.yaml"].as_str().expect("a settings file");
+    Some(serde_saphyr::from_str(text).expect("valid YAML"))
+}
+
+/// Runs mcdns with the account and settings that Helm installed, and gives its Service an address.
+pub(crate) fn start_pod(world: &World, variables: &[(&str, String)]) -> Mcdns {
+    let name = format!("{SYSTEM}/mcdns");
+    let wanted = Wanted::new(world).settings(&installed_settings(world).expect("the installed settings"));
+    let mut mcdns = variables.iter().fold(wanted, |wanted, (name, value)| wanted.variable(name, value)).start();
+    mcdns.until_ready();
+    if world.host().read(kinds::SERVICE, &name).expect("the Service")["spec"]["type"] == "LoadBalancer" {
+        world.host().balance(kinds::SERVICE, &name, &[&mcdns.server.ip().to_string()]);
+    }
+    mcdns
+}
+
+/// Gives the Service `shop/web` an endpoint and a load balancer address.
+pub(crate) fn provision_service(member: &Api, address: &str, is_ready: bool) {
+    let service = member.read(kinds::SERVICE, "shop/web").expect("the Service from the page");
+    assert_eq!(service["spec"]["type"], "LoadBalancer");
+    let mut endpoints = slice("shop/web", &["192.0.2.80"], is_ready);
+    // Kubernetes copies the labels of a Service to its slices.
+    let labels = &mut endpoints["metadata"]["labels"];
+    *labels = json!({"kubernetes.io/service-name": "web"});
+    if let Some(of_service) = service["metadata"].get("labels") {
+        merge(labels, of_service);
+    }
+    member.apply(kinds::ENDPOINT_SLICE, &endpoints);
+    member.balance(kinds::SERVICE, "shop/web", &[address]);
+}
+
+/// The reader's shell: the tools on its path, and a kubeconfig with the contexts that the page uses.
+pub(crate) struct Shell {
+    home: PathBuf,
+    kubeconfig: PathBuf,
+}
+
+impl Shell {
+    /// Takes the name of each context and the number of its cluster. The first is the current context.
+    pub(crate) fn new(world: &World, contexts: &[(&str, usize)]) -> Self {
+        let home = world.folder("reader");
+        for (name, program) in
+            [("helm", programs::helm()), ("kubectl", programs::kubectl()), ("mcdns", programs::mcdns())]
+        {
+            symlink(program.canonicalize().expect("the program"), home.join(name)).expect("a symbolic link");
+        }
+        let url = |number| format!("https://127.0.0.1:{}", world.port(number).expect("a cluster"));
+        let urls: Vec<String> = contexts.iter().map(|(_, number)| url(*number)).collect();
+        let contexts = contexts.iter().zip(&urls).map(|((name, _), url)| (*name, url.as_str(), ADMINISTRATOR));
+        Self { home, kubeconfig: world.kubeconfig_for(&contexts.collect::<Vec<_>>()) }
+    }
+
+    /// Runs a script in the repository root and returns its standard output. Any failing command fails the test.
+    #[track_caller]
+    pub(crate) fn run(&self, script: &str) -> String {
+        let path = format!("{}:{}", self.home.display(), env::var("PATH").expect("a PATH"));
+        let mut command = Command::new("sh");
+        command.env_clear().env("PATH", path).env("HOME", &self.home).env("KUBECONFIG", &self.kubeconfig);
+        programs::output(command.current_dir(programs::repository()).args(["-euc", script]))
+    }
+}
+
+/// Returns the fenced code blocks of one language.
+pub(crate) fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
+    page.split("```").skip(1).step_by(2).filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
+}
+
+fn sorted_lines(text: &str) -> Vec<String> {
+    let mut lines: Vec<String> =
+        text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    lines.sort_unstable();
+    lines
+}
