@@ -109,7 +109,7 @@ dig() {{ echo "$2" >> ~/queried; }}"#
 
     let (role, rest) = labels.split_once("\n## 3.").expect("a third step");
     reader.follow(role);
-    let policy = fs::read_to_string(home.join("mcdns/policy.json")).expect("the policy");
+    let policy = fs::read_to_string(home.join("mcdns-eks/policy.json")).expect("the policy");
     route53.set_policy(&serde_json::from_str(&policy).expect("JSON"));
     let (deploy, publish) = rest.split_once("\n## 5.").expect("a fifth step");
     reader.follow(deploy);
