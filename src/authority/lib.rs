@@ -3,6 +3,8 @@
 //! Each is one document in the host, with a copy in the state directory for starts without the host. Without
 //! Kubernetes, that file is the document. One task for each document follows it, and hands it to the runtime.
 
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod dnssec;
 mod store;
 mod update;
@@ -11,9 +13,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::dns::OwnerName;
-use mcdns_runtime::{RuntimeHandle, Setup};
+use mcdns_dns::OwnerName;
+use mcdns_runtime::{RuntimeHandle, internal::Setup};
 use mcdns_serve::UpdateQueue;
+use mcdns_state::StateDirectory;
 use thiserror::Error;
 
 pub use dnssec::{DnssecStatus, KeyStatus, Phase, RolloverError, RolloverStatus, SignedZone};
@@ -40,16 +43,26 @@ pub struct NoStorage(OwnerName);
 
 impl Authority {
     /// Adds what the state directory has to `setup`. Returns the tasks too, which end when the runtime does.
-    pub fn open(
+    pub fn add_to(
         settings: &Settings,
         host: Option<&kube::Client>,
         runtime: &RuntimeHandle,
         setup: &mut Setup,
     ) -> Result<(Self, Vec<BoxFuture<'static, ()>>), NoStorage> {
         let state = setup.state.as_ref().map(|(state, _)| Arc::clone(state));
-        let store = |document, apex: &OwnerName| match (host, &state) {
+        Self::open_zones(settings, host, runtime, state.as_ref(), setup)
+    }
+
+    fn open_zones(
+        settings: &Settings,
+        host: Option<&kube::Client>,
+        runtime: &RuntimeHandle,
+        state: Option<&Arc<StateDirectory>>,
+        setup: &mut Setup,
+    ) -> Result<(Self, Vec<BoxFuture<'static, ()>>), NoStorage> {
+        let store = |document, apex: &OwnerName| match (host, state) {
             (None, None) => Err(NoStorage(apex.clone())),
-            _ => Ok(Store::new(document, apex, settings, host, state.clone(), runtime)),
+            _ => Ok(Store::new(document, apex, settings, host, state.cloned(), runtime)),
         };
         let (mut this, mut queue) = (Self::default(), UpdateQueue::default());
         let mut tasks: Vec<BoxFuture<'static, ()>> = Vec::new();

@@ -14,11 +14,12 @@ use kube::{
 };
 use mcdns_config::Settings;
 use mcdns_control::named::NamedObject;
-use mcdns_core::{
-    check::{Finding, FindingCode},
-    dns::OwnerName,
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, error_chain,
+    internal::{Change, Input, SourceEvent, SourceStatus},
 };
-use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, SourceStatus, error_chain};
 use mcdns_state::StateDirectory;
 use serde_json::json;
 use thiserror::Error;
@@ -204,7 +205,7 @@ impl Store {
     /// Hands a change to the runtime; true once it is served.
     pub(crate) async fn serve(&self, change: Change) -> bool {
         let input = Input::Source(SourceEvent::new(self.source, vec![change], None));
-        self.runtime.command(input, |commit, _| !commit.failed).await.unwrap_or(false)
+        self.runtime.execute(input, |commit, _| !commit.failed).await.unwrap_or(false)
     }
 
     /// Notes the outcome of the last attempt; true if it differs from the one before.
@@ -223,16 +224,19 @@ impl Store {
     pub(crate) fn status(&self, meanwhile: &str) -> SourceStatus {
         let Some(error) = lock(&self.problem).clone() else { return SourceStatus::default() };
         let message = format!("{self}: {error}; {meanwhile}");
-        let help = match error {
-            StoreError::Refused(_) => {
-                "let mcdns create that kind in the system namespace, and list, watch and update this one"
+        let (reason, help) = match error {
+            StoreError::Refused(_) => (
+                Reason::ZoneStoreRefused,
+                "let mcdns create that kind in the system namespace, and list, watch and update this one",
+            ),
+            StoreError::Damaged(_) => {
+                (Reason::ZoneStoreDamaged, "correct it, or restore it from a backup; mcdns does not overwrite it")
             }
-            StoreError::Damaged(_) => "correct it, or restore it from a backup; mcdns does not overwrite it",
             StoreError::Unavailable(_) | StoreError::Conflict => {
-                "mcdns keeps trying; check the host, or else the volume"
+                (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume")
             }
         };
-        let finding = Finding::new(FindingCode::ZoneStore, &*message).help(help);
+        let finding = Diagnostic::new(reason, &*message).help(help);
         SourceStatus { stale: vec![message], ..SourceStatus::with_findings([finding]) }
     }
 }

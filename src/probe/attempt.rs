@@ -8,7 +8,7 @@ use std::{
 
 use http::{HeaderValue, Request, Uri, header, uri::Authority};
 use http_body_util::Empty;
-use mcdns_core::traffic::{ProbeKey, ProbeLimits, Protocol};
+use mcdns_model::traffic::{ProbeKey, ProbeLimits, Protocol};
 use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{

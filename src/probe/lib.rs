@@ -32,8 +32,11 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::{check::Finding, traffic::ProbeKey};
-use mcdns_runtime::{Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber};
+use mcdns_model::{check::Diagnostic, traffic::ProbeKey};
+use mcdns_runtime::{
+    SourceId, State,
+    internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
+};
 use tokio::{
     runtime::{Builder, Runtime},
     sync::Notify,
@@ -101,7 +104,7 @@ struct Shared {
 
 #[derive(Default)]
 struct Findings {
-    by_subject: BTreeMap<String, Finding>,
+    by_subject: BTreeMap<String, Diagnostic>,
     is_changed: bool,
 }
 
@@ -230,7 +233,7 @@ impl Shared {
     }
 
     /// Sets or clears the finding about a subject.
-    fn set_finding(&self, subject: &str, finding: Option<Finding>) {
+    fn set_finding(&self, subject: &str, finding: Option<Diagnostic>) {
         let mut findings = lock(&self.findings);
         if findings.by_subject.get(subject) != finding.as_ref() {
             findings.by_subject.remove(subject);

@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, sync::Arc};
 
-use mcdns_core::traffic::{AddressVerdict, Vote};
+use mcdns_model::traffic::{AddressVerdict, Vote};
 
 /// Returns one vote per vantage point, sorted by name, from the results of replicas. Any passing replica makes it healthy.
 pub(crate) fn votes<'a>(replicas: impl Iterator<Item = (&'a Arc<str>, bool)>) -> Vec<Vote> {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use mcdns_core::traffic::{AddressVerdict, Protocol};
+use mcdns_model::traffic::{AddressVerdict, Protocol};
 
 use crate::connection::{Failure, Outcome};
 

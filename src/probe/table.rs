@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_core::traffic::{AddressVerdict, ProbeKey, ProbeResult};
+use mcdns_model::traffic::{AddressVerdict, ProbeKey, ProbeResult};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -228,7 +228,7 @@ impl TryFrom<String> for ProbeId {
 #[cfg(test)]
 mod tests {
     use AddressVerdict::{Failing, Passing, Unknown};
-    use mcdns_core::traffic::{HealthCheck, Protocol};
+    use mcdns_model::traffic::{HealthCheck, Protocol};
     use rstest::rstest;
 
     use super::*;

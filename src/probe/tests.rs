@@ -5,7 +5,7 @@ use std::{fs, future::pending};
 use http::Response;
 use hyper::body::Bytes;
 use mcdns_config::Flags;
-use mcdns_core::traffic::{AddressVerdict, HealthCheck, ProbeLimits, ProbeResult, Protocol};
+use mcdns_model::traffic::{AddressVerdict, HealthCheck, ProbeLimits, ProbeResult, Protocol};
 use rstest::rstest;
 use rustls::{ServerConfig, pki_types::PrivateKeyDer};
 use tempfile::TempDir;
@@ -249,7 +249,7 @@ impl Server {
                 self.results.extend(results);
             }
             if let Some(status) = event.status {
-                self.findings = status.findings.into_iter().map(|one| Finding::from(one).to_string()).collect();
+                self.findings = status.findings.into_iter().map(|one| one.to_string()).collect();
             }
         }
     }

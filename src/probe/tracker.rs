@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use mcdns_core::traffic::{AddressVerdict, HealthCheck};
+use mcdns_model::traffic::{AddressVerdict, HealthCheck};
 
 use crate::connection::{Failure, Outcome};
 
@@ -93,7 +93,7 @@ impl Tracker {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::traffic::Protocol;
+    use mcdns_model::traffic::Protocol;
     use proptest::{prelude::*, test_runner::RngSeed};
 
     use super::*;

@@ -11,7 +11,7 @@ use hickory_proto::dnssec::{
     crypto::{EcdsaSigningKey, Ed25519SigningKey},
 };
 use mcdns_config::KeyType;
-use mcdns_core::dns::{OwnerName, Ttl};
+use mcdns_dns::{OwnerName, Ttl};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -17,7 +17,7 @@ use std::{
 };
 
 use mcdns_config::DnssecSettings;
-use mcdns_runtime::{Change, Setup, SourceEvent, SourceStatus};
+use mcdns_runtime::internal::{Change, Setup, SourceEvent, SourceStatus};
 use thiserror::Error;
 use tokio::sync::Notify;
 
@@ -120,7 +120,7 @@ impl SignedZone {
         while self.store.runtime.is_running() {
             let result = self.step().await;
             if !matches!(result, Err(StoreError::Conflict)) && self.store.note(result.as_ref().err()) {
-                self.store.runtime.report(self.store.source, self.source_status());
+                self.store.runtime.report_status(self.store.source, self.source_status());
             }
             let is_rolling = self.loaded().is_some_and(|(keys, _)| keys.rollover.is_some());
             let period = Duration::from_secs((self.settings.max_ttl / 2).clamp(1, ROLLOVER_PERIOD).into());

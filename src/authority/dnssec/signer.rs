@@ -16,10 +16,8 @@ use hickory_proto::{
     rr::{Name, SerialNumber},
     serialize::binary::BinEncodable,
 };
-use mcdns_core::{
-    answer::ZoneSigner,
-    dns::{OwnerName, RecordType, Rrset, Ttl},
-};
+use mcdns_answer::ZoneSigner;
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 
 use super::keys::{Key, Keys};
 use crate::store::StoreError;

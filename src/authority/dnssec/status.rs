@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use mcdns_config::KeyType;
-use mcdns_core::dns::{RecordType, display_rdata};
+use mcdns_dns::{RecordType, display_rdata};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

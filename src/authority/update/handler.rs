@@ -16,7 +16,7 @@ use hickory_server::{
     server::{Request, RequestHandler, ResponseHandler, ResponseInfo},
     zone_handler::{MessageResponse, MessageResponseBuilder},
 };
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_serve::{Transport, UpdateRequest, rcode_name};
 
 use super::{DynamicZone, Rejection, message::Update};

@@ -8,7 +8,7 @@ use hickory_proto::{
     serialize::binary::{BinEncodable as _, BinEncoder, NameEncoding},
 };
 use hickory_server::zone_handler::MessageRequest;
-use mcdns_core::dns::{OwnerName, RecordType, Ttl, display_rdata, parse_rdata_text};
+use mcdns_dns::{OwnerName, RecordType, Ttl, display_rdata, parse_rdata_text};
 
 use super::Rejection;
 

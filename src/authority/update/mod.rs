@@ -16,16 +16,21 @@ use std::{
 
 use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
-use mcdns_core::{dns::OwnerName, records::DynamicRecords};
-use mcdns_runtime::{Change, InitialSync, Setup, SourceEvent, SourceStatus};
+use mcdns_dns::OwnerName;
+use mcdns_engine::DynamicRecords;
+use mcdns_runtime::{
+    InitialSync,
+    internal::{Change, Setup, SourceEvent, SourceStatus},
+};
 use mcdns_serve::UpdateRequest;
 use tokio::sync::mpsc;
+
+use message::Update;
 
 use crate::{
     lock,
     store::{Store, StoreError, Stored},
 };
-use message::Update;
 
 /// No attempt starts later than this after an update has arrived: its client has probably given up.
 const DEADLINE: Duration = Duration::from_secs(4);
@@ -114,7 +119,7 @@ impl DynamicZone {
         };
         let result = result.await;
         if self.store.note(result.as_ref().err()) || was_unread && result.is_ok() {
-            self.store.runtime.report(self.store.source, self.status());
+            self.store.runtime.report_status(self.store.source, self.status());
         }
         result
     }

@@ -7,10 +7,8 @@ use std::collections::BTreeMap;
 
 use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
-use mcdns_core::{
-    dns::{OwnerName, RecordType, Rrset},
-    records::{DynamicRecords, UpdateTarget},
-};
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_engine::{DynamicRecords, UpdateTarget};
 
 use super::{
     Rejection,

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use hickory_proto::op::ResponseCode;
-use mcdns_core::{
-    check::Severity,
-    dns::{OwnerName, RecordType, Rrset, master},
-    records::{DynamicRecords, why_not_updatable},
-};
+use mcdns_answer::master;
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_engine::DynamicRecords;
+use mcdns_model::{check::Severity, endpoint::why_not_updatable};
 
 use super::Rejection;
 use crate::store::StoreError;

@@ -39,6 +39,12 @@ macro_rules! reasons {
 
 reasons! {
     Unreadable {
+        /// The probe results of a peer cannot be read.
+        PeerUnreadable = "peer-unreadable",
+        /// The token or a certificate for the exchange of probe results cannot be reloaded.
+        PeerCredentialsUnreadable = "peer-credentials-unreadable",
+        /// The address in `probes.listen` cannot be bound, so peers do not get this server's probe results.
+        PeerListenerFailed = "peer-listener-failed",
         /// A file in the state directory is damaged, missing or of a newer format.
         StateDamaged = "state-damaged",
     }
@@ -189,6 +195,14 @@ reasons! {
         StandbyEntry = "standby-entry",
         /// The built-in server ignores routing properties of an entry, or does not serve it because of them.
         UnsupportedRouting = "unsupported-routing",
+    }
+    ZoneStore {
+        /// The host refuses access to the object that stores the dynamic records or the keys of a zone.
+        ZoneStoreRefused = "zone-store-refused",
+        /// The stored dynamic records or keys of a zone are invalid.
+        ZoneStoreDamaged = "zone-store-damaged",
+        /// The host or the volume that stores the dynamic records or the keys of a zone is unavailable.
+        ZoneStoreUnavailable = "zone-store-unavailable",
     }
 }
 

@@ -4,7 +4,7 @@ use std::{fs::File, path::Path, sync::Arc};
 
 use http::HeaderValue;
 use mcdns_config::ProbeSettings;
-use mcdns_core::bounded;
+use mcdns_model::bounded;
 use mcdns_sources::listener::Tokens;
 use rustls::{
     ClientConfig, ServerConfig,

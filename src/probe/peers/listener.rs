@@ -13,6 +13,7 @@ use axum::{
     routing::get,
 };
 use http::{HeaderMap, StatusCode, header};
+use mcdns_model::check::Reason;
 use mcdns_sources::listener::serve_wrapped;
 use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
@@ -38,7 +39,7 @@ pub(super) async fn serve(address: SocketAddr, mut socket: Option<TcpListener>, 
             Ok(socket) => break socket,
             Err(error) if started.elapsed() > HANDOVER_TIMEOUT => {
                 let help = "peers do not get this server's votes; free the address, or choose another";
-                let finding = warning(Error::Listen(address, error).to_string()).help(help);
+                let finding = warning(Reason::PeerListenerFailed, Error::Listen(address, error).to_string()).help(help);
                 context.shared.set_finding("listener", Some(finding));
             }
             Err(_) => {}

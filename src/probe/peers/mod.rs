@@ -12,15 +12,16 @@ use std::{
 };
 
 use mcdns_config::{ProbeSettings, Settings};
-use mcdns_core::check::{Finding, FindingCode, Severity};
+use mcdns_model::check::{Diagnostic, Reason, Severity};
 use tokio::{
     sync::watch,
     task::{JoinSet, spawn_blocking},
     time::timeout,
 };
 
-use crate::{Error, Shared};
 use credentials::Credentials;
+
+use crate::{Error, Shared};
 
 /// Where a server's [`Report`](crate::table::Report) is.
 pub(crate) const PATH: &str = "/v1/probes";
@@ -89,10 +90,13 @@ async fn reread(settings: Arc<ProbeSettings>, shared: Arc<Shared>, credentials: 
         let Ok(read) = spawn_blocking(move || Credentials::read(&settings)).await else { continue };
         let error = read.map(|read| credentials.send_replace(read)).err();
         let help = "the previous token and certificates stay in use until this is fixed";
-        shared.set_finding("files", error.map(|error| warning(error.to_string()).help(help)));
+        shared.set_finding(
+            "files",
+            error.map(|error| warning(Reason::PeerCredentialsUnreadable, error.to_string()).help(help)),
+        );
     }
 }
 
-fn warning(message: String) -> Finding {
-    Finding { severity: Severity::Warning, ..Finding::new(FindingCode::Unreadable, message) }
+fn warning(reason: Reason, message: String) -> Diagnostic {
+    Diagnostic::new(reason, message).with_severity(Severity::Warning)
 }

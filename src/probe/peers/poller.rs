@@ -11,6 +11,7 @@ use http::{Request, Response, StatusCode, Uri, header, uri::Authority};
 use http_body_util::{BodyExt as _, Empty, LengthLimitError, Limited};
 use hyper::body::{Bytes, Incoming};
 use mcdns_config::is_vantage_point;
+use mcdns_model::check::Reason;
 use tokio::{
     net::lookup_host,
     sync::{mpsc, watch},
@@ -96,7 +97,7 @@ pub(super) async fn follow(peer: Uri, context: Context) {
                 Failure::HttpStatus(401) => "it refuses the token; give both servers the same probes.tokenFile",
                 _ => "the quorum continues without it; check its probes.listen and certificate, probes.ca and the network",
             };
-            warning(format!("peer {url} cannot be read: {failure}")).field("probes.peers").help(help)
+            warning(Reason::PeerUnreadable, format!("peer {url} cannot be read: {failure}")).field("probes.peers").help(help)
         });
         context.shared.set_finding(&url, finding);
     }
