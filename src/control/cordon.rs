@@ -7,7 +7,9 @@ use kube::{
     Api,
     api::{DynamicObject, ListParams, Patch, PatchParams},
 };
-use mcdns_core::{check::OneLine, dns::OwnerName, records::CORDON_ANNOTATION};
+use mcdns_dns::OwnerName;
+use mcdns_engine::CORDON_ANNOTATION;
+use mcdns_model::check::OneLine;
 use mcdns_runtime::plural;
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_core::traffic::Drain;
+use mcdns_model::traffic::Drain;
 use serde_json::{Value, json};
 
 use crate::{

@@ -14,13 +14,13 @@ use mcdns_api::{
     List, LoadBalancerIngress, LoadBalancerStatus, Metadata, OwnerReference, ServiceDnsRecord, ServiceDnsRecordSpec,
     ServiceDnsRecordStatus,
 };
-use mcdns_core::{
-    model::{ClusterName, Fact, NamespacedName, Object, RecordKey, RecordKind},
-    records::{ClusterEntry, EndpointRrset, Engine, RecordCondition},
-};
+use mcdns_engine::{ClusterEntry, EndpointRrset, Engine, RecordCondition};
+use mcdns_model::{ClusterName, NamespacedName, Object, RecordId, RecordKind, Requester, Resource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::{Desired, dns_endpoint, record_objects, refused_record};
 use crate::{
     Urgency,
     traffic::{self, TrafficObject, TrafficStatus},
@@ -43,31 +43,25 @@ pub enum HostObject {
 
 /// Tells the writer what the host should contain. The engine is read for each call, so the result is current, and
 /// consistent for one record only.
-pub trait Desired: Send + Sync {
+pub(crate) trait DesiredState: Send + Sync {
     /// The objects to write for a record; none if there is no such record.
-    fn objects(&self, key: &RecordKey) -> Option<RecordObjects>;
+    fn objects(&self, key: &RecordId) -> Option<RecordObjects>;
 
     /// Every record there is.
-    fn record_keys(&self) -> Vec<RecordKey>;
+    fn record_ids(&self) -> Vec<RecordId>;
 
     /// True once a record without objects is one that does not exist; until then it may only be unknown, and nothing
     /// of it may be deleted.
     fn is_complete(&self) -> bool;
 
     /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
-    fn discovered(&self, _: &str) -> DiscoveredEndpoints {
-        DiscoveredEndpoints::Unknown
-    }
+    fn discovered(&self, name: &str) -> DiscoveredEndpoints;
 
     /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
-    fn traffic_status(&self, _: &TrafficObject) -> Option<TrafficStatus> {
-        None
-    }
+    fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus>;
 
     /// Every TrafficPolicy and Drain, with the urgency of its status.
-    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
-        Vec::new()
-    }
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)>;
 }
 
 /// What is wanted of the DNSEndpoints of a discovered workload.
@@ -115,15 +109,16 @@ pub struct Warning {
 }
 
 /// The objects to write for one record; none if there is no such record object. This is the usual implementation of
-/// [`Desired::objects`]. `further` are conditions that do not come from the engine, without times.
-pub fn record_objects(
+/// [`DesiredState::objects`]. `further` are conditions that do not come from the engine, without times.
+pub(crate) fn objects_of(
     engine: &Engine,
-    key: &RecordKey,
+    key: &RecordId,
     endpoint_groups: &[String],
     further: Vec<Condition>,
 ) -> Option<RecordObjects> {
-    let object = engine.object(key).filter(|_| !key.is_discovered())?;
-    let status = engine.record_status(key)?;
+    let Requester::Object(kind) = key.requester else { return None };
+    let object = engine.record_object(key)?;
+    let status = engine.status_of(key)?;
     let warnings = status.conditions.iter().filter(|one| is_warning(one));
     let warnings = warnings
         .map(|one| Warning {
@@ -141,7 +136,7 @@ pub fn record_objects(
     let mut conditions: Vec<Condition> = status.conditions.iter().map(|one| condition(one, object)).collect();
     conditions.extend(further.into_iter().map(|one| Condition { observed_generation: generation, ..one }));
     let dns: Vec<ClusterDns> = status.clusters.into_iter().map(cluster_dns).collect();
-    let status = match key.kind {
+    let status = match kind {
         RecordKind::Service => {
             let domain = status.domain.unwrap_or_default();
             serde_json::to_value(ServiceDnsRecordStatus { conditions, dns, domain })
@@ -149,35 +144,35 @@ pub fn record_objects(
         RecordKind::Ingress => serde_json::to_value(IngressDnsRecordStatus { conditions, dns }),
     };
     let mut status = status.ok()?;
-    if let Some(pools) = engine.record_pools(key).filter(|pools| !pools.is_empty()) {
+    if let Some(pools) = engine.pools_of(key).filter(|pools| !pools.is_empty()) {
         status["pools"] = traffic::wire::pools(&pools);
     }
     let record = with_status(key, &status);
-    let endpoints = dns_endpoint(engine, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
-    let unsettled = engine.is_unsettled(key);
+    let endpoints = endpoint_of(engine, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
+    let unsettled = engine.awaits_resolver(key);
     Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings })
 }
 
 /// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
 pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
     let endpoints = in_groups(&workload_endpoint(engine, name)?, groups).collect();
-    let unsettled = engine.records_in_endpoint(name).iter().any(|key| engine.is_unsettled(key));
+    let unsettled = engine.records_written_to(name).iter().any(|key| engine.awaits_resolver(key));
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
 }
 
 fn workload_endpoint(engine: &Engine, name: &str) -> Option<DnsEndpoint> {
-    let records = Some(engine.records_in_endpoint(name)).filter(|records| !records.is_empty())?;
-    let mut rrsets: Vec<EndpointRrset> = records.iter().filter_map(|key| engine.endpoints(key)).flatten().collect();
+    let records = Some(engine.records_written_to(name)).filter(|records| !records.is_empty())?;
+    let mut rrsets: Vec<EndpointRrset> = records.iter().filter_map(|key| engine.endpoints_of(key)).flatten().collect();
     rrsets.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
     let metadata = Metadata::named(&*engine.options().system_namespace, name);
     Some(DnsEndpoint::new(metadata, rrsets.into_iter().map(endpoint_item).collect()))
 }
 
 /// A record with nothing but what identifies it and this status.
-fn with_status(key: &RecordKey, status: &Value) -> Value {
+fn with_status(key: &RecordId, status: &Value) -> Value {
     json!({
         "apiVersion": API_VERSION,
-        "kind": key.object_key().kind.as_str(),
+        "kind": key.kind_name(),
         "metadata": {"namespace": &*key.name.namespace, "name": &*key.name.name},
         "status": status,
     })
@@ -185,7 +180,12 @@ fn with_status(key: &RecordKey, status: &Value) -> Value {
 
 /// The objects to write for a record that cannot be understood: those of its last valid state, if one is known, with the
 /// condition `Accepted` saying what is wrong.
-pub fn refused_record(objects: Option<RecordObjects>, key: &RecordKey, reason: &str, message: &str) -> RecordObjects {
+pub(crate) fn with_refusal(
+    objects: Option<RecordObjects>,
+    key: &RecordId,
+    reason: &str,
+    message: &str,
+) -> RecordObjects {
     let condition = |kind: &str, reason: &str, message: &str| json!({"type": kind, "status": "False", "reason": reason, "message": message});
     let Some(mut objects) = objects else {
         let nothing = "nothing is published; condition Accepted says why";
@@ -217,7 +217,7 @@ pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &st
 
 /// Conditions of every Domain, without times.
 pub fn domain_conditions(engine: &Engine) -> BTreeMap<NamespacedName, Vec<Condition>> {
-    let domains = engine.domain_conditions().into_iter();
+    let domains = engine.domain_statuses().into_iter();
     domains.map(|(key, (object, own))| (key, own.iter().map(|one| condition(one, object)).collect())).collect()
 }
 
@@ -237,7 +237,7 @@ pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition
     for (name, one) in engine.held_members() {
         members.entry(name).or_default().push(condition(one.condition_type, one.reason, &one.message));
     }
-    for (name, cluster) in engine.clusters() {
+    for (name, cluster) in engine.cluster_states() {
         let told = cluster.fact().unreadable_conditions();
         let told: Vec<Condition> = told.map(|(kind, why)| condition(kind, &why.reason, &why.message)).collect();
         if !told.is_empty() {
@@ -267,10 +267,10 @@ fn is_warning(condition: &RecordCondition) -> bool {
 /// Every object that the host should contain: DNSEndpoints in each of these API groups, then records with status, each
 /// kind sorted by namespace and name.
 pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObject> {
-    let keys: Vec<&RecordKey> = engine.record_keys().collect();
+    let keys: Vec<&RecordId> = engine.record_ids().collect();
     let mut workloads = BTreeSet::new();
-    let once = keys.iter().filter(|key| key.discovered().is_none_or(|(workload, _)| workloads.insert(workload)));
-    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| dns_endpoint(engine, key)).collect();
+    let once = keys.iter().filter(|key| key.workload().is_none_or(|workload| workloads.insert(workload)));
+    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(engine, key)).collect();
     endpoints.sort_by(|a, b| (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name)));
     let in_groups = endpoints.iter().flat_map(|endpoint| in_groups(endpoint, endpoint_groups));
     // Keys sort ingress records before service records, as their kinds do.
@@ -284,23 +284,23 @@ fn in_groups<'a>(endpoint: &'a DnsEndpoint, groups: &'a [String]) -> impl Iterat
 }
 
 /// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
-pub fn dns_endpoint(engine: &Engine, key: &RecordKey) -> Option<DnsEndpoint> {
-    if let Some((workload, _)) = key.discovered() {
+pub(crate) fn endpoint_of(engine: &Engine, key: &RecordId) -> Option<DnsEndpoint> {
+    if let Some(workload) = key.workload() {
         return workload_endpoint(engine, &workload.endpoint_name());
     }
-    let rrsets = engine.endpoints(key)?;
-    let object = engine.object(key)?;
+    let rrsets = engine.endpoints_of(key)?;
+    let object = engine.record_object(key)?;
     // Kubernetes deletes objects whose owner is gone, and with them the names that the hold keeps.
-    let owner = (!engine.is_held(key)).then(|| OwnerReference {
+    let owner = (!engine.is_record_held(key)).then(|| OwnerReference {
         api_version: API_VERSION.to_owned(),
-        kind: key.object_key().kind.as_str().to_owned(),
+        kind: key.kind_name().to_owned(),
         name: key.name.name.to_string(),
         uid: object.uid.as_deref().unwrap_or_default().to_owned(),
         controller: Some(true),
         block_owner_deletion: None,
     });
     let metadata = Metadata {
-        name: key.endpoint_name(),
+        name: key.endpoint_name()?,
         namespace: key.name.namespace.to_string(),
         owner_references: owner.into_iter().collect(),
         ..Metadata::default()
@@ -319,14 +319,14 @@ fn endpoint_item(rrset: EndpointRrset) -> EndpointItem {
     }
 }
 
-fn record(engine: &Engine, key: &RecordKey) -> Option<HostObject> {
-    let object = engine.object(key)?;
-    let status = engine.record_status(key)?;
+fn record(engine: &Engine, key: &RecordId) -> Option<HostObject> {
+    let object = engine.record_object(key)?;
+    let status = engine.status_of(key)?;
     let conditions = status.conditions.iter().map(|one| condition(one, object)).collect();
     let dns = status.clusters.into_iter().map(cluster_dns).collect();
     let metadata = metadata(key, object);
-    match &object.fact {
-        Fact::ServiceRecord(spec) => {
+    match &object.resource {
+        Resource::ServiceRecord(spec) => {
             let spec = ServiceDnsRecordSpec {
                 allow_service_without_endpoints: spec.allow_without_endpoints,
                 dns_prefix: spec.dns_prefix.clone(),
@@ -338,7 +338,7 @@ fn record(engine: &Engine, key: &RecordKey) -> Option<HostObject> {
             let record = ServiceDnsRecord { status: Some(status), ..ServiceDnsRecord::new(metadata, spec) };
             Some(HostObject::ServiceRecord(record))
         }
-        Fact::IngressRecord(spec) => {
+        Resource::IngressRecord(spec) => {
             let spec = IngressDnsRecordSpec { hosts: spec.hosts.clone(), record_ttl: spec.ttl };
             let status = IngressDnsRecordStatus { conditions, dns };
             let record = IngressDnsRecord { status: Some(status), ..IngressDnsRecord::new(metadata, spec) };
@@ -348,7 +348,7 @@ fn record(engine: &Engine, key: &RecordKey) -> Option<HostObject> {
     }
 }
 
-fn metadata(key: &RecordKey, object: &Object) -> Metadata {
+fn metadata(key: &RecordId, object: &Object) -> Metadata {
     Metadata {
         generation: object.object_generation,
         name: key.name.name.to_string(),
@@ -385,46 +385,47 @@ fn cluster_dns(entry: ClusterEntry) -> ClusterDns {
 mod tests {
     use std::sync::Arc;
 
-    use mcdns_core::{
-        model::{IngressRecordFact, Observation},
-        records::Options,
-    };
+    use mcdns_engine::Options;
+    use mcdns_model::{IngressRecordFact, Observation};
 
     use super::*;
 
     #[test]
     fn a_dnsendpoint_whose_record_is_held_belongs_to_nobody_who_is_gone() {
-        let key = |name: &str| RecordKey { kind: RecordKind::Ingress, name: NamespacedName::new("shop", name) };
+        let key = |name: &str| RecordId::object(RecordKind::Ingress, NamespacedName::new("shop", name));
         let names: Vec<String> = (0..10).map(|number| format!("web{number}")).collect();
-        let record = Arc::new(Object::new(Fact::IngressRecord(IngressRecordFact::default())));
+        let record = Arc::new(Object::new(Resource::IngressRecord(IngressRecordFact::default())));
         let told = |object: Option<&Arc<Object>>| {
-            let one = |name: &String| Observation { key: key(name).object_key(), object: object.cloned() };
+            let one = |name: &String| Observation {
+                key: key(name).object_key().expect("a record object"),
+                object: object.cloned(),
+            };
             names.iter().map(one).collect::<Vec<_>>()
         };
         let mut engine = Engine::new(Options::default());
         let owners = |engine: &Engine| {
-            let endpoint = dns_endpoint(engine, &key("web0")).expect("a DNSEndpoint");
+            let endpoint = endpoint_of(engine, &key("web0")).expect("a DNSEndpoint");
             endpoint.metadata.owner_references.len()
         };
-        engine.observe(&told(Some(&record)), None);
+        engine.load(&told(Some(&record)), None);
         assert_eq!(owners(&engine), 1);
-        engine.observe(&told(None), None);
+        engine.load(&told(None), None);
         assert_eq!(owners(&engine), 0);
-        engine.observe(&told(Some(&record)), None);
+        engine.load(&told(Some(&record)), None);
         assert_eq!(owners(&engine), 1, "they are back");
     }
 
     #[test]
     fn a_record_that_cannot_be_understood_says_so_and_keeps_what_it_had() {
-        let key = RecordKey { kind: RecordKind::Ingress, name: NamespacedName::new("shop", "web") };
+        let key = RecordId::object(RecordKind::Ingress, NamespacedName::new("shop", "web"));
         let accepted = |objects: &RecordObjects| objects.record["status"]["conditions"][0].clone();
-        let new = refused_record(None, &key, "WrongObject", "spec.hosts: must be a list");
+        let new = with_refusal(None, &key, "WrongObject", "spec.hosts: must be a list");
         assert_eq!((accepted(&new)["status"].as_str(), new.endpoints.len()), (Some("False"), 0));
         let mut engine = Engine::new(Options::default());
-        let record = Arc::new(Object::new(Fact::IngressRecord(IngressRecordFact::default())));
-        engine.observe(&[Observation { key: key.object_key(), object: Some(record) }], None);
-        let known = record_objects(&engine, &key, &["multiclusterdns.kubefed.io".to_owned()], Vec::new());
-        let known = refused_record(known, &key, "WrongObject", "spec.hosts: must be a list");
+        let record = Arc::new(Object::new(Resource::IngressRecord(IngressRecordFact::default())));
+        engine.load(&[Observation { key: key.object_key().expect("a record object"), object: Some(record) }], None);
+        let known = objects_of(&engine, &key, &["multiclusterdns.kubefed.io".to_owned()], Vec::new());
+        let known = with_refusal(known, &key, "WrongObject", "spec.hosts: must be a list");
         assert_eq!((known.endpoints.len(), known.unsettled), (1, false));
         let message = "spec.hosts: must be a list; its last valid state stays in force";
         assert_eq!(accepted(&known)["message"], message);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kube::Client;
 use mcdns_api::Condition;
-use mcdns_core::{
+use mcdns_model::{
     check::{OneLine, causes},
     traffic::{Drain, DrainStatus},
 };

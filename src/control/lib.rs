@@ -32,6 +32,10 @@
 //! * Digests of what was written are kept in memory only; no version reads another's.
 //! * A field that must survive a rollback belongs to a field manager of its own.
 
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
+
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 pub mod controller;
 pub mod cordon;
 pub mod delegate;
@@ -51,9 +55,10 @@ pub mod traffic;
 pub mod unjoin;
 pub mod writer;
 
+#[allow(deprecated, reason = "the released paths")]
+pub use compat::{Desired, dns_endpoint, record_objects, refused_record};
 pub use desired::{
-    Desired, HostObject, RecordObjects, Warning, dns_endpoint, domain_conditions, host_objects, member_conditions,
-    record_objects, refuse_domain, refused_record,
+    HostObject, RecordObjects, Warning, domain_conditions, host_objects, member_conditions, refuse_domain,
 };
 pub use events::{EventCounts, Notice, Recorder, Regarding, recorder};
 pub use host::ApiError;

@@ -1,8 +1,8 @@
 //! Turns diagnostics into Kubernetes Events.
 
-use mcdns_core::{
+use mcdns_model::{
+    EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Severity},
-    model::{ExtensionKind, Kind, ObjectKey, ObjectRef, Scope},
 };
 
 use crate::{Notice, Regarding, host};
@@ -11,7 +11,7 @@ impl Notice {
     /// Returns the Event for a diagnostic. Problems of the host cluster as a whole are reported on `lease`.
     ///
     /// Returns `None` if the subject is not in the host cluster, or if a condition already reports the problem.
-    pub fn of(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
+    pub fn from_diagnostic(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
         let summary = diagnostic.summary();
         let (regarding, about, note) = match &diagnostic.subject {
             Some(ObjectRef::Object(key)) => (regarding(key, diagnostic.code)?, topic(diagnostic), summary),
@@ -28,32 +28,28 @@ impl Notice {
 }
 
 fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
-    let (name, group) = key.plain_name();
     let is_invalid = matches!(code, FindingCode::WrongObject | FindingCode::UnknownVersion);
-    let extension = key.extension_kind();
     let resource = match key.kind {
-        // A discovered record has no object.
-        Kind::ServiceRecord | Kind::IngressRecord if key.kind_name() != key.kind.as_str() => return None,
-        _ if extension == Some(ExtensionKind::TrafficPolicy) => host::POLICIES,
+        ResourceKind::TrafficPolicy => host::POLICIES,
         // A paused or blocked drain has the Event of its phase.
-        _ if extension == Some(ExtensionKind::Drain) && code != FindingCode::NoTargets => host::DRAINS,
-        Kind::Domain => host::DOMAINS,
+        ResourceKind::Drain if code != FindingCode::NoTargets => host::DRAINS,
+        ResourceKind::Domain => host::DOMAINS,
         // Conditions, which have their own Events, cover unready clusters and all other problems of records.
-        Kind::Cluster if code != FindingCode::ClusterUnready => host::CLUSTERS,
-        Kind::ServiceRecord if is_invalid => host::SERVICE_RECORDS,
-        Kind::IngressRecord if is_invalid => host::INGRESS_RECORDS,
-        Kind::ForeignRrsets if group.is_none() => host::ENDPOINTS,
-        Kind::ForeignRrsets if group == Some(host::EXTERNAL_DNS_ENDPOINTS.group) => host::EXTERNAL_DNS_ENDPOINTS,
-        Kind::ServiceStatus => host::FEDERATED_STATUSES,
-        Kind::ServicePlacement => host::FEDERATED_SERVICES,
-        Kind::IngressPlacement => host::FEDERATED_INGRESSES,
+        ResourceKind::Cluster if code != FindingCode::ClusterUnready => host::CLUSTERS,
+        ResourceKind::ServiceRecord if is_invalid => host::SERVICE_RECORDS,
+        ResourceKind::IngressRecord if is_invalid => host::INGRESS_RECORDS,
+        ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => host::ENDPOINTS,
+        ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => host::EXTERNAL_DNS_ENDPOINTS,
+        ResourceKind::ServiceStatus => host::FEDERATED_STATUSES,
+        ResourceKind::ServicePlacement => host::FEDERATED_SERVICES,
+        ResourceKind::IngressPlacement => host::FEDERATED_INGRESSES,
         _ => return None,
     };
     (key.scope == Scope::Host && !key.namespace.is_empty()).then(|| Regarding {
         api_version: format!("{}/{}", resource.group, resource.version),
-        kind: key.kind_name().to_owned(),
+        kind: key.kind.as_str().to_owned(),
         namespace: key.namespace.to_string(),
-        name: name.to_owned(),
+        name: key.name.to_string(),
         uid: None,
     })
 }
@@ -69,26 +65,25 @@ fn topic(diagnostic: &Diagnostic) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::{
-        check::Finding,
-        discovery::{WorkloadKind, WorkloadRef},
-        model::NamespacedName,
-    };
+    use mcdns_model::{NamespacedName, RecordId, WorkloadKind, WorkloadRef};
 
     use super::*;
 
     #[test]
     fn events_are_about_objects_of_the_host() {
-        let about = |key: &ObjectKey, code| {
-            let notice = Notice::of(&Finding::new(code, "").with_subject(key), &Regarding::lease("fed", "mcdns"))?;
+        let about = |subject: ObjectRef, code| {
+            let notice = Notice::from_diagnostic(
+                &Diagnostic::new(code, "").with_subject(subject),
+                &Regarding::lease("fed", "mcdns"),
+            )?;
             Some(format!("{} {} {}", notice.regarding.kind, notice.regarding.name, notice.reason))
         };
-        let cluster = ObjectKey::host(Kind::Cluster, "fed", "c1");
-        let record = ObjectKey::host(Kind::ServiceRecord, "shop", "web");
+        let cluster = ObjectKey::host(ResourceKind::Cluster, "fed", "c1");
+        let record = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "web");
         let discovered = WorkloadRef { kind: WorkloadKind::Ingress, name: NamespacedName::new("shop", "web") };
-        let endpoint = |group| ObjectKey::foreign("shop", "mx", group);
-        let policy = ExtensionKind::TrafficPolicy.host_key("shop", "web");
-        let drain = ExtensionKind::Drain.host_key("fed", "c1");
+        let endpoint = |family| ObjectKey::host(ResourceKind::DnsEndpoint(family), "shop", "mx");
+        let policy = ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web");
+        let drain = ObjectKey::host(ResourceKind::Drain, "fed", "c1");
         for (key, code, expected) in [
             (&policy, FindingCode::UnknownCluster, Some("TrafficPolicy web UnknownCluster")),
             (&drain, FindingCode::WrongObject, Some("Drain c1 WrongObject")),
@@ -98,26 +93,27 @@ mod tests {
             (&cluster, FindingCode::ClusterUnready, None),
             (&record, FindingCode::WrongObject, Some("ServiceDNSRecord web WrongObject")),
             (&record, FindingCode::LocalityMissing, None),
-            (&discovered.record(Some("a.example")).object_key(), FindingCode::WrongObject, None),
-            (&endpoint("externaldns.k8s.io"), FindingCode::NameTaken, Some("DNSEndpoint mx NameTaken")),
-            (&endpoint("webhook"), FindingCode::NameTaken, None),
-            (&ObjectKey::member(&"c1".into(), Kind::Service, "shop", "web"), FindingCode::WrongObject, None),
-            (&ObjectKey::member(&"c1".into(), Kind::Node, "", "n1"), FindingCode::WrongObject, None),
+            (&endpoint(EndpointFamily::ExternalDns), FindingCode::NameTaken, Some("DNSEndpoint mx NameTaken")),
+            (&endpoint(EndpointFamily::Webhook), FindingCode::NameTaken, None),
+            (&ObjectKey::member(&"c1".into(), ResourceKind::Service, "shop", "web"), FindingCode::WrongObject, None),
+            (&ObjectKey::member(&"c1".into(), ResourceKind::Node, "", "n1"), FindingCode::WrongObject, None),
         ] {
-            assert_eq!(about(key, code).as_deref(), expected, "{key}");
+            assert_eq!(about(key.into(), code).as_deref(), expected, "{key}");
         }
+        let host = RecordId::of_workload(&discovered, Some("a.example"));
+        assert_eq!(about((&host).into(), FindingCode::WrongObject), None);
     }
 
     #[test]
     fn problems_of_the_whole_host_are_reported_on_the_lease() {
         let lease = Regarding::lease("fed", "mcdns");
-        let finding = Finding::new(FindingCode::Unreadable, "forbidden").help("grant access");
-        assert_eq!(Notice::of(&finding.clone().into(), &lease), None);
-        let notice =
-            Notice::of(&finding.with_subject(ObjectRef::HostResource("Secret".into())), &lease).expect("Event");
+        let finding = Diagnostic::new(FindingCode::Unreadable, "forbidden").help("grant access");
+        assert_eq!(Notice::from_diagnostic(&finding, &lease), None);
+        let notice = Notice::from_diagnostic(&finding.with_subject(ObjectRef::HostResource("Secret".into())), &lease)
+            .expect("Event");
         assert_eq!((&notice.regarding, &*notice.about), (&lease, "Secret"));
         assert_eq!(notice.note, "Secret: forbidden; grant access");
-        let held = Notice::of(&Finding::new(FindingCode::Held, "").into(), &lease).expect("Event");
+        let held = Notice::from_diagnostic(&Diagnostic::new(FindingCode::Held, ""), &lease).expect("Event");
         assert_eq!(held.regarding, lease);
     }
 }

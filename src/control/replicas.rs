@@ -5,7 +5,7 @@ use std::{pin::pin, time::Duration};
 use futures::future::{Either, select};
 use k8s_openapi::api::{coordination::v1::Lease, core::v1::Pod};
 use kube::{Api, Client, api::ListParams};
-use mcdns_core::check::{OneLine, causes};
+use mcdns_model::check::{OneLine, causes};
 use tokio::{io::DuplexStream, time::timeout};
 
 /// Selects the Pods of the chart, whatever the release is called.

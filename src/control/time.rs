@@ -1,6 +1,6 @@
 //! Times as Kubernetes writes them, RFC 3339 in UTC.
 
-use mcdns_core::model::Timestamp;
+use mcdns_model::Timestamp;
 
 /// `Time`, in whole seconds. A time out of range becomes the epoch.
 pub(crate) fn of(at: Timestamp) -> String {

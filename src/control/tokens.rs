@@ -29,10 +29,7 @@ use futures::{StreamExt, stream};
 use kube::Client;
 use mcdns_api::MemberToken;
 use mcdns_backoff::Backoff;
-use mcdns_core::{
-    check::causes,
-    model::{ClusterName, Timestamp},
-};
+use mcdns_model::{ClusterName, Timestamp, check::causes};
 use serde_json::json;
 use tokio::{sync::watch, time::Instant};
 

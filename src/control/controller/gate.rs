@@ -8,7 +8,7 @@
 //!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
 //! ```
 //!
-//! It goes back to Listed only while a replica [awaits a restore](mcdns_core::records::Engine::awaits_restore).
+//! It goes back to Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
 //!
 //! Until then, the lease is left to replicas that may be further along. A replica to which the host refuses a kind counts
 //! as Listed, and gets no further: somebody has to say so in an Event, and to renew the tokens of members.
@@ -24,7 +24,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_core::model::ClusterName;
+use mcdns_model::ClusterName;
 use tokio::sync::watch;
 
 use super::Progress;

@@ -14,17 +14,19 @@ use std::{
 use futures::future::BoxFuture;
 use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
-use mcdns_core::{
-    health::Verdict,
-    model::{ClusterName, NamespacedName, RecordKey},
-};
+use mcdns_model::{ClusterName, NamespacedName, RecordId, health::Verdict};
 use mcdns_runtime::{
-    Commit, Input, Role, RuntimeHandle, Source, SourceId, SourceStatus, State, Subscriber, changed, sleep_until,
+    Role, RuntimeHandle, SourceId, State, changed,
+    internal::{Commit, Input, Source, SourceStatus, Subscriber},
+    sleep_until,
 };
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
 };
+
+use gate::Gate;
+use records::DesiredRecords;
 
 use crate::{
     Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, holds, lease, member_conditions,
@@ -32,8 +34,6 @@ use crate::{
     traffic::{self, TrafficObject},
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
 };
-use gate::Gate;
-use records::DesiredRecords;
 
 /// What the watches report beside their observations.
 #[derive(Debug)]
@@ -89,7 +89,7 @@ struct Writing {
     complete: Vec<StandingKind>,
     domains: BTreeMap<NamespacedName, Vec<Condition>>,
     members: BTreeMap<ClusterName, Vec<Condition>>,
-    held: BTreeSet<RecordKey>,
+    held: BTreeSet<RecordId>,
     /// The TrafficPolicies and Drains whose spec is refused.
     refused: BTreeSet<TrafficObject>,
 }
@@ -150,7 +150,7 @@ impl Controller {
             probe_refresh: kubernetes.period.value * 2,
             ..WriterOptions::new(namespace)
         };
-        let writer = writer::spawn(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
+        let writer = writer::start(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
         let reports = writer.report();
         self.writing = Some(Writing {
             lease,
@@ -171,7 +171,21 @@ impl Controller {
 
     /// Shares holds with the other replicas. Returns the source that watches the host, with its first objects delayed
     /// until their holds are known.
-    pub fn share_holds<S: Source>(&self, client: kube::Client, settings: &Settings, source: S) -> holds::AfterHolds<S> {
+    pub fn with_shared_holds<S: Source>(
+        &self,
+        client: kube::Client,
+        settings: &Settings,
+        source: S,
+    ) -> impl Source + use<S> {
+        self.delay_for_holds(client, settings, source)
+    }
+
+    pub(crate) fn delay_for_holds<S>(
+        &self,
+        client: kube::Client,
+        settings: &Settings,
+        source: S,
+    ) -> holds::DelayedSource<S> {
         holds::share(client, settings, self.runtime.clone(), self.replica.subscribe(), source)
     }
 
@@ -194,7 +208,7 @@ impl Controller {
                     }
                 }
                 if progress.host && !self.gate.has_listed() {
-                    self.runtime.send(Input::Refresh(BTreeSet::new()));
+                    self.runtime.submit(Input::Refresh(BTreeSet::new()));
                 }
                 self.gate.update(progress, Instant::now());
             }
@@ -247,13 +261,13 @@ impl Subscriber for Controller {
             }
             let updates = if was_open { &commit.updates[..] } else { &[] };
             for update in updates {
-                writing.writer.touch(update.records.iter().cloned(), Urgency::Answers);
+                writing.writer.queue_records(update.records.iter().cloned(), Urgency::Answers);
             }
             if opened || updates.iter().any(|update| update.all_records) {
-                writing.writer.touch(state.engine().record_keys().cloned(), Urgency::Status);
+                writing.writer.queue_records(state.engine().record_ids().cloned(), Urgency::Status);
             }
             if !commit.statuses.is_empty() {
-                writing.writer.touch(commit.statuses.iter().cloned(), Urgency::Status);
+                writing.writer.queue_records(commit.statuses.iter().cloned(), Urgency::Status);
             }
             writing.update_traffic(commit, state, opened, role.leads && self.gate.is_open());
             writing.send_events(commit, state, leadership.epoch().filter(|_| role.leads));
@@ -267,8 +281,8 @@ impl Subscriber for Controller {
         let stale = self.problems();
         if (role, &stale) != (self.reported.0, &self.reported.1) {
             self.reported = (role, stale.clone());
-            self.runtime.send(Input::Role(role));
-            self.runtime.report(SourceId("writer"), SourceStatus { stale, ..SourceStatus::default() });
+            self.runtime.submit(Input::Role(role));
+            self.runtime.report_status(SourceId("writer"), SourceStatus { stale, ..SourceStatus::default() });
         }
     }
 
@@ -302,18 +316,18 @@ impl Writing {
             before if before == term => {
                 commit.new_findings.iter().filter(|new| sources.contains(&new.0)).map(|new| &new.1).collect()
             }
-            _ => sources.into_iter().flat_map(|source| state.findings_of(source)).collect(),
+            _ => sources.into_iter().flat_map(|source| state.diagnostics_of(source)).collect(),
         };
         // A finding with a position is about a file, not about an object in the host.
         let findings = findings.into_iter().filter(|finding| finding.place.is_none());
         findings
-            .filter_map(|finding| Notice::of(finding, &self.lease_object))
+            .filter_map(|finding| Notice::from_diagnostic(finding, &self.lease_object))
             .for_each(|notice| self.writer.tell(notice));
     }
 
     /// Queues the statuses of TrafficPolicies and Drains, and reports failovers, if this replica `writes` them.
     fn update_traffic(&mut self, commit: &Commit, state: &State, opened: bool, writes: bool) {
-        let (engine, findings) = (state.engine(), state.findings_of(self.desired.source));
+        let (engine, findings) = (state.engine(), state.diagnostics_of(self.desired.source));
         let new = commit.new_findings.iter().filter_map(|(_, finding)| TrafficObject::refused_by(finding));
         let mut touched: BTreeSet<_> = new.collect();
         if !touched.is_empty() || !self.refused.is_empty() {
@@ -322,14 +336,15 @@ impl Writing {
         }
         // The writer checks all of them at the start of a term, if the gate is open by then.
         if opened {
-            self.writer.touch_traffic(traffic::all(engine, findings));
+            self.writer.touch_traffic(traffic::objects(engine, findings));
         }
         if !writes {
             return;
         }
         // A discovered record may have won or lost its name, which only its policy's status can show.
-        let rivals = commit.updates.iter().flat_map(|update| &update.records).filter(|record| record.is_discovered());
-        let policies = commit.statuses.iter().chain(rivals).filter_map(|record| engine.policy_of(record));
+        let rivals =
+            commit.updates.iter().flat_map(|update| &update.records).filter(|record| record.workload().is_some());
+        let policies = commit.statuses.iter().chain(rivals).filter_map(|record| engine.governing_policy(record));
         touched.extend(policies.chain(&commit.traffic.policies).cloned().map(TrafficObject::Policy));
         touched.extend(commit.traffic.drains.iter().map(|name| TrafficObject::drain(engine, name)));
         if !touched.is_empty() {
@@ -353,9 +368,9 @@ impl Writing {
     }
 
     fn update_held(&mut self, state: &State) {
-        let held = state.engine().held_records();
+        let held = state.engine().held_record_ids();
         if held != self.held {
-            self.writer.hold(held.difference(&self.held).cloned());
+            self.writer.note_held(held.difference(&self.held).cloned());
             self.held = held;
         }
     }

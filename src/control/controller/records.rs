@@ -6,18 +6,15 @@ use std::{
 };
 
 use mcdns_api::Condition;
-use mcdns_core::{
-    check::Diagnostic,
-    model::{NamespacedName, RecordKey},
-};
+use mcdns_model::{NamespacedName, RecordId, check::Diagnostic};
 use mcdns_publish::PublishedCondition;
 use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
 
 use crate::{
-    Desired, RecordObjects, Stage, Urgency,
-    desired::{DiscoveredEndpoints, discovered_endpoints},
-    domain_conditions, record_objects, refuse_domain, refused_record,
+    RecordObjects, Stage, Urgency,
+    desired::{DesiredState, DiscoveredEndpoints, discovered_endpoints, objects_of, with_refusal},
+    domain_conditions, refuse_domain,
     traffic::{self, TrafficObject, TrafficStatus},
 };
 
@@ -43,7 +40,7 @@ impl DesiredRecords {
             let published = publishing.zone_conditions(apex).into_iter().map(published_condition);
             conditions.extend(published.map(|one| Condition { observed_generation: generation, ..one }));
         }
-        for finding in state.findings_of(self.source) {
+        for finding in state.diagnostics_of(self.source) {
             if let Some(name) = finding.refused_domain() {
                 refuse_domain(domains.entry(name).or_default(), &finding.reason(), &finding.summary());
             }
@@ -51,25 +48,21 @@ impl DesiredRecords {
         domains
     }
 
-    fn render(&self, key: &RecordKey, state: &State) -> Option<RecordObjects> {
+    fn render(&self, key: &RecordId, state: &State) -> Option<RecordObjects> {
         let engine = state.engine();
-        if engine.object(key).is_some_and(|record| record.origin.is_some()) {
+        if engine.record_object(key).is_some_and(|record| record.origin.is_some()) {
             // A record from a file has nothing to write to.
             return None;
         }
-        let published = self.runtime.publishing().map(|publishing| publishing.conditions(&engine.names_of_record(key)));
-        let objects = record_objects(
-            engine,
-            key,
-            &self.groups,
-            published.into_iter().flatten().map(published_condition).collect(),
-        );
-        if engine.is_settling(key) {
+        let published = self.runtime.publishing().map(|publishing| publishing.conditions(&engine.names_by_zone(key)));
+        let objects =
+            objects_of(engine, key, &self.groups, published.into_iter().flatten().map(published_condition).collect());
+        if engine.is_record_settling(key) {
             // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
         }
-        match state.findings_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {
-            Some(refusal) => Some(refused_record(objects, key, &refusal.reason(), &refusal.summary())),
+        match state.diagnostics_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {
+            Some(refusal) => Some(with_refusal(objects, key, &refusal.reason(), &refusal.summary())),
             None => objects,
         }
     }
@@ -82,16 +75,16 @@ impl DesiredRecords {
     }
 }
 
-impl Desired for DesiredRecords {
-    fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
+impl DesiredState for DesiredRecords {
+    fn objects(&self, key: &RecordId) -> Option<RecordObjects> {
         let key = key.clone();
         self.view(move |this, state| this.render(&key, state))?
     }
 
-    fn record_keys(&self) -> Vec<RecordKey> {
+    fn record_ids(&self) -> Vec<RecordId> {
         let keys = self.view(|this, state| {
-            let refused = state.findings_of(this.source).iter().filter_map(Diagnostic::refused_record);
-            refused.chain(state.engine().record_keys().cloned()).collect::<BTreeSet<_>>()
+            let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
+            refused.chain(state.engine().record_ids().cloned()).collect::<BTreeSet<_>>()
         });
         keys.into_iter().flatten().collect()
     }
@@ -115,12 +108,12 @@ impl Desired for DesiredRecords {
         self.view(move |this, state| {
             let limitations =
                 |name: &_| policy_limitations(&this.runtime, state.engine(), !this.groups.is_empty(), name);
-            object.status(state.engine(), state.findings_of(this.source), limitations, mcdns_runtime::now())
+            object.desired_status(state.engine(), state.diagnostics_of(this.source), limitations, mcdns_runtime::now())
         })?
     }
 
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
-        self.view(|this, state| traffic::all(state.engine(), state.findings_of(this.source))).unwrap_or_default()
+        self.view(|this, state| traffic::objects(state.engine(), state.diagnostics_of(this.source))).unwrap_or_default()
     }
 }
 

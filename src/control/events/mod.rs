@@ -19,7 +19,7 @@ use std::{
 
 use kube::Client;
 use mcdns_backoff::Backoff;
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 

@@ -13,8 +13,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::records::SharedHolds;
-use mcdns_runtime::{Change, Input, RuntimeHandle, Source, SourceEvent, SourceId, SourceStatus, changed};
+use mcdns_engine::SharedHolds;
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, changed,
+    internal::{Change, Input, Source, SourceEvent, SourceStatus},
+};
 use tokio::{
     sync::watch,
     task::JoinSet,
@@ -23,6 +26,8 @@ use tokio::{
 
 use self::store::Store;
 pub use self::store::StoreError;
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::AfterHolds;
 
 /// Time limit of one exchange.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -53,7 +58,7 @@ pub async fn read(client: kube::Client, namespace: &str, settings: &Settings) ->
 }
 
 /// A source whose first objects wait for the shared holds, so that a new replica never denies a held name.
-pub struct AfterHolds<S> {
+pub(crate) struct DelayedSource<S> {
     source: S,
     /// Becomes true after the first read; `None` once the first objects have passed.
     has_read: Option<watch::Receiver<bool>>,
@@ -61,7 +66,7 @@ pub struct AfterHolds<S> {
     _task: JoinSet<()>,
 }
 
-impl<S: Source> Source for AfterHolds<S> {
+impl<S: Source> Source for DelayedSource<S> {
     fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
         let Some(mut has_read) = self.has_read.clone() else { return self.source.next() };
         Box::pin(async move {
@@ -94,7 +99,7 @@ pub(crate) fn share<S>(
     runtime: RuntimeHandle,
     replica: watch::Receiver<Replica>,
     source: S,
-) -> AfterHolds<S> {
+) -> DelayedSource<S> {
     let has_read = watch::Sender::new(false);
     let (receiver, mut task) = (has_read.subscribe(), JoinSet::new());
     let sharing = Sharing {
@@ -107,7 +112,7 @@ pub(crate) fn share<S>(
         has_synced: false,
     };
     task.spawn(sharing.run());
-    AfterHolds { source, has_read: Some(receiver), waiting: None, _task: task }
+    DelayedSource { source, has_read: Some(receiver), waiting: None, _task: task }
 }
 
 struct Sharing {
@@ -134,7 +139,7 @@ impl Sharing {
             let problem = result.as_ref().err().and_then(|error| self.problem(error));
             if problem != reported {
                 let stale = problem.iter().inspect(|problem| tracing::warn!("{problem}")).cloned().collect();
-                self.runtime.report(SourceId("shared holds"), SourceStatus { stale, ..SourceStatus::default() });
+                self.runtime.report_status(SourceId("shared holds"), SourceStatus { stale, ..SourceStatus::default() });
                 reported = problem;
             }
             sleep(PAUSE).await;
@@ -174,7 +179,7 @@ impl Sharing {
         self.known.extend(stored.holds.checksums().map(str::to_owned));
         if stored.holds != SharedHolds::default() {
             let input = Input::SharedHolds(stored.holds.clone().for_server(self.host_only));
-            self.runtime.command(input, |_, _| ()).await;
+            self.runtime.execute(input, |_, _| ()).await;
         }
         self.has_read.send_replace(true);
         if !replica.may_write {

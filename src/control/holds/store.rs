@@ -6,7 +6,7 @@ use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use k8s_openapi::{ByteString, api::core::v1::ConfigMap};
 use kube::Api;
 use mcdns_config::Settings;
-use mcdns_core::records::SharedHolds;
+use mcdns_engine::SharedHolds;
 use thiserror::Error;
 
 use crate::named::NamedObject;
@@ -104,10 +104,8 @@ fn decode(data: &[u8]) -> io::Result<SharedHolds> {
 mod tests {
     use std::sync::Arc;
 
-    use mcdns_core::{
-        model::{Fact, IngressRecordFact, Kind, Object, ObjectKey, Observation, Timestamp},
-        records::{Engine, Options},
-    };
+    use mcdns_engine::{Engine, Options};
+    use mcdns_model::{IngressRecordFact, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp};
 
     use super::*;
 
@@ -119,15 +117,15 @@ mod tests {
             let object = Object {
                 uid: Some(format!("{uid:032x}").into()),
                 created: Some(Timestamp(i64::from(index) * 1000)),
-                ..Object::new(Fact::IngressRecord(IngressRecordFact { hosts, ttl: 0 }))
+                ..Object::new(Resource::IngressRecord(IngressRecordFact { hosts, ttl: 0 }))
             };
-            let key = ObjectKey::host(Kind::IngressRecord, "shop", &format!("web-{index}"));
+            let key = ObjectKey::host(ResourceKind::IngressRecord, "shop", &format!("web-{index}"));
             Observation { key, object: Some(Arc::new(object)) }
         };
         let records: Vec<_> = (0..count).map(record).collect();
         let mut engine = Engine::new(Options::default());
-        engine.observe(&records, None);
-        engine.observe(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
+        engine.load(&records, None);
+        engine.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
         engine.shared_holds()
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, header};
-use mcdns_core::check::said;
+use mcdns_model::check::said;
 use serde_json::Value;
 
 /// Longest wait accepted from `Retry-After`; longer ones are cut to this.

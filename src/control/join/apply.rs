@@ -7,7 +7,7 @@ use kube::{
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
 use mcdns_api::token::NEVER_EXPIRES;
-use mcdns_core::records::CORDON_ANNOTATION;
+use mcdns_engine::CORDON_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{

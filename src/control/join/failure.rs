@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt};
 
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 
 /// An error of a client. [`kube::Error`] prints whole Status objects, which are hard to read.
 #[derive(Debug)]

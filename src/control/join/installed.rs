@@ -6,7 +6,7 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, ListParams},
 };
-use mcdns_core::discovery::DiscoveryOptions;
+use mcdns_model::discovery::DiscoveryOptions;
 
 use super::{ControlError, JoinRequest, Place, access::SOURCES_ANNOTATION, objects::namespaced};
 use crate::cordon;

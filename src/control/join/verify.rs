@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::Request;
 use kube::{Client, Config, config::AuthInfo};
-use mcdns_core::proxy;
+use mcdns_model::proxy;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{check::causes, model::Timestamp};
+use mcdns_model::{Timestamp, check::causes};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -35,7 +35,7 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_core::model::Timestamp;
+use mcdns_model::Timestamp;
 use tokio::{
     sync::{oneshot, watch},
     task::JoinHandle,

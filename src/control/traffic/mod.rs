@@ -8,18 +8,20 @@ pub(crate) mod wire;
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
 use mcdns_api::Condition;
-use mcdns_core::{
+use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
+use mcdns_model::{
+    NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
-    model::{Extension, ExtensionKind, NamespacedName, Object, RecordKey, Timestamp},
-    records::{Engine, RecordCondition, TrafficEvent, TrafficEventKind},
     traffic::{DrainStatus, PolicyStatus},
 };
 use serde_json::{Value, json};
 
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::all;
 use crate::{
     Notice, Regarding, Urgency,
     desired::condition,
-    host::{DRAINS, POLICIES, Resource},
+    host::{self, DRAINS, POLICIES},
 };
 
 /// A TrafficPolicy or a Drain in the host.
@@ -63,16 +65,17 @@ impl TrafficObject {
     /// Returns the object of the host whose spec a finding refuses.
     pub(crate) fn refused_by(finding: &Diagnostic) -> Option<Self> {
         // A finding with a position is about a file.
-        match finding.refused_extension().filter(|_| finding.place.is_none())? {
-            (ExtensionKind::TrafficPolicy, name) => Some(Self::Policy(name)),
-            (ExtensionKind::Drain, name) => Some(Self::Drain(name)),
+        let key = finding.refused_key().filter(|_| finding.place.is_none())?;
+        match key.kind {
+            ResourceKind::TrafficPolicy => Some(Self::Policy(key.namespaced_name())),
+            ResourceKind::Drain => Some(Self::Drain(key.namespaced_name())),
             _ => None,
         }
     }
 
     /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings` are
     /// those of the host's source. `limitations` says what outputs cannot express of a policy.
-    pub fn status(
+    pub(crate) fn desired_status(
         &self,
         engine: &Engine,
         findings: &[Diagnostic],
@@ -98,7 +101,7 @@ impl TrafficObject {
     /// Adds the urgency of its status: only conditions can wait.
     pub(crate) fn with_urgency(self, engine: &Engine) -> (Self, Urgency) {
         let is_urgent = match &self {
-            Self::Policy(name) => engine.policy_status(name).is_some_and(|status| !is_published(engine, name, &status)),
+            Self::Policy(name) => engine.policy_health(name).is_some_and(|status| !is_published(engine, name, &status)),
             Self::Drain(_) => true,
         };
         (self, if is_urgent { Urgency::Answers } else { Urgency::Status })
@@ -109,7 +112,7 @@ impl TrafficObject {
         name
     }
 
-    pub(crate) fn resource(&self) -> Resource {
+    pub(crate) fn resource(&self) -> host::Resource {
         if matches!(self, Self::Policy(_)) { POLICIES } else { DRAINS }
     }
 
@@ -118,7 +121,7 @@ impl TrafficObject {
     }
 
     pub(crate) fn regarding(&self, uid: Option<&str>) -> Regarding {
-        let Resource { group, version, .. } = self.resource();
+        let host::Resource { group, version, .. } = self.resource();
         Regarding {
             api_version: format!("{group}/{version}"),
             kind: self.kind().to_owned(),
@@ -141,7 +144,7 @@ impl Report {
         name: &NamespacedName,
         limitations: impl FnOnce(&NamespacedName) -> Vec<String>,
     ) -> Option<Self> {
-        let mut report = engine.policy_report(name)?;
+        let mut report = engine.report_policy(name)?;
         let limitations = limitations(name);
         let (reason, message) = if limitations.is_empty() {
             ("FullyExpressed", "every output expresses the whole policy".to_owned())
@@ -160,10 +163,10 @@ impl Report {
     }
 
     fn of_drain(engine: &Engine, name: &NamespacedName, now: Timestamp) -> Option<Self> {
-        let report = engine.drain_report(&name.name, Some(now))?;
+        let report = engine.report_drain(&name.name, Some(now))?;
         let object = report.object?;
-        let schedule = match engine.extension(ExtensionKind::DrainStatus, name) {
-            Some(Extension::DrainStatus(status)) => Some(status.clone()),
+        let schedule = match engine.host_resource(ResourceKind::DrainStatus, name) {
+            Some(Resource::DrainStatus(status)) => Some(DrainStatus::clone(status)),
             _ => None,
         };
         Some(Self {
@@ -218,7 +221,7 @@ impl TrafficStatus {
 }
 
 /// Returns every TrafficPolicy and Drain, refused ones included. `findings` are those of the host's source.
-pub fn all(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
+pub(crate) fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
     let mut objects: BTreeSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
     objects.extend(engine.policy_names().cloned().map(TrafficObject::Policy));
     objects.extend(engine.drain_names().map(|name| TrafficObject::drain(engine, name)));
@@ -226,8 +229,8 @@ pub fn all(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urge
 }
 
 /// Returns the Event for a change of a record's active tiers; `None` if its policy is not in the host.
-pub(crate) fn notice(engine: &Engine, record: &RecordKey, event: &TrafficEvent) -> Option<Notice> {
-    let object = Some(engine.policy_report(&event.policy)?.object).filter(|object| object.origin.is_none())?;
+pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -> Option<Notice> {
+    let object = Some(engine.report_policy(&event.policy)?.object).filter(|object| object.origin.is_none())?;
     let (reason, is_warning, what) = match event.kind {
         TrafficEventKind::Failover => ("FailedOver", true, "failed over to a less preferred tier"),
         TrafficEventKind::Failback => ("FailedBack", false, "returned to a preferred tier"),
@@ -246,8 +249,8 @@ pub(crate) fn notice(engine: &Engine, record: &RecordKey, event: &TrafficEvent) 
 
 /// Whether the watch has returned these verdicts of a policy.
 fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -> bool {
-    match engine.extension(ExtensionKind::PolicyStatus, name) {
-        Some(Extension::PolicyStatus(published)) => published == status,
+    match engine.host_resource(ResourceKind::PolicyStatus, name) {
+        Some(Resource::PolicyStatus(published)) => published == status,
         _ => status.records.is_empty(),
     }
 }

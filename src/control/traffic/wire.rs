@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use mcdns_api::{
-    LoadBalancerIngress, LoadBalancerStatus,
-    traffic::{self as api, format_time, parse_time},
+    LoadBalancerIngress, LoadBalancerStatus, traffic as api,
+    traffic::{format_time, parse_time},
 };
 use mcdns_config::parse::{duration, show_duration};
-use mcdns_core::{
-    model::Timestamp,
+use mcdns_model::{
+    Timestamp,
     traffic::{AddressVerdict, Drain, DrainStatus, PolicyStatus, RecordHealth, ReportedPool},
 };
 use serde::Deserialize;
@@ -20,7 +20,7 @@ pub(crate) fn policy_status(status: &PolicyStatus, observed_generation: Option<i
     json!(api::TrafficPolicyStatus { conditions: Vec::new(), observed_generation, records })
 }
 
-fn record_health(RecordHealth { target, view }: &RecordHealth) -> api::RecordHealth {
+fn record_health(RecordHealth { record, view }: &RecordHealth) -> api::RecordHealth {
     let index = |tier: usize| i64::try_from(tier).unwrap_or(i64::MAX);
     let addresses = view.addresses.iter().map(|(address, verdict)| {
         let verdict = match verdict {
@@ -34,15 +34,14 @@ fn record_health(RecordHealth { target, view }: &RecordHealth) -> api::RecordHea
     let recovering = view.recovering_tiers.iter();
     let recovering =
         recovering.map(|(tier, end)| api::RecoveringTier { tier: index(*tier), until: format_time(end.0) });
-    let (kind, name, host) = target.parts();
     api::RecordHealth {
         active_pools: view.active_pools.iter().map(ToString::to_string).collect(),
         active_tiers: view.active_tiers.map(|(first, last)| api::TierRange { first: index(first), last: index(last) }),
         addresses: addresses.collect(),
         failed_tiers: view.failed_tiers.iter().copied().map(index).collect(),
-        host: host.map(str::to_owned),
-        kind: kind.to_owned(),
-        name: name.to_owned(),
+        host: record.host().map(ToString::to_string),
+        kind: record.kind_name().to_owned(),
+        name: record.name.name.to_string(),
         recovering_tiers: recovering.collect(),
     }
 }
@@ -132,7 +131,7 @@ pub(crate) fn stored_drain_spec(spec: &Value) -> Result<Drain, String> {
 mod tests {
     use std::time::Duration;
 
-    use mcdns_core::traffic::DrainPhase::{Blocked, Drained, LoweringTtl, Moving, Paused, Waiting};
+    use mcdns_model::traffic::DrainPhase::{Blocked, Drained, LoweringTtl, Moving, Paused, Waiting};
 
     use super::*;
 

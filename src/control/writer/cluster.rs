@@ -9,9 +9,9 @@
 use std::time::Duration;
 
 use mcdns_api::{Condition, Standing, StandingKey, StandingKind};
-use mcdns_core::{
+use mcdns_model::{
+    ClusterName, ConditionStatus, Unreadable,
     health::{Verdict, VerdictCondition},
-    model::{ClusterName, ConditionStatus, Unreadable},
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -144,7 +144,7 @@ pub(super) fn with_ended(conditions: &[Condition], before: Option<&Standing>) ->
     let over = stood.filter(|stood| conditions.iter().all(|one| one.kind != stood.kind)).filter_map(|stood| {
         let (reason, message) = match stood.kind.as_str() {
             "Held" => ("NothingHeld", "no deletions are held"),
-            kind if Unreadable::CONDITIONS.iter().any(|(_, other)| *other == kind) => {
+            kind if Unreadable::BY_KIND.iter().any(|(_, other)| *other == kind) => {
                 ("Readable", "the cluster is readable")
             }
             _ => return None,

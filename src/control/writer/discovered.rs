@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use mcdns_api::{StandingKey, StandingKind};
-use mcdns_core::discovery::WorkloadRef;
+use mcdns_model::WorkloadRef;
 
 use super::{
     jobs::{End, Shared, label, place},

@@ -8,7 +8,8 @@
 use std::{cmp::Ordering, time::Duration};
 
 use mcdns_api::{Standing, StandingKey, StandingKind, standing::PUBLISHED_ANNOTATION};
-use mcdns_core::{dns::Serial, model::NamespacedName};
+use mcdns_dns::Serial;
+use mcdns_model::NamespacedName;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

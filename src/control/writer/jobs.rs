@@ -7,11 +7,7 @@ use std::{
 };
 
 use mcdns_api::{Condition, Standing, StandingKey, StandingKind, standing};
-use mcdns_core::{
-    check::causes,
-    health::Verdict,
-    model::{ClusterName, NamespacedName, RecordKey},
-};
+use mcdns_model::{ClusterName, NamespacedName, RecordId, check::causes, health::Verdict};
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 
@@ -23,7 +19,8 @@ use super::{
     undeclared::Undeclared,
 };
 use crate::{
-    Desired, Leadership, Notice, Recorder, Regarding,
+    Leadership, Notice, Recorder, Regarding,
+    desired::DesiredState,
     host::{
         ApiError, CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Host, INGRESS_RECORDS, Place, Resource,
         SERVICE_RECORDS,
@@ -46,7 +43,7 @@ const NAMESPACE_SHARE: Duration = Duration::from_millis(500);
 pub(super) struct Shared {
     pub(super) host: Host,
     pub(super) options: WriterOptions,
-    pub(super) desired: Arc<dyn Desired>,
+    pub(super) desired: Arc<dyn DesiredState>,
     pub(super) leadership: watch::Receiver<Leadership>,
     pub(super) recorder: Recorder,
     pub(super) rate_limiter: RateLimiter,
@@ -62,7 +59,7 @@ pub(super) struct State {
     /// Conditions of members beside their health, without times.
     pub(super) members: HashMap<ClusterName, Vec<Condition>>,
     /// Records whose loss was held since this process began.
-    pub(super) held_records: HashSet<RecordKey>,
+    pub(super) held_records: HashSet<RecordId>,
     /// The DNSEndpoints of discovered workloads that were wanted since this process began, until they are deleted.
     pub(super) discovered: HashSet<String>,
     pub(super) undeclared: Undeclared,

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use kube::Client;
 use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 use serde::Serialize;
 use tokio::sync::watch;
 

@@ -8,13 +8,13 @@
 use std::time::Duration;
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
-use mcdns_core::model::RecordKey;
+use mcdns_model::RecordId;
 use serde_json::Value;
 
 use super::{
     discovered,
     jobs::{End, Shared, label, place, resource},
-    record::{ENDPOINT_KINDS, endpoint_kind, is_of_unknown_hold, is_ours, record_of, status_key},
+    record::{ENDPOINT_KINDS, endpoint_key, endpoint_kind, is_of_unknown_hold, is_ours, record_of, status_key},
 };
 use crate::{MANAGER, Notice, Regarding, host::ApiError};
 
@@ -76,7 +76,7 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
 }
 
 /// The object, if we wrote it, with the record object that it belongs to. A discovered workload has none.
-fn left(kind: StandingKind, object: &Value, system: &str) -> Option<(StandingKey, Option<RecordKey>, Standing)> {
+fn left(kind: StandingKind, object: &Value, system: &str) -> Option<(StandingKey, Option<RecordId>, Standing)> {
     let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default().to_owned();
     let key = StandingKey { kind, namespace: text("namespace"), name: text("name") };
     let (record, standing) = (record_of(&key), Standing::of(kind, object));
@@ -87,7 +87,7 @@ fn left(kind: StandingKind, object: &Value, system: &str) -> Option<(StandingKey
 }
 
 /// True if the record has its DNSEndpoints in all wanted groups, or is gone.
-fn may_go(shared: &Shared, record: &RecordKey) -> bool {
+fn may_go(shared: &Shared, record: &RecordId) -> bool {
     let Some(objects) = shared.desired.objects(record) else {
         if !shared.desired.is_complete() {
             return false;
@@ -98,11 +98,7 @@ fn may_go(shared: &Shared, record: &RecordKey) -> bool {
     let state = shared.state();
     let mut kinds = objects.endpoints.iter().filter_map(endpoint_kind).peekable();
     // Wanted in no group that is known, it would be nowhere.
-    kinds.peek().is_some()
-        && kinds.all(|kind| {
-            let namespace = record.name.namespace.to_string();
-            state.ledger.standing(&StandingKey { kind, namespace, name: record.endpoint_name() }).is_some()
-        })
+    kinds.peek().is_some() && kinds.all(|kind| state.ledger.standing(&endpoint_key(kind, record)).is_some())
 }
 
 async fn remove(shared: &Shared, key: &StandingKey, standing: Standing) -> Result<(), ApiError> {

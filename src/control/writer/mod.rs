@@ -1,13 +1,13 @@
 //! Reconciles the objects of the host with the wanted ones, while this replica holds the lease.
 //!
 //! ```text
-//!   touch, stands, verdicts, members, domains, publish       (keys and newest values; never blocks)
+//!   queue_records, stands, verdicts, members, domains, publish       (keys and newest values; never blocks)
 //!        │
 //!        ▼
 //!      Inbox ──► Ledger: what stands, what was written
 //!        │
 //!        ▼
-//!      Queue ──► job: ask Desired, compare digests ── equal ──► done, nothing is sent
+//!      Queue ──► job: get desired, compare digests ── equal ──► done, nothing is sent
 //!                                          │
 //!                                          └─ differ ─► RateLimiter ─► may we still? ─► apply ─► Ledger
 //! ```
@@ -56,10 +56,7 @@ use std::{
 
 use kube::Client;
 use mcdns_api::{Condition, Standing, StandingChange, StandingKey, StandingKind};
-use mcdns_core::{
-    health::Verdict,
-    model::{ClusterName, NamespacedName, RecordKey},
-};
+use mcdns_model::{ClusterName, NamespacedName, RecordId, health::Verdict};
 use tokio::{
     sync::{Notify, watch},
     task::JoinHandle,
@@ -70,8 +67,11 @@ pub use self::{
     kept::KeptEndpoints,
     report::{TIMES, Times, WriterReport},
 };
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::spawn;
 use crate::{
-    Desired, Leadership, Notice, Recorder,
+    Leadership, Notice, Recorder,
+    desired::DesiredState,
     host::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
     traffic::TrafficObject,
 };
@@ -156,7 +156,7 @@ struct Inbox {
 
 #[derive(Default)]
 struct Mail {
-    touched: HashMap<RecordKey, Class>,
+    touched: HashMap<RecordId, Class>,
     traffic: HashMap<TrafficObject, Urgency>,
     standings: HashMap<StandingKey, Option<Standing>>,
     complete: Vec<StandingKind>,
@@ -164,15 +164,15 @@ struct Mail {
     members: HashMap<ClusterName, Option<Vec<Condition>>>,
     published: HashMap<NamespacedName, PublishedZone>,
     domains: HashMap<NamespacedName, Option<Vec<Condition>>>,
-    held: Vec<RecordKey>,
+    held: Vec<RecordId>,
     stop: bool,
 }
 
 /// Starts the writer. It writes while `leadership` allows it, and reports Events through `recorder`.
-pub fn spawn(
+pub(crate) fn start(
     client: Client,
     options: WriterOptions,
-    desired: Arc<dyn Desired>,
+    desired: Arc<dyn DesiredState>,
     leadership: watch::Receiver<Leadership>,
     recorder: Recorder,
 ) -> WriterHandle {
@@ -185,7 +185,7 @@ pub fn spawn(
 
 impl WriterHandle {
     /// Asks for a check of these records, which may have changed or may be gone.
-    pub fn touch(&self, keys: impl IntoIterator<Item = RecordKey>, urgency: Urgency) {
+    pub(crate) fn queue_records(&self, keys: impl IntoIterator<Item = RecordId>, urgency: Urgency) {
         let class = match urgency {
             Urgency::Answers => Class::Answers,
             Urgency::Status => Class::Status,
@@ -210,7 +210,7 @@ impl WriterHandle {
 
     /// Reports records whose loss is held. Every replica has to know them: the one that cleans up after such a loss need
     /// not be the one that wrote while it was held.
-    pub fn hold(&self, records: impl IntoIterator<Item = RecordKey>) {
+    pub(crate) fn note_held(&self, records: impl IntoIterator<Item = RecordId>) {
         self.inbox.put(|mail| mail.held.extend(records));
     }
 

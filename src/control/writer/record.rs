@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_api::{DnsEndpoint, Standing, StandingKey, StandingKind};
-use mcdns_core::model::{NamespacedName, RecordKey, RecordKind};
+use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester};
 use serde_json::{Value, json};
 
 use super::{
@@ -25,17 +25,20 @@ const UNTIL_COMPLETE: Duration = Duration::from_secs(5);
 /// Kinds of DNSEndpoints.
 pub(super) const ENDPOINT_KINDS: [StandingKind; 2] = [StandingKind::Endpoint, StandingKind::ExternalDnsEndpoint];
 
-/// The key of a record's status.
-pub(super) fn status_key(key: &RecordKey) -> StandingKey {
-    let kind = match key.kind {
-        RecordKind::Service => StandingKind::ServiceRecordStatus,
-        RecordKind::Ingress => StandingKind::IngressRecordStatus,
-    };
+/// The key of a record object's status.
+pub(super) fn status_key(key: &RecordId) -> StandingKey {
+    let is_service = key.requester == Requester::Object(RecordKind::Service);
+    let kind = if is_service { StandingKind::ServiceRecordStatus } else { StandingKind::IngressRecordStatus };
     StandingKey { kind, namespace: key.name.namespace.to_string(), name: key.name.name.to_string() }
 }
 
+/// The key of a record object's DNSEndpoint of this kind.
+pub(super) fn endpoint_key(kind: StandingKind, key: &RecordId) -> StandingKey {
+    StandingKey { kind, namespace: key.name.namespace.to_string(), name: key.endpoint_name().unwrap_or_default() }
+}
+
 /// The record that a status or a DNSEndpoint belongs to by its name; none if the name does not fit.
-pub(super) fn record_of(key: &StandingKey) -> Option<RecordKey> {
+pub(super) fn record_of(key: &StandingKey) -> Option<RecordId> {
     let (kind, name) = match key.kind {
         StandingKind::ServiceRecordStatus => (RecordKind::Service, key.name.as_str()),
         StandingKind::IngressRecordStatus => (RecordKind::Ingress, key.name.as_str()),
@@ -46,11 +49,11 @@ pub(super) fn record_of(key: &StandingKey) -> Option<RecordKey> {
         StandingKind::ClusterStatus | StandingKind::DomainAnnotations | StandingKind::DomainStatus => return None,
     };
     let name = NamespacedName { namespace: key.namespace.as_str().into(), name: name.into() };
-    Some(RecordKey { kind, name })
+    Some(RecordId::object(kind, name))
 }
 
 /// Reconciles one record.
-pub(super) async fn reconcile(shared: &Shared, key: &RecordKey) -> End {
+pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> End {
     let Some(objects) = shared.desired.objects(key) else { return clean_up(shared, key).await };
     let mut end = End::Done(Duration::ZERO);
     let current = || shared.desired.objects(key).map(|objects| (objects.endpoints, objects.unsettled));
@@ -118,7 +121,7 @@ fn status_object(mut record: Value) -> Value {
     record
 }
 
-async fn reconcile_status(shared: &Shared, key: &RecordKey, objects: &RecordObjects) -> End {
+async fn reconcile_status(shared: &Shared, key: &RecordId, objects: &RecordObjects) -> End {
     let is_fresh = AtomicBool::new(true);
     let wanted = |_: Option<&Standing>| {
         if is_fresh.swap(false, Ordering::Relaxed) {
@@ -185,7 +188,7 @@ fn tell_of_warnings(shared: &Shared, key: &StandingKey, objects: &RecordObjects,
 }
 
 /// Deletes the DNSEndpoints of a record that is gone.
-async fn clean_up(shared: &Shared, key: &RecordKey) -> End {
+async fn clean_up(shared: &Shared, key: &RecordId) -> End {
     if !shared.desired.is_complete() {
         // A record that the host has is looked at again once it is known here.
         let is_there = shared.state().ledger.stays(&status_key(key));
@@ -193,7 +196,7 @@ async fn clean_up(shared: &Shared, key: &RecordKey) -> End {
     }
     let mut end = End::Done(Duration::ZERO);
     for kind in ENDPOINT_KINDS {
-        let endpoint = StandingKey { kind, namespace: key.name.namespace.to_string(), name: key.endpoint_name() };
+        let endpoint = endpoint_key(kind, key);
         let outcome = match orphan(shared, key, &endpoint) {
             Some(standing) => remove(shared, key, &endpoint, standing).await,
             None => Ok(()),
@@ -211,12 +214,7 @@ async fn clean_up(shared: &Shared, key: &RecordKey) -> End {
 
 /// True if the DNSEndpoint was kept for a record whose loss is held, and this process does not know what became of
 /// that: it began after the record was gone, without the state directory that knew. Says so to a person.
-pub(super) fn is_of_unknown_hold(
-    shared: &Shared,
-    key: &RecordKey,
-    endpoint: &StandingKey,
-    standing: &Standing,
-) -> bool {
+pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &StandingKey, standing: &Standing) -> bool {
     if !standing.is_ours_without_owner() || shared.state().held_records.contains(key) {
         return false;
     }
@@ -238,7 +236,7 @@ pub(super) fn is_of_unknown_hold(
 
 /// The existing DNSEndpoint if it is orphaned: it is ours, and neither the engine nor the watch, both complete, has its
 /// record.
-fn orphan(shared: &Shared, key: &RecordKey, endpoint: &StandingKey) -> Option<Standing> {
+fn orphan(shared: &Shared, key: &RecordId, endpoint: &StandingKey) -> Option<Standing> {
     let state = shared.state();
     let status = status_key(key);
     if !state.ledger.is_complete(endpoint.kind) || !state.ledger.is_complete(status.kind) {
@@ -253,8 +251,8 @@ fn orphan(shared: &Shared, key: &RecordKey, endpoint: &StandingKey) -> Option<St
 }
 
 /// Whether a DNSEndpoint is ours, for which the name alone is not enough.
-pub(super) fn is_ours(standing: &Standing, key: &RecordKey) -> bool {
-    let kind = key.object_key().kind.as_str();
+pub(super) fn is_ours(standing: &Standing, key: &RecordId) -> bool {
+    let kind = key.kind_name();
     let owned = standing.owners.iter().any(|owner| {
         let group = owner.api_version.split_once('/').map(|(group, _)| group);
         group == Some(ENDPOINTS.group) && owner.kind == kind && *owner.name == *key.name.name
@@ -264,7 +262,7 @@ pub(super) fn is_ours(standing: &Standing, key: &RecordKey) -> bool {
 
 async fn remove(
     shared: &Shared,
-    key: &RecordKey,
+    key: &RecordId,
     endpoint: &StandingKey,
     mut standing: Standing,
 ) -> Result<(), ApiError> {
@@ -337,8 +335,8 @@ mod tests {
     #[test]
     fn a_dnsendpoint_belongs_to_the_record_that_its_name_says() {
         let record = record_of(&key(StandingKind::Endpoint, "ingress-service-web")).expect("a record");
-        assert_eq!((record.kind, &*record.name.name), (RecordKind::Ingress, "service-web"));
-        assert_eq!(record.endpoint_name(), "ingress-service-web");
+        assert_eq!(record, RecordId::object(RecordKind::Ingress, NamespacedName::new("shop", "service-web")));
+        assert_eq!(record.endpoint_name().as_deref(), Some("ingress-service-web"));
         assert_eq!(record_of(&key(StandingKind::Endpoint, "web")), None);
         assert_eq!(record_of(&key(StandingKind::ClusterStatus, "service-web")), None);
     }

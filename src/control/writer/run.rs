@@ -11,7 +11,7 @@ use futures::{
 use kube::Client;
 use mcdns_api::{StandingChange, StandingKey, StandingKind};
 use mcdns_backoff::Backoff;
-use mcdns_core::model::{ClusterName, NamespacedName, RecordKey};
+use mcdns_model::{ClusterName, NamespacedName, RecordId};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;
 
@@ -24,7 +24,8 @@ use super::{
     record, traffic, undeclared,
 };
 use crate::{
-    Desired, Leadership, Recorder,
+    Leadership, Recorder,
+    desired::DesiredState,
     host::{ApiError, Host},
     traffic::TrafficObject,
 };
@@ -48,7 +49,8 @@ const NEEDED: [StandingKind; 3] =
 enum Task {
     Cluster(ClusterName),
     Domain(NamespacedName),
-    Record(RecordKey),
+    /// A record object, never a record of a workload.
+    Record(RecordId),
     /// The DNSEndpoints of a discovered workload, by name.
     Discovered(String),
     Traffic(TrafficObject),
@@ -59,9 +61,9 @@ enum Task {
 }
 
 impl Task {
-    fn of_record(key: RecordKey) -> Self {
-        match key.discovered() {
-            Some((workload, _)) => Self::Discovered(workload.endpoint_name()),
+    fn of_record(key: RecordId) -> Self {
+        match key.workload() {
+            Some(workload) => Self::Discovered(workload.endpoint_name()),
             None => Self::Record(key),
         }
     }
@@ -111,7 +113,7 @@ impl Run {
     pub(super) fn new(
         client: Client,
         options: WriterOptions,
-        desired: Arc<dyn Desired>,
+        desired: Arc<dyn DesiredState>,
         leadership: watch::Receiver<Leadership>,
         recorder: Recorder,
     ) -> Self {
@@ -209,7 +211,7 @@ impl Run {
     fn want_everything(&mut self, class: Class) {
         let now = Instant::now();
         self.rechecks = now + self.shared.options.recheck;
-        let records = self.shared.desired.record_keys();
+        let records = self.shared.desired.record_ids();
         for (object, urgency) in self.shared.desired.traffic_objects() {
             let class = traffic::class(&object, urgency);
             self.queue.add(Task::Traffic(object), class, now);

@@ -1,0 +1,185 @@
+//! The released items that have successors.
+
+#![allow(deprecated, reason = "this module implements the released interface")]
+
+use std::sync::Arc;
+
+use futures::{FutureExt as _, future::BoxFuture};
+use kube::Client;
+use mcdns_api::{Condition, DnsEndpoint};
+use mcdns_config::Settings;
+use mcdns_engine::Engine;
+use mcdns_model::{
+    NamespacedName, RecordId, RecordKey, Timestamp,
+    compat::{Diagnostic, convert},
+};
+use mcdns_runtime::{Source, SourceEvent, internal};
+use tokio::sync::watch;
+
+use crate::{
+    Leadership, Notice, RecordObjects, Recorder, Regarding, Urgency, WriterHandle, WriterOptions,
+    controller::Controller,
+    desired::{self, DesiredState, DiscoveredEndpoints},
+    holds::DelayedSource,
+    traffic::{self, TrafficObject, TrafficStatus},
+    writer,
+};
+
+/// Tells the writer what the host should contain. The engine is read for each call, so the result is current, and
+/// consistent for one record only.
+pub trait Desired: Send + Sync {
+    /// The objects to write for a record; none if there is no such record.
+    fn objects(&self, key: &RecordKey) -> Option<RecordObjects>;
+
+    /// Every record there is.
+    fn record_keys(&self) -> Vec<RecordKey>;
+
+    /// True once a record without objects is one that does not exist; until then it may only be unknown, and nothing
+    /// of it may be deleted.
+    fn is_complete(&self) -> bool;
+
+    /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
+    fn discovered(&self, _: &str) -> DiscoveredEndpoints {
+        DiscoveredEndpoints::Unknown
+    }
+
+    /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
+    fn traffic_status(&self, _: &TrafficObject) -> Option<TrafficStatus> {
+        None
+    }
+
+    /// Every TrafficPolicy and Drain, with the urgency of its status.
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
+        Vec::new()
+    }
+}
+
+/// A source whose first objects wait for the shared holds, so that a new replica never denies a held name.
+pub struct AfterHolds<S>(DelayedSource<Released<S>>);
+
+/// Lets the program use an implementation of a released trait.
+struct Released<T>(T);
+
+impl DesiredState for Released<Arc<dyn Desired>> {
+    fn objects(&self, key: &RecordId) -> Option<RecordObjects> {
+        self.0.objects(&key.into())
+    }
+
+    fn record_ids(&self) -> Vec<RecordId> {
+        convert(&self.0.record_keys())
+    }
+
+    fn is_complete(&self) -> bool {
+        self.0.is_complete()
+    }
+
+    fn discovered(&self, name: &str) -> DiscoveredEndpoints {
+        self.0.discovered(name)
+    }
+
+    fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
+        self.0.traffic_status(object)
+    }
+
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
+        self.0.traffic_objects()
+    }
+}
+
+impl<S: Source> internal::Source for Released<S> {
+    fn next(&mut self) -> BoxFuture<'_, internal::SourceEvent> {
+        self.0.next().map(Into::into).boxed()
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<internal::SourceEvent> {
+        self.0.reload(settings).map(Into::into)
+    }
+}
+
+impl<S: Source> Source for AfterHolds<S> {
+    fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
+        self.0.next()
+    }
+
+    fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
+        self.0.reload(settings)
+    }
+}
+
+impl Controller {
+    /// Like [`Controller::with_shared_holds`].
+    pub fn share_holds<S: Source>(&self, client: Client, settings: &Settings, source: S) -> AfterHolds<S> {
+        AfterHolds(self.delay_for_holds(client, settings, Released(source)))
+    }
+}
+
+impl Notice {
+    /// Like [`Notice::from_diagnostic`].
+    pub fn of(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
+        Self::from_diagnostic(&diagnostic.into(), lease)
+    }
+}
+
+impl TrafficObject {
+    /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings` are
+    /// those of the host's source. `limitations` says what outputs cannot express of a policy.
+    pub fn status(
+        &self,
+        engine: &Engine,
+        findings: &[Diagnostic],
+        limitations: impl FnOnce(&NamespacedName) -> Vec<String>,
+        now: Timestamp,
+    ) -> Option<TrafficStatus> {
+        self.desired_status(engine, &convert::<_, _, Vec<_>>(findings), limitations, now)
+    }
+}
+
+impl WriterHandle {
+    /// Asks for a check of these records, which may have changed or may be gone.
+    pub fn touch(&self, keys: impl IntoIterator<Item = RecordKey>, urgency: Urgency) {
+        self.queue_records(keys.into_iter().map(|key| RecordId::from(&key)), urgency);
+    }
+
+    /// Reports records whose deletion is held. Every replica has to know them, because any of them may clean up later.
+    pub fn hold(&self, records: impl IntoIterator<Item = RecordKey>) {
+        self.note_held(records.into_iter().map(|key| RecordId::from(&key)));
+    }
+}
+
+/// Starts the writer. It writes while `leadership` allows it, and reports Events through `recorder`.
+pub fn spawn(
+    client: Client,
+    options: WriterOptions,
+    desired: Arc<dyn Desired>,
+    leadership: watch::Receiver<Leadership>,
+    recorder: Recorder,
+) -> WriterHandle {
+    writer::start(client, options, Arc::new(Released(desired)), leadership, recorder)
+}
+
+/// Returns every TrafficPolicy and Drain, refused ones included. `findings` are those of the host's source.
+pub fn all(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
+    traffic::objects(engine, &convert::<_, _, Vec<_>>(findings))
+}
+
+/// The objects to write for one record; none if there is no such record object. This is the usual implementation of
+/// [`Desired::objects`]. `further` are conditions that do not come from the engine, without times.
+pub fn record_objects(
+    engine: &Engine,
+    key: &RecordKey,
+    endpoint_groups: &[String],
+    further: Vec<Condition>,
+) -> Option<RecordObjects> {
+    desired::objects_of(engine, &key.into(), endpoint_groups, further)
+}
+
+/// The objects to write for an invalid record: those of its last valid state, if one is known, with the condition
+/// `Accepted` saying what is wrong.
+pub fn refused_record(objects: Option<RecordObjects>, key: &RecordKey, reason: &str, message: &str) -> RecordObjects {
+    desired::with_refusal(objects, &RecordId::object(key.kind, key.name.clone()), reason, message)
+}
+
+/// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
+pub fn dns_endpoint(engine: &Engine, key: &RecordKey) -> Option<DnsEndpoint> {
+    desired::endpoint_of(engine, &key.into())
+}
