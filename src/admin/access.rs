@@ -16,7 +16,7 @@ use axum::{
 };
 use mcdns_config::AdminSettings;
 use mcdns_control::delegate::{Permission, Review};
-use mcdns_core::check::{OneLine, causes};
+use mcdns_model::check::{OneLine, causes};
 use mcdns_serve::CertificateFiles;
 use mcdns_sources::listener::{Arrival, Tokens, browser};
 use percent_encoding::percent_decode_str;

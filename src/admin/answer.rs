@@ -10,10 +10,8 @@ use hickory_proto::{
     rr,
     serialize::binary::{BinEncodable, BinEncoder, NameEncoding},
 };
-use mcdns_core::{
-    answer::Snapshot,
-    dns::{OwnerName, RecordType, Ttl, display_rdata},
-};
+use mcdns_answer::Snapshot;
+use mcdns_dns::{OwnerName, RecordType, Ttl, display_rdata};
 use mcdns_serve::{Answer, Client, Condition, Policy, Responder, Transport};
 
 use super::explain::Answered;
@@ -118,9 +116,10 @@ pub fn mnemonic(rcode: ResponseCode) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use mcdns_core::{
-        model::{Fact, HostAddressesFact, Object, ObjectKey, Observation},
-        records::{Engine, Options},
+    use mcdns_engine::{Engine, Options};
+    use mcdns_model::{
+        HostAddressesFact,
+        compat::{Fact, Object, ObjectKey, Observation},
     };
     use mcdns_sources::directory::{self, Directory};
 

@@ -1,7 +1,7 @@
 //! Metrics of dynamic updates and DNSSEC. Their zones come from the settings and from signed master files.
 
+use mcdns_answer::{Snapshot, Zone};
 use mcdns_authority::{Authority, DynamicZone, Phase};
-use mcdns_core::answer::{Snapshot, Zone};
 use mcdns_serve::rcode_name;
 
 use super::families::Families;

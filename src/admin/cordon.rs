@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use mcdns_core::{check::OneLine, dns::OwnerName, records::Engine};
-use mcdns_runtime::{Input, plural};
+use mcdns_dns::OwnerName;
+use mcdns_engine::Engine;
+use mcdns_model::check::OneLine;
+use mcdns_runtime::{internal::Input, plural};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -37,7 +39,7 @@ impl CordonResponse {
 }
 
 pub(crate) fn require_cluster(engine: &Engine, cluster: &str) -> Result<()> {
-    let known: Vec<&str> = engine.clusters().map(|(name, _)| &**name).collect();
+    let known: Vec<&str> = engine.cluster_states().map(|(name, _)| &**name).collect();
     if known.contains(&cluster) {
         return Ok(());
     }
@@ -79,14 +81,14 @@ pub(crate) async fn set(
 
 async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<CordonResponse> {
     let (persistent, name) = (admin.runtime.status().state.is_some(), cluster.clone());
-    let reply = admin.runtime.command(Input::Cordon(cluster.as_str().into(), cordoned), move |commit, state| {
+    let reply = admin.runtime.execute(Input::Cordon(cluster.as_str().into(), cordoned), move |commit, state| {
         require_cluster(state.engine(), &name)?;
         let update = commit.updates.first().filter(|_| !commit.failed).ok_or_else(ApiError::internal)?;
         tracing::warn!(cluster = name, cordoned, names = update.changes.len(), "cordon changed at the admin port");
         Ok(CordonResponse {
             scope: Scope::Replica,
             message: local_message(&name, cordoned, persistent, update.changes.len()),
-            emptied_names: state.engine().emptied_names(update).into_iter().cloned().collect(),
+            emptied_names: state.engine().names_emptied_by(update).into_iter().cloned().collect(),
         })
     });
     let response: CordonResponse = reply.await.unwrap_or_else(|| Err(ApiError::unavailable()))?;

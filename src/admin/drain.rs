@@ -4,15 +4,15 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 
 use axum::http::StatusCode;
 use mcdns_control::drain::StoredDrain;
-use mcdns_core::{
+use mcdns_dns::Ttl;
+use mcdns_engine::Engine;
+use mcdns_model::{
+    ClusterName, Timestamp,
     check::OneLine,
-    dns::Ttl,
-    model::{ClusterName, Timestamp},
-    records::Engine,
     traffic::{Drain, DrainPhase, DrainStatus},
     units::TimeSpan,
 };
-use mcdns_runtime::{Input, now};
+use mcdns_runtime::{internal::Input, now};
 use mcdns_sources::objects::validate_drain;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -157,13 +157,13 @@ impl DrainSummary {
 
     /// Returns one drain of an engine. A Drain in the host is shown as the leader has written it, whatever `now` is.
     pub fn of(engine: &Engine, name: &str, now: Option<Timestamp>) -> Option<Self> {
-        let written = engine.drain_report(name, None)?;
+        let written = engine.report_drain(name, None)?;
         let source = match written.object.as_ref().map(|object| &object.origin) {
             None => DrainSource::Admin,
             Some(None) => DrainSource::Host,
             Some(Some(origin)) => DrainSource::File { origin: format!("{}:{}", origin.file, origin.line) },
         };
-        let report = if source == DrainSource::Host { written } else { engine.drain_report(name, now)? };
+        let report = if source == DrainSource::Host { written } else { engine.report_drain(name, now)? };
         let condition = report.conditions.iter().find(|condition| !condition.status).or(report.conditions.last());
         let message = condition.map(|condition| condition.message.clone()).unwrap_or_default();
         Some(Self::new(name, &report.spec, source, report.status.as_ref(), message))
@@ -230,7 +230,7 @@ impl DrainRequest {
     pub(crate) fn check(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> error::Result<DrainPlan> {
         let all = DrainSummary::all(engine, None);
         let existing = all.iter().find(|drain| *drain.cluster == *cluster && self.has_scope_of(drain));
-        let before = existing.and_then(|drain| engine.drain_report(&drain.name, None)).map(|report| report.spec);
+        let before = existing.and_then(|drain| engine.report_drain(&drain.name, None)).map(|report| report.spec);
         let mut spec = before.as_deref().cloned().unwrap_or_else(|| Drain {
             namespaces: entries(&self.namespaces).into_iter().collect(),
             records: entries(&self.records).into_iter().collect(),
@@ -302,8 +302,8 @@ fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
     let written = serde_json::from_value(written).map_err(|_| ApiError::internal())?;
     let (message, finding) = match validate_drain(&written) {
         Err(finding) => (format!("{}: {}", finding.field.as_deref().unwrap_or_default(), finding.message), *finding),
-        Ok(_) => match engine.drain_problems(spec).into_iter().next() {
-            Some((_, finding)) => (finding.message.clone(), finding),
+        Ok(_) => match engine.diagnose_drain(spec).into_iter().next() {
+            Some((_, diagnostic)) => (diagnostic.message.clone(), diagnostic.finding),
             None => return Ok(()),
         },
     };
@@ -342,7 +342,7 @@ pub(crate) async fn start(
         let drain = stored.map_err(|why| ApiError::new(StatusCode::BAD_GATEWAY, why))?;
         return Ok(DrainResponse { change, persistent: true, drain });
     }
-    let reply = admin.runtime.command(Input::Drain(name.clone(), Some(spec)), move |commit, state| {
+    let reply = admin.runtime.execute(Input::Drain(name.clone(), Some(spec)), move |commit, state| {
         DrainSummary::of(state.engine(), &name, Some(now())).filter(|_| !commit.failed)
     });
     let drain = reply.await.flatten().ok_or_else(ApiError::unavailable)?;
@@ -370,7 +370,7 @@ pub(crate) async fn remove(
     }
     let mut response = request.select(&cluster, all, &DrainSource::Admin);
     for drain in &response.removed {
-        let failed = admin.runtime.command(Input::Drain(drain.name.clone(), None), |commit, _| commit.failed);
+        let failed = admin.runtime.execute(Input::Drain(drain.name.clone(), None), |commit, _| commit.failed);
         if failed.await != Some(false) {
             return Err(ApiError::unavailable());
         }

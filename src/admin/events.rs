@@ -15,8 +15,8 @@ use axum::{
     },
 };
 use futures::{StreamExt as _, stream};
-use mcdns_core::dns::OwnerName;
-use mcdns_runtime::Commit;
+use mcdns_dns::OwnerName;
+use mcdns_runtime::internal::Commit;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{

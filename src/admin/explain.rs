@@ -3,18 +3,20 @@
 use std::{net::IpAddr, sync::Arc};
 
 use axum::http::StatusCode;
-use mcdns_core::{
+use mcdns_answer::clients::ClientMap;
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
+use mcdns_engine::{Engine, Explanation, TrafficExplanation};
+use mcdns_model::{
+    Timestamp,
     check::{Diagnostic, OneLine, hints},
-    clients::ClientMap,
-    dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata},
-    model::Timestamp,
-    records::{Engine, Explanation, TrafficExplanation},
 };
 use mcdns_serve::Condition;
 use mcdns_state::Change;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::explained;
 use crate::{
     Admin,
     answer::answer,
@@ -106,7 +108,7 @@ impl From<&Change> for Changed {
 
 /// Adds the answers to the explanation, A and AAAA unless one type is asked for, and what of the `findings` may be the
 /// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
-pub fn explained<'d>(
+pub fn with_answers<'d>(
     Question { name, record_type, client }: Question<'_>,
     engine: &Engine,
     clients: &Arc<ClientMap>,
@@ -151,7 +153,14 @@ pub(crate) async fn explain(
     admin
         .view(move |state| {
             let (engine, question) = (state.engine(), Question { name: &name, record_type, client });
-            explained(question, engine, state.clients(), knows_zones, engine.explain(&name), state.source_findings())
+            with_answers(
+                question,
+                engine,
+                state.clients(),
+                knows_zones,
+                engine.explain(&name),
+                state.source_diagnostics(),
+            )
         })
         .await
 }

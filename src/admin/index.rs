@@ -7,12 +7,12 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use mcdns_core::{
-    check::{Finding, Severity},
-    model::{ClusterName, RecordKey},
-    records::{Engine, NameState, RecordSummary},
+use mcdns_engine::{Engine, NameState, RecordSummary};
+use mcdns_model::{
+    ClusterName, RecordId,
+    check::{Diagnostic, Severity},
 };
-use mcdns_runtime::{Commit, SourceId, State};
+use mcdns_runtime::{SourceId, State, internal::Commit};
 use tokio::sync::MutexGuard;
 
 use crate::{
@@ -37,7 +37,7 @@ pub(crate) struct SharedIndex {
 #[derive(Default)]
 struct Changed {
     /// `None` stands for all.
-    records: Option<BTreeSet<RecordKey>>,
+    records: Option<BTreeSet<RecordId>>,
     keeps_other_names: bool,
     keeps_findings: bool,
 }
@@ -45,14 +45,14 @@ struct Changed {
 /// Names, totals and findings.
 #[derive(Default)]
 pub(crate) struct Index {
-    records: BTreeMap<RecordKey, Arc<IndexedRecord>>,
+    records: BTreeMap<RecordId, Arc<IndexedRecord>>,
     /// By the text of the name.
     pub(crate) names: BTreeMap<String, Arc<IndexedRecord>>,
     /// Names that no record makes; some may be in `names` too.
     pub(crate) other_names: BTreeSet<String>,
     pub(crate) totals: Totals,
     /// Errors first. Those of the engine are as of its last review.
-    findings: Vec<Finding>,
+    findings: Vec<Diagnostic>,
     /// What remains to be fetched. It is kept here because a request can be cancelled at any view.
     pending: Changed,
     /// The generation that `other_names` is from, if only master files are served.
@@ -85,7 +85,7 @@ pub(crate) struct PoolTotal {
 impl Changed {
     const NOTHING: Self = Self { records: Some(BTreeSet::new()), keeps_other_names: true, keeps_findings: true };
 
-    fn add_records(&mut self, more: Option<&BTreeSet<RecordKey>>) {
+    fn add_records(&mut self, more: Option<&BTreeSet<RecordId>>) {
         match (&mut self.records, more) {
             (Some(known), Some(more)) if known.len() + more.len() <= MAX_CHANGED => known.extend(more.iter().cloned()),
             _ => self.records = None,
@@ -102,7 +102,7 @@ impl SharedIndex {
             changed.add_records(Some(&update.records).filter(|_| !update.all_records));
             let mut come_or_gone = update.changes.iter().filter(|one| one.before.is_none() || one.after.is_none());
             changed.keeps_other_names =
-                changed.keeps_other_names && come_or_gone.all(|one| state.engine().record_at(&one.owner).is_some());
+                changed.keeps_other_names && come_or_gone.all(|one| state.engine().owner_of(&one.owner).is_some());
         }
     }
 }
@@ -121,7 +121,7 @@ impl Admin {
         if index.pending.records.is_none() {
             self.fetch_all(&mut index).await?;
         }
-        let keys: Vec<RecordKey> = index.pending.records.iter().flatten().cloned().collect();
+        let keys: Vec<RecordId> = index.pending.records.iter().flatten().cloned().collect();
         for keys in keys.chunks(SLICE).map(<[_]>::to_vec) {
             for (key, summary) in self.view(move |state| summaries(state.engine(), keys.iter())).await? {
                 index.set(key, summary);
@@ -130,8 +130,8 @@ impl Admin {
         self.fetch_other_names(&mut index).await?;
         if !index.pending.keeps_findings {
             let all = |state: &State| {
-                let all = state.source_findings().chain(state.findings_of(SourceId::ENGINE));
-                all.map(|diagnostic| diagnostic.finding.clone()).collect::<Vec<_>>()
+                let all = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
+                all.cloned().collect::<Vec<_>>()
             };
             let mut findings = self.view(all).await?;
             findings.sort_by(|one, other| (one.severity, one).cmp(&(other.severity, other)));
@@ -142,11 +142,11 @@ impl Admin {
     }
 
     async fn fetch_all(&self, index: &mut Index) -> Result<()> {
-        let mut after: Option<RecordKey> = None;
-        let mut gone: BTreeSet<RecordKey> = index.records.keys().cloned().collect();
+        let mut after: Option<RecordId> = None;
+        let mut gone: BTreeSet<RecordId> = index.records.keys().cloned().collect();
         loop {
             let slice = move |state: &State| {
-                summaries(state.engine(), state.engine().record_keys_after(after.as_ref()).take(SLICE))
+                summaries(state.engine(), state.engine().record_ids_after(after.as_ref()).take(SLICE))
             };
             let slice = self.view(slice).await?;
             let Some((last, _)) = slice.last() else { break };
@@ -188,12 +188,18 @@ impl Index {
         self.findings.iter().filter(|finding| finding.severity == severity).count()
     }
 
-    pub(crate) fn findings_page(&self, severity: Option<Severity>, offset: usize, limit: Limit) -> Page<Finding> {
+    pub(crate) fn findings_page<T>(
+        &self,
+        severity: Option<Severity>,
+        offset: usize,
+        limit: Limit,
+        convert: impl FnMut(&Diagnostic) -> T,
+    ) -> Page<T> {
         let matching = self.findings.iter().filter(|finding| severity.is_none_or(|wanted| wanted == finding.severity));
-        Page::of(matching, offset, limit, Finding::clone)
+        Page::of(matching, offset, limit, convert)
     }
 
-    fn set(&mut self, key: RecordKey, summary: Option<RecordSummary>) {
+    fn set(&mut self, key: RecordId, summary: Option<RecordSummary>) {
         if self.records.get(&key).map(|record| &record.summary) == summary.as_ref() {
             return;
         }
@@ -240,9 +246,6 @@ impl Totals {
     }
 }
 
-fn summaries<'k>(
-    engine: &Engine,
-    keys: impl Iterator<Item = &'k RecordKey>,
-) -> Vec<(RecordKey, Option<RecordSummary>)> {
-    keys.map(|key| (key.clone(), engine.record_summary(key))).collect()
+fn summaries<'k>(engine: &Engine, keys: impl Iterator<Item = &'k RecordId>) -> Vec<(RecordId, Option<RecordSummary>)> {
+    keys.map(|key| (key.clone(), engine.summary_of(key))).collect()
 }

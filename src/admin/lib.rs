@@ -9,10 +9,14 @@
 //! The port has its own thread. `/healthz`, `/readyz` and `/metrics` read only the runtime's status, so a slow update
 //! delays no probe. Lists are read from an index, so a request delays no update for long.
 
+#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
+
 mod access;
 pub mod answer;
 mod api;
 pub mod authority_metrics;
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod console;
 pub mod cordon;
 pub mod drain;
@@ -20,6 +24,7 @@ mod error;
 pub mod events;
 pub mod explain;
 pub mod families;
+mod findings;
 pub mod host_metrics;
 mod index;
 mod metrics;
@@ -51,7 +56,10 @@ use std::{
 use axum::http::StatusCode;
 use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
-use mcdns_runtime::{Commit, RuntimeHandle, State, Subscriber, faults};
+use mcdns_runtime::{
+    RuntimeHandle, State, faults,
+    internal::{Commit, Subscriber},
+};
 use mcdns_serve::{CertificateFiles, Server};
 use mcdns_sources::skydns::Releases;
 use tokio::sync::{Semaphore, oneshot};
@@ -63,6 +71,12 @@ pub use metrics::Metrics;
 pub use paging::Page;
 pub use scope::Scope;
 use traffic_metrics::TrafficMetrics;
+
+/// The successors of released items, for the crates of mcdns. They are no interface.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::findings::ReportedFinding;
+}
 
 /// What the admin port reads.
 pub struct Admin {

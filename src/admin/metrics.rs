@@ -4,7 +4,8 @@
 //! read when metrics are requested; they register a function with [`Metrics::add`]. Labels are bounded: transport,
 //! zone, RCODE, severity. Never owner names or error texts.
 
-use mcdns_core::{answer::Snapshot, check::Severity};
+use mcdns_answer::Snapshot;
+use mcdns_model::check::Severity;
 use mcdns_runtime::Status;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, IntGaugeVec, Opts, Registry, Result, TextEncoder};
 

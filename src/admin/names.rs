@@ -2,10 +2,8 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    records::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation},
-};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_engine::{Explanation, NameRouting, NameState, RecordUsage, TrafficExplanation};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -138,7 +136,7 @@ pub(crate) async fn detail(admin: &Admin, name: OwnerName, client: Option<IpAddr
     admin
         .view(move |state| {
             let engine = state.engine();
-            detail.explanation = Some(explain::with_hints(&name, engine.explain(&name), state.source_findings()));
+            detail.explanation = Some(explain::with_hints(&name, engine.explain(&name), state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name, state.clients(), client);
             detail.routing = engine.routing(&name, state.clients(), client);
             let changes = state.history().of(&name);

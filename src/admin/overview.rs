@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
+use mcdns_engine::{ClusterState, NameState};
+use mcdns_model::{
     check::Severity,
     health::{Health, Standing},
-    records::{ClusterState, NameState},
 };
 use mcdns_runtime::{State, now, plural};
 use serde::{Deserialize, Serialize};
@@ -188,7 +188,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>, bool
             drains: Vec::new(),
         }
     };
-    let clusters = state.engine().clusters().map(|(name, cluster)| summary(name, cluster)).collect();
+    let clusters = state.engine().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
     (clusters, DrainSummary::all(state.engine(), Some(now())), state.role().leads)
 }
 

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use mcdns_core::{
-    check::{Finding, OneLine, Severity},
-    dns::OwnerName,
-    plan::{Plan, PlanReport, SkipReason},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
+use mcdns_plan::{Plan, PlanReport, SkipReason};
 use mcdns_publish::{PublishError, Publishing, Reviewed};
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::rendered;
 use crate::{
     Admin,
     error::{ApiError, Result},
@@ -59,6 +59,16 @@ pub struct PlanAnswer {
     pub findings: bool,
 }
 
+/// A report whose findings have their reasons.
+#[derive(Serialize)]
+struct JsonReport<'a> {
+    /// Has no findings of its own.
+    #[serde(flatten)]
+    report: PlanReport<'a>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    findings: &'a [Diagnostic],
+}
+
 /// [`respond`], if anything is published.
 pub(crate) async fn answer(admin: Arc<Admin>, query: PlanQuery) -> Result<PlanAnswer> {
     let nothing = || ApiError::new(StatusCode::NOT_FOUND, "nothing is published: the settings have no publish.to");
@@ -92,33 +102,37 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
         return PlanAnswer { text: String::new(), failed, findings: true };
     }
     let findings = runtime.view(input_findings).await.unwrap_or_default();
-    rendered(&plans, failed, findings, query.output)
+    render(&plans, failed, findings, query.output)
 }
 
 /// All findings except those of the publishers, which the plans repeat.
-fn input_findings(state: &State) -> Vec<Finding> {
-    let mut findings = state.findings();
-    let of_publishers = state.findings_of(SourceId::PUBLISHERS);
-    findings.retain(|finding| !of_publishers.iter().any(|diagnostic| diagnostic.finding == *finding));
+fn input_findings(state: &State) -> Vec<Diagnostic> {
+    let mut findings = state.diagnostics();
+    let of_publishers = state.diagnostics_of(SourceId::PUBLISHERS);
+    findings.retain(|finding| !of_publishers.iter().any(|diagnostic| diagnostic.finding == finding.finding));
     findings
 }
 
 /// Renders plans, the errors of zones that could not be read, and the errors and warnings among `findings`.
-pub fn rendered(
+pub fn render(
     plans: &[Plan],
     failed: Vec<(String, OwnerName, PublishError)>,
-    mut findings: Vec<Finding>,
+    mut findings: Vec<Diagnostic>,
     output: PlanFormat,
 ) -> PlanAnswer {
     findings.retain(|finding| finding.severity != Severity::Info);
     let line = |(publisher, apex, error)| OneLine(&format!("{publisher} {apex}: {error}")).to_string();
     let failed: Vec<String> = failed.into_iter().map(line).collect();
-    let report = PlanReport { plans, failed: &failed, findings: &findings };
+    let plain: Vec<Finding> = findings.iter().map(|one| one.finding.clone()).collect();
+    let report = PlanReport { plans, failed: &failed, findings: &plain };
     let text = match output {
         PlanFormat::Text => report.to_text(),
         PlanFormat::Markdown => report.to_markdown(),
         // Plans are plain data, which always has a JSON form.
-        PlanFormat::Json => serde_json::to_string_pretty(&report).unwrap_or_default() + "\n",
+        PlanFormat::Json => {
+            let report = JsonReport { report: PlanReport { findings: &[], ..report }, findings: &findings };
+            serde_json::to_string_pretty(&report).unwrap_or_default() + "\n"
+        }
     };
     let left = |plan: &Plan| {
         let by_policy = |why: &SkipReason| matches!(why, SkipReason::Policy(_));

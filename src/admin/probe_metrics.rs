@@ -1,6 +1,6 @@
 //! Metrics of health checks and peers. Label values come from fixed sets and from the settings.
 
-use mcdns_core::traffic::{AddressVerdict, Protocol};
+use mcdns_model::traffic::{AddressVerdict, Protocol};
 use mcdns_probe::{DURATION_BOUNDS, Statistics};
 
 use super::families::{Buckets, Families};

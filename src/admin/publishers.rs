@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_publish::{PublishedCondition, Publishing, ZoneReport};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,7 +1,7 @@
 //! What `/readyz` says. It never waits for the engine.
 
 use axum::http::StatusCode;
-use mcdns_core::check::OneLine;
+use mcdns_model::check::OneLine;
 use mcdns_runtime::{faults, plural};
 use mcdns_serve::Condition;
 

@@ -3,9 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
-use mcdns_core::{check::OneLine, plan::HeldChanges, records::HoldSummary};
+use mcdns_engine::HoldSummary;
+use mcdns_model::{check::OneLine, stored};
+use mcdns_plan::HeldChanges;
 use mcdns_publish::{PublishError, Reviewed, ZoneReport};
-use mcdns_runtime::{Input, Status, plural};
+use mcdns_runtime::{Status, internal::Input, plural};
 use mcdns_sources::skydns::Released;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -64,7 +66,10 @@ fn of_publishers(admin: &Admin) -> Vec<Hold> {
 
 pub(crate) async fn list(admin: &Admin) -> Result<Vec<Hold>> {
     let holds = admin.view(|state| {
-        let objects = state.engine().held_objects();
+        let mut objects = state.engine().objects_by_hold();
+        for keys in objects.values_mut() {
+            keys.sort_by_cached_key(|key| stored::order(key));
+        }
         let hold = |HoldSummary { checksum, kind, message, .. }| {
             let objects = objects.get(&*checksum).into_iter().flatten().map(ToString::to_string).collect();
             Hold { checksum, kind, message, objects }
@@ -96,7 +101,7 @@ pub(crate) fn no_match(checksum: &str) -> ApiError {
 }
 
 async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
-    let reply = admin.runtime.command(Input::Release(checksum.clone()), move |commit, _| {
+    let reply = admin.runtime.execute(Input::Release(checksum.clone()), move |commit, _| {
         if commit.failed {
             return Err(ApiError::internal());
         }

@@ -11,7 +11,7 @@ use axum::{
     routing::{get, post},
 };
 use mcdns_control::delegate::Permission;
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 use serde::Deserialize;
 
 use crate::{
@@ -49,7 +49,7 @@ pub(crate) fn router(admin: Arc<Admin>) -> Router {
         .route("/history", get(history))
         .route(
             "/findings",
-            get(|State(admin): Shared| async move { json(admin.view(mcdns_runtime::State::findings).await) }),
+            get(|State(admin): Shared| async move { json(admin.view(mcdns_runtime::State::diagnostics).await) }),
         )
         .route("/drains", get(|State(admin): Shared| async move { json(drain::list(&admin).await) }))
         .route("/holds", get(|State(admin): Shared| async move { json(release::list(&admin).await) }))

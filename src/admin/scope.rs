@@ -4,7 +4,7 @@ use std::{error::Error, time::Duration};
 
 use axum::http::StatusCode;
 use mcdns_control::delegate::Delegate;
-use mcdns_core::check::causes;
+use mcdns_model::check::causes;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

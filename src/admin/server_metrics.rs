@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::answer::Snapshot;
+use mcdns_answer::Snapshot;
 use mcdns_serve::{
     Counters, LATENCY_BOUNDS, PoolTotals, RCODES, SIZE_BOUNDS, TapTotals, Totals, Transport, TransportTotals,
     ZoneOutcome, ZoneTotals, rcode_name,
@@ -119,11 +119,9 @@ fn collect_taps(totals: TapTotals, families: &mut Families) {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::{
-        answer::{Patch, Soa, ZonePatch},
-        dns::{OwnerName, RecordType, Rrset, Serial},
-        traffic::{AnswerPool, Selection, Stage, SteeredName},
-    };
+    use mcdns_answer::{Patch, ZonePatch};
+    use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
+    use mcdns_model::traffic::{AnswerPool, Selection, Stage, SteeredName};
     use mcdns_serve::{Answer, Client, Policy, Reply, Responder};
     use prometheus::TextEncoder;
 

@@ -1,11 +1,9 @@
 //! Previews of failures and actions.
 
 use axum::http::StatusCode;
-use mcdns_core::{
-    dns::Ttl,
-    records::{Engine, Scenario, Simulation},
-    units::TimeSpan,
-};
+use mcdns_dns::Ttl;
+use mcdns_engine::{Engine, Scenario, Simulation};
+use mcdns_model::units::TimeSpan;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

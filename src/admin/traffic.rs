@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use mcdns_core::{
-    model::NamespacedName,
-    records::{Engine, RecordCondition},
+use mcdns_engine::{Engine, RecordCondition};
+use mcdns_model::{
+    NamespacedName,
     traffic::{AddressVerdict, ProbeKey, ProbeResult, Protocol, Vote},
     units::TimeSpan,
 };
@@ -105,9 +105,9 @@ pub(crate) fn policies(engine: &Engine, query: &PoliciesQuery) -> Page<PolicySum
     Page::of(engine.policy_names().filter(matches), query.offset, query.limit, |name| PolicySummary {
         namespace: name.namespace.to_string(),
         name: name.name.to_string(),
-        records: engine.governed_records(name).iter().map(ToString::to_string).collect(),
+        records: engine.records_governed_by(name).iter().map(ToString::to_string).collect(),
         conditions: engine
-            .policy_report(name)
+            .report_policy(name)
             .into_iter()
             .flat_map(|report| report.conditions)
             .map(condition)

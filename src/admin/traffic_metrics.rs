@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
-    records::{TrafficCounts, TrafficEventKind},
-    traffic::DrainPhase,
-};
-use mcdns_runtime::{Commit, State, now};
+use mcdns_engine::{TrafficCounts, TrafficEventKind};
+use mcdns_model::traffic::DrainPhase;
+use mcdns_runtime::{State, internal::Commit, now};
 
 use crate::{
     Families,

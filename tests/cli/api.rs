@@ -55,6 +55,7 @@ fn every_operation_answers_as_the_openapi_document_says() {
     let checksum =
         eventually("a hold", || program.api("GET holds")[0]["checksum"].as_str().map(str::to_owned).ok_or("none"));
     until_equal("the finding", &json!("held"), || program.api("GET findings")["items"][0]["code"].clone());
+    assert_eq!(program.api("GET findings")["items"][0]["reason"], "deletion-held");
 
     let site = Site::new(&[&format!(
         "{{apex: example.com, dnssec: {{enabled: true, parentServers: '{}'}}}}",

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use mcdns_control::delegate::Permission;
-use mcdns_core::{dns::Ttl, units::TimeSpan};
+use mcdns_dns::Ttl;
+use mcdns_model::units::TimeSpan;
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use mcdns_authority::{DnssecStatus, RolloverError};
 use mcdns_control::delegate::Permission;
-use mcdns_core::{check::OneLine, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::OneLine;
 
 use super::Segment;
 use crate::{

@@ -3,11 +3,9 @@
 use std::{net::IpAddr, sync::Arc};
 
 use axum::{Json, extract::State, response::IntoResponse};
-use mcdns_core::{
-    check::{Finding, Severity},
-    dns::RecordType,
-    records::Simulation,
-};
+use mcdns_dns::RecordType;
+use mcdns_engine::Simulation;
+use mcdns_model::check::Severity;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -18,6 +16,7 @@ use crate::{
     error::{NoParams, Params, Result},
     events,
     explain::{self, Changed, Explained},
+    findings::ReportedFinding,
     names::{self, NameDetail, NameSummary, NamesQuery},
     overview::{self, ClusterSummary, Overview},
     paging::{Limit, Page},
@@ -182,12 +181,12 @@ pub(super) async fn plan(State(admin): Shared, Params(query): Params<PreviewQuer
 
 /// The findings, up to two seconds behind.
 #[utoipa::path(get, path = "/findings", params(FindingsQuery),
-    responses((status = OK, description = "Errors first.", body = Page<Finding>)))]
+    responses((status = OK, description = "Errors first.", body = Page<ReportedFinding>)))]
 pub(super) async fn findings(
     State(admin): Shared,
     Params(query): Params<FindingsQuery>,
-) -> Result<Json<Page<Finding>>> {
-    Ok(Json(admin.index().await?.findings_page(query.severity, query.offset, query.limit)))
+) -> Result<Json<Page<ReportedFinding>>> {
+    Ok(Json(admin.index().await?.findings_page(query.severity, query.offset, query.limit, |one| one.into())))
 }
 
 /// Which names a failure or an action would move. Nothing is changed or probed.

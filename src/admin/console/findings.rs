@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maud::html;
-use mcdns_core::check::Severity;
+use mcdns_model::check::Severity;
 use mcdns_runtime::plural;
 use serde::Deserialize;
 
@@ -22,7 +22,7 @@ struct FindingsQuery {
 
 pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
     let (FindingsQuery { severity }, offset) = (query.parse(&[])?, query.offset()?);
-    let page = admin.index().await?.findings_page(severity, offset, Limit(PAGE));
+    let page = admin.index().await?.findings_page(severity, offset, Limit(PAGE), Clone::clone);
     let (readiness, holds) = (readiness::of(&admin), release::summaries(&admin, &admin.runtime.status()));
     let controls = html! {
         nav.tabs aria-label="Severity" {
@@ -68,6 +68,7 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                             @else { p.fix { (finding.code.explanation()) } }
                             p.note {
                                 code { (finding.code.as_str()) }
+                                @if finding.reason != finding.code.into() { " / " code { (finding.reason.as_str()) } }
                                 @if let Some(place) = &finding.place { " in " (place.file) @if place.line > 0 { ":" (place.line) } }
                             }
                         }

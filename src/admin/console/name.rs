@@ -3,10 +3,8 @@
 use std::{net::IpAddr, sync::Arc};
 
 use maud::{Markup, html};
-use mcdns_core::{
-    records::{ClusterExplanation, Explanation, LevelRouting, PoolSplit, TrafficExplanation},
-    traffic::AddressVerdict,
-};
+use mcdns_engine::{ClusterExplanation, Explanation, LevelRouting, PoolSplit, TrafficExplanation};
+use mcdns_model::traffic::AddressVerdict;
 use mcdns_runtime::plural;
 use serde::Deserialize;
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use mcdns_core::check::OneLine;
+use mcdns_model::check::OneLine;
 
 use super::{
     Query, View, link,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
-use mcdns_core::plan::{Plan, to_text};
+use mcdns_plan::{Plan, to_text};
 
 use super::{
     Query, View,

@@ -3,10 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use maud::{Markup, html};
-use mcdns_core::{
-    model::ClusterName,
-    records::{SimulatedOutcome, Simulation},
-};
+use mcdns_engine::{SimulatedOutcome, Simulation};
+use mcdns_model::ClusterName;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{

@@ -1,7 +1,8 @@
 //! The pieces that pages share. A state always has a shape and a word beside its colour.
 
 use maud::{Markup, html};
-use mcdns_core::{check::Severity, records::NameState};
+use mcdns_engine::NameState;
+use mcdns_model::check::Severity;
 
 use super::{Query, link};
 use crate::{ApiError, Page, overview::ClusterStatus};

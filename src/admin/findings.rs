@@ -1,0 +1,89 @@
+//! Findings as the API sends them.
+
+use mcdns_model::check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// One thing to report to a person. Sorted by place, then object, code and message.
+// The fields of `Finding` are repeated, because flattening would turn the released schema into an `allOf`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Finding)]
+pub struct ReportedFinding {
+    /// Where the cause is, if it is in a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    place: Option<Place>,
+    /// Which object, as `Kind namespace/name [in cluster]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    object: Option<String>,
+    /// Field of the object, as a path (`spec.recordTTL`).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    field: Option<String>,
+    /// What kind of finding.
+    #[schema(value_type = String)]
+    code: FindingCode,
+    /// How serious it is.
+    severity: Severity,
+    /// What is wrong, one sentence without a full stop.
+    message: String,
+    /// What to do about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    help: Option<String>,
+    /// The precise cause, or the code if that has only one. Older servers omit it, and newer ones may add values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    reason: Option<String>,
+}
+
+impl From<&Diagnostic> for ReportedFinding {
+    fn from(diagnostic: &Diagnostic) -> Self {
+        let Finding { place, object, field, code, severity, message, help } = diagnostic.finding.clone();
+        Self {
+            place,
+            object,
+            field,
+            code,
+            severity,
+            message,
+            help,
+            reason: Some(diagnostic.reason.as_str().to_owned()),
+        }
+    }
+}
+
+/// The code stands in for a reason that is missing, unknown, or belongs to another code. The subject is not sent.
+impl From<ReportedFinding> for Diagnostic {
+    fn from(reported: ReportedFinding) -> Self {
+        let ReportedFinding { place, object, field, code, severity, message, help, reason } = reported;
+        let reason = reason.as_deref().and_then(Reason::parse).filter(|reason| reason.code() == code);
+        let finding = Finding { place, object, field, code, severity, message, help };
+        Self { reason: reason.unwrap_or(Reason::Code(code)), ..finding.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_finding_is_sent_like_its_diagnostic_and_read_back() {
+        let diagnostic = Diagnostic::new(Reason::DrainBlocked, "no healthy pool").about("Drain fed/c1");
+        let diagnostic = diagnostic.at(&"drain.yaml".into(), 3, 1).field("spec.to").help("name another pool");
+        let text = serde_json::to_string(&ReportedFinding::from(&diagnostic)).expect("JSON");
+        assert_eq!(text, serde_json::to_string(&diagnostic).expect("JSON"));
+        assert_eq!(Diagnostic::from(serde_json::from_str::<ReportedFinding>(&text).expect("a finding")), diagnostic);
+    }
+
+    #[test]
+    fn findings_of_older_and_newer_servers_are_read() {
+        for reason in [None, Some("from-a-later-release"), Some("state-damaged")] {
+            let mut sent = json!({"code": "no-targets", "severity": "warning", "message": "no target"});
+            if let Some(reason) = reason {
+                sent["reason"] = reason.into();
+            }
+            let read = Diagnostic::from(serde_json::from_value::<ReportedFinding>(sent).expect("a finding"));
+            assert_eq!(read.reason, Reason::Code(FindingCode::NoTargets), "{reason:?}");
+        }
+    }
+}
