@@ -3,10 +3,7 @@
 //! A token is a presigned `GetCallerIdentity` request. The cluster sends it to STS, which answers with the identity of
 //! the signer. Signing needs no network; only finding credentials may.
 
-use std::{
-    fmt::Write as _,
-    time::{Duration, SystemTime},
-};
+use std::time::{Duration, SystemTime};
 
 use aws_config::{BehaviorVersion, Region, sts::AssumeRoleProvider};
 use aws_credential_types::{Credentials, provider::ProvideCredentials as _};
@@ -16,7 +13,10 @@ use aws_sigv4::{
 };
 use data_encoding::BASE64URL_NOPAD;
 use mcdns_model::check::causes;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+/// All but the unreserved characters of RFC 3986, as Signature Version 4 requires.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// How long EKS accepts a token, whatever `X-Amz-Expires` says.
 const LIFETIME: Duration = Duration::from_mins(15);
 /// The largest token that EKS accepts, in bytes.
@@ -76,13 +76,7 @@ fn presign(request: &Request, credentials: Credentials, now: SystemTime) -> Resu
     query.sort_by_key(|(name, _)| *name == "X-Amz-Signature");
     for (name, value) in query {
         url.extend(["&", name, "="]);
-        for byte in value.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                url.push(char::from(byte));
-            } else {
-                let _ = write!(url, "%{byte:02X}");
-            }
-        }
+        url.extend(utf8_percent_encode(&value, ESCAPED));
     }
     let text = format!("k8s-aws-v1.{}", BASE64URL_NOPAD.encode(url.as_bytes()));
     if text.len() > MAX_TOKEN {

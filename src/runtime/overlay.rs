@@ -1,14 +1,8 @@
 //! Resolves objects that two sources report under the same key.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::{BTreeMap, BTreeSet}, sync::Arc};
 
-use mcdns_model::{
-    Object, ObjectKey, Observation,
-    check::{Diagnostic, Finding, FindingCode, Reason, Severity},
-};
+use mcdns_model::{Object, ObjectKey, Observation, check::{Diagnostic, Reason}};
 
 use crate::SourceId;
 

@@ -8,6 +8,9 @@
 //! is written in place, when its writer closes it; if it is emptied, after a second of quiet. If it is missing or
 //! cannot be read, the last known state stays, with a finding.
 
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::files::{Hosts, parse};
+
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
@@ -21,15 +24,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_core::{
-    check::{Finding, FindingCode, LimitedFindings, shorten},
-    dns::OwnerName,
-    model::{Fact, HostAddressesFact, Kind, Object, ObjectKey, Observation, Origin},
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    HostAddressesFact, Object, ObjectKey, Observation, Origin, Resource, ResourceKind,
+    check::{Diagnostic, LimitedFindings, Reason, shorten},
     text::transcode,
 };
 use tokio::sync::mpsc::Sender;
 
-use crate::directory::{Batch, Follower, Happening, Notice, Pending, Sign, Watches, file, reason, steps};
+use crate::directory::{FileBatch, Follower, Happening, Notice, Pending, Sign, Watches, file, reason, steps};
 
 /// How long the file must stay empty before that takes effect.
 const QUIET: Duration = Duration::from_secs(1);
@@ -38,20 +41,14 @@ const RESCAN: Duration = Duration::from_secs(30);
 /// How often it is checked if the system provides no notifications, and while it cannot be read.
 const POLL: Duration = Duration::from_secs(1);
 
-/// The content of a hosts file.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Hosts {
-    /// Addresses of each name, and the line on which it first appears.
-    pub names: BTreeMap<String, (BTreeSet<IpAddr>, u32)>,
-    /// Findings about lines and names that were left out.
-    pub findings: Vec<Finding>,
-}
+/// The addresses of each name, and the line on which it first appears.
+pub(crate) type Addresses = BTreeMap<String, (BTreeSet<IpAddr>, u32)>;
 
-/// Reads the text of a hosts file; `file` is its path for findings.
-pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
-    let (mut hosts, mut findings) = (Hosts::default(), LimitedFindings::default());
+/// Parses the text of a hosts file; `file` is its path for findings.
+pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Diagnostic>) {
+    let (mut names, mut findings) = (Addresses::new(), LimitedFindings::default());
     let text = transcode(text).unwrap_or_else(|error| {
-        let finding = Finding::new(FindingCode::Syntax, error.to_string()).at(file, error.line, 0);
+        let finding = Diagnostic::new(Reason::InvalidHostsEntry, error.to_string()).at(file, error.line, 0);
         findings.push(finding.help("save the file as UTF-8"));
         Cow::default()
     });
@@ -59,7 +56,7 @@ pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
         let line = line.split(|octet| *octet == b'#').next().unwrap_or_default();
         let mut wrong = |message: String, column: usize, help: &str| {
             let column = u32::try_from(column + 1).unwrap_or(0);
-            findings.push(Finding::new(FindingCode::Syntax, message).at(file, number, column).help(help));
+            findings.push(Diagnostic::new(Reason::InvalidHostsEntry, message).at(file, number, column).help(help));
         };
         let Ok(line) = std::str::from_utf8(line) else {
             wrong("the line is not UTF-8, and is left out".to_owned(), 0, "write names in ASCII");
@@ -78,7 +75,7 @@ pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
             named = true;
             match OwnerName::parse_host(field, false) {
                 Ok(name) => {
-                    let known = hosts.names.entry(name.to_string()).or_insert_with(|| (BTreeSet::new(), number));
+                    let known = names.entry(name.to_string()).or_insert_with(|| (BTreeSet::new(), number));
                     known.0.insert(ip);
                 }
                 Err(error) => {
@@ -91,8 +88,7 @@ pub fn parse(text: &[u8], file: &Arc<str>) -> Hosts {
             wrong("an address without a name".to_owned(), column_of(address), "add its names, or remove the line");
         }
     }
-    hosts.findings = findings.finish();
-    hosts
+    (names, findings.finish())
 }
 
 /// A hosts file and its last known content.
@@ -101,9 +97,9 @@ pub struct HostsFile {
     path: PathBuf,
     shown: Arc<str>,
     objects: BTreeMap<ObjectKey, Arc<Object>>,
-    findings: Vec<Finding>,
+    findings: Vec<Diagnostic>,
     /// Why it cannot be read now.
-    unreadable: Option<Finding>,
+    unreadable: Option<Diagnostic>,
     scanned: bool,
 }
 
@@ -115,43 +111,44 @@ impl HostsFile {
         Self { path, shown, objects: BTreeMap::new(), findings: Vec::new(), unreadable: None, scanned: false }
     }
 
-    /// Reads a file for the first time. The error is the system's; retrying helps once the file is there.
-    pub fn open(path: impl Into<PathBuf>) -> io::Result<(Self, Batch)> {
-        let mut hosts = Self::new(path);
-        let batch = hosts.scan()?;
-        Ok((hosts, batch))
+    /// Adds what was known before a restart, before the first [`HostsFile::load`]; objects of other kinds are ignored.
+    pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
+        self.objects.extend(objects.into_iter().filter(|(key, _)| key.kind == ResourceKind::HostAddresses));
     }
 
-    /// Adds what was known before a restart, before the first [`HostsFile::scan`]; objects of other kinds are ignored.
-    pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        self.objects.extend(objects.into_iter().filter(|(key, _)| key.kind == Kind::HostAddresses));
-    }
-
-    /// Reads the file. The first batch lists everything, and what is gone since [`HostsFile::adopt`].
-    pub fn scan(&mut self) -> io::Result<Batch> {
+    /// Reads the file. The first batch lists everything, and what is gone since [`HostsFile::recover`].
+    pub fn load(&mut self) -> io::Result<FileBatch> {
         let text = read(&self.path)?;
         let observations = self.take(&text);
         Ok(self.batch(observations.unwrap_or_default()))
     }
 
     /// Follows the file on a thread of its own until the [`Follower`] is dropped or the receiver is gone.
-    pub fn watch(self, sender: Sender<Batch>) -> io::Result<Follower> {
+    pub fn follow(self, sender: Sender<FileBatch>) -> io::Result<Follower> {
+        self.follow_with(sender, std::convert::identity)
+    }
+
+    pub(crate) fn follow_with<T: Send + 'static>(
+        self,
+        sender: Sender<T>,
+        message: fn(FileBatch) -> T,
+    ) -> io::Result<Follower> {
         let (stop, notices) = mpsc::channel();
         let watches = if Watches::SUPPORTED { Watches::start(stop.clone()).ok() } else { None };
         let mut engine = Engine { hosts: self, pending: Pending::new(QUIET), watches, steps: Vec::new() };
-        Follower::spawn("hosts", stop, move || engine.run(&notices, &sender))
+        Follower::spawn("hosts", stop, move || engine.run(&notices, &sender, message))
     }
 
     /// Applies a new text; returns what has changed, or `None` if not even the findings have.
     fn take(&mut self, text: &[u8]) -> Option<Vec<Observation>> {
-        let hosts = parse(text, &self.shown);
+        let (names, findings) = parse_entries(text, &self.shown);
         let mut before = std::mem::take(&mut self.objects);
         let mut observations = Vec::new();
-        for (name, (addresses, line)) in hosts.names {
+        for (name, (addresses, line)) in names {
             let key = ObjectKey::host_addresses(&name);
             let fact = HostAddressesFact { addresses: addresses.into_iter().collect(), ttl: None };
             let origin = Some(Origin { file: self.shown.clone(), line });
-            let object = Object { origin, ..Object::new(Fact::HostAddresses(fact)) };
+            let object = Object { origin, ..Object::new(Resource::HostAddresses(fact)) };
             let object = match before.remove(&key) {
                 Some(same) if *same == object => {
                     if !self.scanned {
@@ -170,25 +167,26 @@ impl HostsFile {
         observations.extend(before.into_keys().map(|key| Observation { key, object: None }));
         observations.sort_by(|one, other| one.key.cmp(&other.key));
         let mended = self.unreadable.take().is_some();
-        let other_findings = std::mem::replace(&mut self.findings, hosts.findings) != self.findings;
+        let other_findings = std::mem::replace(&mut self.findings, findings) != self.findings;
         let first = !std::mem::replace(&mut self.scanned, true);
         (first || mended || other_findings || !observations.is_empty()).then_some(observations)
     }
 
     /// Records that the file cannot be read; true if that is news.
     fn take_unreadable(&mut self, error: &io::Error) -> bool {
-        let finding = Finding::new(FindingCode::Unreadable, format!("{}; the last known state stays", reason(error)))
-            .at(&self.shown, 0, 0)
-            .help("restore the file; an empty one means that no name has addresses");
+        let finding =
+            Diagnostic::new(Reason::HostsFileUnreadable, format!("{}; the last known state stays", reason(error)))
+                .at(&self.shown, 0, 0)
+                .help("restore the file; an empty one means that no name has addresses");
         self.unreadable.replace(finding.clone()) != Some(finding)
     }
 
-    fn batch(&self, observations: Vec<Observation>) -> Batch {
+    fn batch(&self, observations: Vec<Observation>) -> FileBatch {
         let mut findings = self.findings.clone();
         findings.extend(self.unreadable.clone());
         findings.sort_unstable();
         let lost = self.unreadable.is_some();
-        Batch { observations, findings, ignored: BTreeMap::new(), complete: self.scanned && !lost, lost }
+        FileBatch { observations, findings, ignored: BTreeMap::new(), complete: self.scanned && !lost, lost }
     }
 }
 
@@ -204,7 +202,7 @@ struct Engine {
 const FILE: &str = "file";
 
 impl Engine {
-    fn run(&mut self, notices: &Receiver<Notice>, sender: &Sender<Batch>) {
+    fn run<T>(&mut self, notices: &Receiver<Notice>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
         let mut next_look = Instant::now();
         loop {
             let now = Instant::now();
@@ -214,7 +212,7 @@ impl Engine {
                 self.rewatch();
                 let batch = self.look(told, gone, now);
                 if let Some(batch) = batch
-                    && sender.blocking_send(batch).is_err()
+                    && sender.blocking_send(message(batch)).is_err()
                 {
                     return;
                 }
@@ -274,7 +272,7 @@ impl Engine {
     }
 
     /// Reads the file; returns a batch if anything has changed.
-    fn look(&mut self, told: bool, settled: bool, now: Instant) -> Option<Batch> {
+    fn look(&mut self, told: bool, settled: bool, now: Instant) -> Option<FileBatch> {
         if !told && (self.pending.is_being_written(FILE) || self.pending.is_gone(FILE)) {
             return None;
         }
@@ -319,7 +317,10 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 mod tests {
     use tokio::sync::mpsc;
 
+    use mcdns_core::model::Observation;
+
     use super::*;
+    use crate::directory::Batch;
 
     fn parsed(text: &[u8]) -> (Vec<String>, Vec<String>) {
         let hosts = parse(text, &"hosts".into());

@@ -14,12 +14,10 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use mcdns_core::{
-    answer::AuthoritativeZone,
-    check::{Finding, Severity, zone},
-    dns::OwnerName,
-};
-use mcdns_runtime::{Note, OpenState, sleep_until};
+use mcdns_answer::{AuthoritativeZone, assembly};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason, Severity};
+use mcdns_runtime::{Note, internal::OpenState, sleep_until};
 use mcdns_state::StateDirectory;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -33,12 +31,26 @@ const CHECK_PERIOD: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct Reading {
     /// `None`, with findings, if there is nothing to serve.
-    pub zone: Option<zone::ZoneContents>,
+    pub zone: Option<assembly::ZoneContents>,
     /// What is wrong with the file.
     pub findings: Vec<Finding>,
     /// The apex, if it was taken from the name of the file.
     pub guessed_apex: Option<OwnerName>,
     pub(crate) versions: Versions,
+}
+
+/// Adds the reason to a finding about a master file.
+pub(crate) fn diagnose(finding: &Finding) -> Diagnostic {
+    let reason =
+        if finding.code == FindingCode::Unreadable { Reason::MasterFileUnreadable } else { finding.code.into() };
+    Diagnostic { reason, ..finding.clone().into() }
+}
+
+impl Reading {
+    /// Returns the findings with their reasons.
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+        self.findings.iter().map(diagnose).collect()
+    }
 }
 
 /// The errors of a zone, without their positions, which move when other lines are edited.
@@ -79,10 +91,11 @@ pub(crate) struct LastGood {
 
 impl LastGood {
     pub(crate) fn new(state: Option<&OpenState>) -> Self {
-        state.map_or_else(Self::default, |(state, recovered)| Self {
-            notes: recovered.notes.clone(),
-            state: Some(state.clone()),
-        })
+        state.map_or_else(Self::default, |(state, recovered)| Self::from_notes(state, &recovered.notes))
+    }
+
+    pub(crate) fn from_notes(state: &Arc<StateDirectory>, notes: &BTreeMap<String, Value>) -> Self {
+        Self { notes: notes.clone(), state: Some(state.clone()) }
     }
 
     pub(crate) fn served(&self, key: &str) -> Option<Served> {

@@ -29,7 +29,7 @@ use std::{
 };
 
 use mcdns_backoff::Backoff;
-use mcdns_core::model::HostAddressesFact;
+use mcdns_model::HostAddressesFact;
 
 /// Number of consecutive answers without an address before it is removed.
 pub const MISSES: u8 = 3;

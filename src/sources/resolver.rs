@@ -25,7 +25,7 @@ use hickory_resolver::{
     config::{NameServerConfig, ResolverConfig, ResolverOpts},
     net::{NetError, runtime::TokioRuntimeProvider},
 };
-use mcdns_core::model::{Fact, HostAddressesFact, Kind, Object, ObjectKey, Observation};
+use mcdns_model::{HostAddressesFact, Object, ObjectKey, Observation, Resource, ResourceKind};
 use thiserror::Error;
 use tokio::{
     sync::{mpsc, watch},
@@ -86,9 +86,9 @@ impl Resolver {
     }
 
     /// Adds what was known before a restart; objects of other kinds are ignored.
-    pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
+    pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
         for (key, object) in objects {
-            if let (Kind::HostAddresses, Fact::HostAddresses(fact)) = (key.kind, &object.fact) {
+            if let (ResourceKind::HostAddresses, Resource::HostAddresses(fact)) = (key.kind, &object.resource) {
                 self.resolution.adopt(&key.name, fact);
             }
         }
@@ -97,12 +97,12 @@ impl Resolver {
     /// Keeps the names in `wanted` resolved until its sender or the receiver of the observations is gone. A name that
     /// is no longer wanted is reported as gone; an empty set takes effect only once it has been sent. Must be called
     /// inside a tokio runtime.
-    pub fn spawn(self, wanted: watch::Receiver<Wanted>, sender: mpsc::Sender<Vec<Observation>>) -> JoinHandle<()> {
-        tokio::spawn(self.run(wanted, sender))
+    pub fn start(self, wanted: watch::Receiver<Wanted>, sender: mpsc::Sender<Vec<Observation>>) -> JoinHandle<()> {
+        tokio::spawn(self.run(wanted, sender, std::convert::identity))
     }
 
     /// Looks each name up once, and reports the results; names for which nobody answers are omitted.
-    pub async fn resolve_once(self, names: &BTreeSet<String>) -> Vec<Observation> {
+    pub async fn resolve(self, names: &BTreeSet<String>) -> Vec<Observation> {
         let Self { resolver, mut resolution } = self;
         // Time stands still, so that each name is due only once: retries are due later.
         resolution.want(names, Duration::ZERO);
@@ -125,7 +125,12 @@ impl Resolver {
         }
     }
 
-    async fn run(self, mut wanted: watch::Receiver<Wanted>, sender: mpsc::Sender<Vec<Observation>>) {
+    pub(crate) async fn run<T>(
+        self,
+        mut wanted: watch::Receiver<Wanted>,
+        sender: mpsc::Sender<T>,
+        message: fn(Vec<Observation>) -> T,
+    ) {
         let Self { resolver, mut resolution } = self;
         let chance = RandomState::new();
         let beginning = Instant::now();
@@ -169,7 +174,7 @@ impl Resolver {
                     let fact = resolution.finish(&name, &answers, now, chance);
                     news.extend(fact.map(|fact| observation(&name, fact)));
                 }
-                Ok(permit) = sender.reserve(), if !news.is_empty() => permit.send(std::mem::take(&mut news)),
+                Ok(permit) = sender.reserve(), if !news.is_empty() => permit.send(message(std::mem::take(&mut news))),
                 () = tokio::time::sleep_until(due) => {}
                 () = sender.closed() => return,
             }
@@ -184,7 +189,7 @@ fn settle(options: &mut ResolverOpts) {
 }
 
 fn observation(name: &str, fact: HostAddressesFact) -> Observation {
-    let object = Object::new(Fact::HostAddresses(fact));
+    let object = Object::new(Resource::HostAddresses(fact));
     Observation { key: ObjectKey::host_addresses(name), object: Some(Arc::new(object)) }
 }
 
@@ -319,11 +324,11 @@ mod tests {
             if let Some(host) = adopted {
                 let fact = HostAddressesFact { addresses: vec![IpAddr::from([192, 0, 2, 7])], ttl: Some(60) };
                 let Observation { key, object } = observation(host, fact);
-                resolver.adopt([(key, object.expect("an object"))]);
+                resolver.recover([(key, object.expect("an object"))]);
             }
             let (wanted, receiver) = watch::channel(Wanted::default());
             let (sender, observations) = mpsc::channel(64);
-            resolver.spawn(receiver, sender);
+            resolver.start(receiver, sender);
             Self { wanted, observations }
         }
 
@@ -337,9 +342,9 @@ mod tests {
             while told.len() < count {
                 let next = tokio::time::timeout(Duration::from_secs(30), self.observations.recv()).await;
                 for observation in next.expect("in time").expect("a running resolver") {
-                    let fact = observation.object.map(|object| object.fact.clone());
+                    let fact = observation.object.map(|object| object.resource.clone());
                     told.push(match fact {
-                        Some(Fact::HostAddresses(fact)) => {
+                        Some(Resource::HostAddresses(fact)) => {
                             format!("{} {:?} {:?}", observation.key.name, fact.addresses, fact.ttl)
                         }
                         _ => format!("{} gone", observation.key.name),
@@ -388,11 +393,11 @@ mod tests {
         let resolver = Resolver::with_servers(&[responder(script).await]).expect("a resolver");
         let names = ["a.example", "none.example", "broken.example"].map(str::to_owned).into();
         let mut told: Vec<String> = resolver
-            .resolve_once(&names)
+            .resolve(&names)
             .await
             .into_iter()
-            .map(|observation| match observation.object.map(|object| object.fact.clone()) {
-                Some(Fact::HostAddresses(fact)) => format!("{} {:?}", observation.key.name, fact.addresses),
+            .map(|observation| match observation.object.map(|object| object.resource.clone()) {
+                Some(Resource::HostAddresses(fact)) => format!("{} {:?}", observation.key.name, fact.addresses),
                 _ => format!("{} gone", observation.key.name),
             })
             .collect();

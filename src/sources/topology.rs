@@ -5,7 +5,7 @@
 //! KubeFed read, and what older kubelets and cloud providers still write. The newer label takes precedence, separately
 //! for each, so a node with a new region and an old availability zone has both. Empty values are ignored.
 
-use mcdns_core::model::NodeFact;
+use mcdns_model::NodeFact;
 
 /// Labels for the region, newest first.
 const REGION: [&str; 2] = ["topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region"];

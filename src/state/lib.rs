@@ -53,20 +53,11 @@ mod zones;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    fs::File,
-    io,
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
-    thread::{self, JoinHandle},
-    time::Duration,
-};
+use std::{fmt, fs::File, io, path::{Path, PathBuf}, sync::{Arc, Mutex, PoisonError}, thread::{self, JoinHandle}, time::Duration};
 
 use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, Serial};
-use mcdns_model::{Object, ObjectKey, Observation};
+use mcdns_model::Observation;
 use observations::ObservationFiles;
 use segments::Segments;
 use status::StatusBoard;

@@ -38,9 +38,47 @@ macro_rules! reasons {
 }
 
 reasons! {
+    Syntax {
+        /// A file is not valid YAML or JSON, or not valid text.
+        InvalidDocument = "invalid-document",
+        /// A file has no documents.
+        EmptyFile = "empty-file",
+        /// A line, an address or a name in the hosts file is invalid.
+        InvalidHostsEntry = "invalid-hosts-entry",
+    }
     Unreadable {
         /// A file in the state directory is damaged, missing or of a newer format.
         StateDamaged = "state-damaged",
+        /// A file or folder in the federation directory cannot be read.
+        FileUnreadable = "file-unreadable",
+        /// An entry of the federation directory is skipped, such as a link that forms a loop.
+        FileSkipped = "file-skipped",
+        /// The federation directory itself cannot be read.
+        DirectoryUnreadable = "directory-unreadable",
+        /// File change notifications are unavailable, so files are polled.
+        NotificationsUnavailable = "notifications-unavailable",
+        /// The hosts file cannot be read.
+        HostsFileUnreadable = "hosts-file-unreadable",
+        /// A master file or a file that it includes cannot be read, or is too large.
+        MasterFileUnreadable = "master-file-unreadable",
+        /// The geolocation database cannot be read or has no coordinates.
+        GeoipUnusable = "geoip-unusable",
+        /// An API server does not serve a resource, usually because its CRD is not installed.
+        ResourceNotServed = "resource-not-served",
+        /// An API server denies permission to read a resource.
+        ResourceForbidden = "resource-forbidden",
+        /// Listing or watching a resource fails for a reason other than permissions.
+        WatchFailing = "watch-failing",
+        /// The API server of a member is unreachable or unready, or rejects the connection.
+        MemberProbeFailing = "member-probe-failing",
+        /// The connection settings or the Secret of a member cannot be used.
+        MemberMisconfigured = "member-misconfigured",
+        /// A command cannot list the clusters of an inventory.
+        InventoryUnreadable = "inventory-unreadable",
+        /// No server of a Nacos source can be read.
+        NacosUnreadable = "nacos-unreadable",
+        /// The instances of one service in Nacos cannot be read.
+        NacosServiceUnreadable = "nacos-service-unreadable",
     }
     WrongObject {
         /// An external-dns annotation has an invalid value.
@@ -59,6 +97,18 @@ reasons! {
         ProbeForbidden = "probe-forbidden",
         /// An entry of a Drain's `records` matches no record.
         DrainRecordMissing = "drain-record-missing",
+        /// A field has the wrong type or an invalid value.
+        InvalidField = "invalid-field",
+        /// A required field is missing.
+        MissingField = "missing-field",
+        /// An object has a field that its kind does not have.
+        UnknownField = "unknown-field",
+        /// A field, a label or an annotation has no effect as it is written.
+        IneffectiveField = "ineffective-field",
+        /// The API group has no such kind.
+        UnknownKind = "unknown-kind",
+        /// A document is not a Kubernetes object.
+        NotAnObject = "not-an-object",
     }
     DuplicateObject {
         /// Two sources define the same object.
@@ -67,16 +117,26 @@ reasons! {
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.
         DuplicateCluster = "duplicate-cluster",
+        /// The federation directory defines an object twice.
+        DuplicateDefinition = "duplicate-definition",
     }
     Misplaced {
         /// A KubeFedCluster or a Drain is outside the system namespace.
         OutsideSystemNamespace = "outside-system-namespace",
+        /// An object of the host is in a member's folder, or the reverse.
+        WrongFolder = "wrong-folder",
+        /// A file or folder is not read because of its name or location.
+        StrayFile = "stray-file",
+        /// A file looks like a hosts file, but is not used.
+        UnusedHostsFile = "unused-hosts-file",
     }
     Held {
         /// Deleted objects stay in effect until they return or the hold is released.
         DeletionHeld = "deletion-held",
         /// The host is being restored from a backup.
         RestoreInProgress = "restore-in-progress",
+        /// All SkyDNS keys of a zone were deleted at once, and stay in effect until they return or are released.
+        KeysHeld = "keys-held",
     }
     ClusterUnobserved {
         /// The objects of a member have never been listed.
@@ -131,12 +191,16 @@ reasons! {
         CheckFailing = "check-failing",
         /// An address cannot be probed.
         CheckImpossible = "check-impossible",
+        /// An instance in Nacos has an invalid address or weight.
+        InvalidInstance = "invalid-instance",
     }
     AllDown {
         /// Every cluster with targets is unready.
         AllClustersUnready = "all-clusters-unready",
         /// No address passes its health check.
         AllChecksFailing = "all-checks-failing",
+        /// A service has reached its protection threshold, so Nacos reports all instances as healthy.
+        ProtectionThreshold = "protection-threshold",
     }
     OutsideZones {
         /// A name is in no zone of this server.
@@ -173,6 +237,8 @@ reasons! {
         NoInstances = "no-instances",
         /// A drain has no healthy pool to move a name to.
         DrainBlocked = "drain-blocked",
+        /// A service has disappeared from Nacos, and keeps its instances for the grace period.
+        NacosServiceMissing = "nacos-service-missing",
     }
     ForeignRrset {
         /// An entry of a DNSEndpoint is invalid.
@@ -189,6 +255,10 @@ reasons! {
         StandbyEntry = "standby-entry",
         /// The built-in server ignores routing properties of an entry, or does not serve it because of them.
         UnsupportedRouting = "unsupported-routing",
+        /// An endpoint that external-dns sent to the webhook cannot be served.
+        WebhookEndpointInvalid = "webhook-endpoint-invalid",
+        /// The webhook left a name unchanged, because the change conflicts with stored records or exceeds a limit.
+        WebhookChangeSkipped = "webhook-change-skipped",
     }
 }
 

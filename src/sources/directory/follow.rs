@@ -16,11 +16,11 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use mcdns_core::check::{Finding, FindingCode, Severity};
+use mcdns_model::check::{Diagnostic, Reason, Severity};
 use tokio::sync::mpsc::Sender;
 
 use super::{
-    Batch, Directory, Survey,
+    Directory, FileBatch, Survey,
     pending::{Pending, Sign},
     walk::{self, Found, Step, format_of, is_at_or_below, join},
     watches::{Happening, Notice, Watches},
@@ -53,10 +53,10 @@ impl Drop for Follower {
 }
 
 impl Follower {
-    pub(super) fn start<T: Send + 'static>(
+    pub(crate) fn start<T: Send + 'static>(
         directory: Directory,
         sender: Sender<T>,
-        message: fn(&Directory, Batch) -> T,
+        message: fn(FileBatch) -> T,
     ) -> io::Result<Self> {
         let (stop, notices) = mpsc::channel();
         let mut engine = Engine::new(directory, &stop);
@@ -113,12 +113,12 @@ impl Engine {
         engine
     }
 
-    fn run<T>(&mut self, notices: &Receiver<Notice>, sender: &Sender<T>, message: fn(&Directory, Batch) -> T) {
+    fn run<T>(&mut self, notices: &Receiver<Notice>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
         loop {
             let now = Instant::now();
             self.look(now);
             if let Some(batch) = self.directory.first_or_next()
-                && sender.blocking_send(message(&self.directory, batch)).is_err()
+                && sender.blocking_send(message(batch)).is_err()
             {
                 return;
             }
@@ -393,9 +393,9 @@ impl Engine {
         self.next_look = Instant::now() + POLL;
         tracing::warn!(directory = self.directory.shown, reason, "file change notifications unavailable");
         let message = format!("changes are only noticed after a second or two: {reason}");
-        let finding = Finding::new(FindingCode::Unreadable, message).at(&self.directory.shown(""), 0, 0);
+        let finding = Diagnostic::new(Reason::NotificationsUnavailable, message).at(&self.directory.shown(""), 0, 0);
         let finding = finding.help("raise fs.inotify.max_user_watches and fs.inotify.max_user_instances");
-        self.directory.trouble = Some(Finding { severity: Severity::Warning, ..finding });
+        self.directory.trouble = Some(finding.with_severity(Severity::Warning));
         self.directory.table.touch();
     }
 

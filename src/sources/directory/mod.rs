@@ -8,7 +8,7 @@
 //! `.yaml`, `.yml` and `.json` files are read; dot entries are skipped and links followed, so a mounted `ConfigMap`
 //! works.
 //!
-//! When a change takes effect ([`Directory::watch`]):
+//! When a change takes effect ([`Directory::follow`]):
 //!
 //! | what happens to a file | effect |
 //! |---|---|
@@ -24,10 +24,11 @@
 //! If the same object is in two files, the first by path takes precedence. An object that only moved to another line is
 //! reported as changed, because findings name lines.
 
+pub(crate) mod batch;
 pub(crate) mod file;
 mod follow;
 mod pending;
-mod strays;
+pub(crate) mod strays;
 mod table;
 mod walk;
 mod watches;
@@ -39,9 +40,12 @@ mod follow_tests;
 #[cfg(test)]
 mod tests;
 
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::files::{Batch, unused_hosts_file};
+
+pub(crate) use batch::FileBatch;
 pub use follow::Follower;
 pub(crate) use pending::{Pending, Sign};
-pub use strays::unused_hosts_file;
 pub(crate) use walk::{reason, steps};
 pub(crate) use watches::{Happening, Notice, Watches};
 
@@ -56,10 +60,10 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
-    discovery::{DiscoveryOptions, Inventories, InventoryOptions},
-    model::{Fact, LabelSelector, Object, ObjectKey, Observation, Origin, Scope},
+use mcdns_model::{
+    Inventories, LabelSelector, Object, ObjectKey, Observation, Origin, Resource, Scope,
+    check::{Diagnostic, Reason, Severity},
+    discovery::{DiscoveryOptions, InventoryOptions},
 };
 use thiserror::Error;
 
@@ -68,7 +72,7 @@ use self::{
     walk::{Found, Stamp, format_of, join},
 };
 use crate::objects::{
-    self, Content, Context, DiscoveryResource, FileContent, Refusal, SyntaxError, managed_selector, member_scope,
+    self, Context, DiscoveryResource, FileContent, FileObjects, Refusal, SyntaxError, managed_selector, member_scope,
 };
 
 /// How often a file that changes while it is being read is reread.
@@ -105,21 +109,6 @@ impl Default for Options {
             notifications: true,
         }
     }
-}
-
-/// What has changed, and the current findings.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Batch {
-    /// What changed, sorted by key; the first batch contains everything, and what is gone since [`Directory::adopt`].
-    pub observations: Vec<Observation>,
-    /// All current problems, sorted; not only new ones.
-    pub findings: Vec<Finding>,
-    /// Objects of unsupported kinds, counted by `apiVersion/kind`.
-    pub ignored: BTreeMap<String, u64>,
-    /// True if everything could be read and parsed; otherwise some of what is known may be out of date.
-    pub complete: bool,
-    /// True while the directory itself cannot be read, and everything known is from before.
-    pub lost: bool,
 }
 
 /// Why a directory cannot be opened. Retrying helps once the directory is there.
@@ -161,7 +150,7 @@ pub struct Directory {
     lost: Option<String>,
     told_lost: bool,
     /// A finding about the detection of changes.
-    trouble: Option<Finding>,
+    trouble: Option<Diagnostic>,
 }
 
 /// The result of checking files, still to be acted on.
@@ -202,17 +191,10 @@ impl Directory {
         Self { discovery: objects::discovery_resources(options), inventories, ..self }
     }
 
-    /// Reads a directory for the first time.
-    pub fn open(path: impl Into<PathBuf>, options: Options) -> Result<(Self, Batch), OpenError> {
-        let mut directory = Self::new(path, options);
-        let batch = directory.scan()?;
-        Ok((directory, batch))
-    }
-
-    /// Adds what was known before a restart; call it before the first [`Directory::scan`]. If a file then cannot be
+    /// Adds what was known before a restart; call it before the first [`Directory::load`]. If a file then cannot be
     /// read or parsed, its objects stay; what is really gone is reported as gone.
-    pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
-        let mut files: BTreeMap<String, Content> = BTreeMap::new();
+    pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
+        let mut files: BTreeMap<String, FileObjects> = BTreeMap::new();
         for (key, object) in objects {
             let file = object.origin.as_ref().map_or("", |origin| &origin.file);
             // Objects from elsewhere are filed under a name that no file has, and so are gone at the first scan.
@@ -232,7 +214,7 @@ impl Directory {
     }
 
     /// Checks all files, and reads those that have changed. The first batch lists everything.
-    pub fn scan(&mut self) -> Result<Batch, OpenError> {
+    pub fn load(&mut self) -> Result<FileBatch, OpenError> {
         self.check_root()?;
         let survey = self.survey("");
         self.accept(&survey, "");
@@ -245,20 +227,12 @@ impl Directory {
 
     /// Follows the directory on a thread of its own until the [`Follower`] or the receiver is dropped. If nothing has
     /// been scanned yet, the first batch is sent as soon as the directory can be read.
-    pub fn watch(self, sender: tokio::sync::mpsc::Sender<Batch>) -> io::Result<Follower> {
-        Follower::start(self, sender, |_, batch| batch)
-    }
-
-    /// Like [`Directory::watch`], but sends each batch with the current [`Directory::diagnostics`].
-    pub fn watch_with_diagnostics(
-        self,
-        sender: tokio::sync::mpsc::Sender<(Batch, Vec<Diagnostic>)>,
-    ) -> io::Result<Follower> {
-        Follower::start(self, sender, |directory, batch| (batch, directory.diagnostics()))
+    pub fn follow(self, sender: tokio::sync::mpsc::Sender<FileBatch>) -> io::Result<Follower> {
+        Follower::start(self, sender, std::convert::identity)
     }
 
     /// The first time a batch of everything, then of what has changed; `None` if nothing has.
-    fn first_or_next(&mut self) -> Option<Batch> {
+    fn first_or_next(&mut self) -> Option<FileBatch> {
         let changes = self.table.take_changes();
         let was_lost = std::mem::replace(&mut self.told_lost, self.lost.is_some());
         if self.scanned {
@@ -278,27 +252,26 @@ impl Directory {
         Some(self.batch(observations))
     }
 
-    /// Returns the findings of the latest batch with their subjects, sorted.
-    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+    /// Returns the findings of the latest batch, sorted.
+    pub(crate) fn findings(&self) -> Vec<Diagnostic> {
         let mut findings = self.table.findings();
         findings.extend_from_slice(self.inventories.findings());
         if let Some(reason) = &self.lost {
             findings.push(
-                Finding::new(FindingCode::Unreadable, format!("{reason}; the last known state stays"))
+                Diagnostic::new(Reason::DirectoryUnreadable, format!("{reason}; the last known state stays"))
                     .at(&self.shown.as_str().into(), 0, 0)
-                    .help("restore the directory with its folders `host` and `members`")
-                    .into(),
+                    .help("restore the directory with its folders `host` and `members`"),
             );
         }
-        findings.extend(self.trouble.clone().map(Diagnostic::from));
+        findings.extend(self.trouble.clone());
         findings.sort_unstable();
         findings
     }
 
-    fn batch(&self, observations: Vec<Observation>) -> Batch {
-        Batch {
+    fn batch(&self, observations: Vec<Observation>) -> FileBatch {
+        FileBatch {
             observations,
-            findings: self.diagnostics().into_iter().map(Finding::from).collect(),
+            findings: self.findings(),
             ignored: self.table.ignored().clone(),
             complete: self.scanned && self.lost.is_none() && self.table.is_complete(),
             lost: self.lost.is_some(),
@@ -355,8 +328,8 @@ impl Directory {
                 if let Scope::Member(cluster) = &scope {
                     let key = ObjectKey::observed_member(cluster);
                     let origin = Some(Origin { file: self.shown(folder), line: 0 });
-                    let object = Object { origin, ..Object::new(Fact::Member) };
-                    let content = Content { objects: vec![(key, Arc::new(object))], ..Content::default() };
+                    let object = Object { origin, ..Object::new(Resource::Member) };
+                    let content = FileObjects { objects: vec![(key, Arc::new(object))], ..FileObjects::default() };
                     self.table.replace(folder, None, content, Vec::new());
                 }
             }
@@ -368,17 +341,17 @@ impl Directory {
             }
         }
         for (opaque, reason) in &found.opaque {
-            let finding = Finding::new(FindingCode::Unreadable, reason).at(&self.shown(opaque), 0, 0);
+            let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.shown(opaque), 0, 0);
             self.table.set_stale(opaque, finding.help("make it readable; until then the last known state stays"));
         }
         let mut notes = BTreeMap::new();
         for (left_out, reason) in &found.left_out {
-            let finding = Finding::new(FindingCode::Unreadable, format!("{reason}, and is left out"));
-            let finding = Finding { severity: Severity::Warning, ..finding };
+            let finding = Diagnostic::new(Reason::FileSkipped, format!("{reason}, and is left out"));
+            let finding = finding.with_severity(Severity::Warning);
             notes.insert(left_out.clone(), finding.at(&self.shown(left_out), 0, 0));
         }
         for file in found.files.keys().filter(|file| belongs(file).is_none()) {
-            let finding = Finding::new(FindingCode::Misplaced, "is directly in `members`, and is left out");
+            let finding = Diagnostic::new(Reason::StrayFile, "is directly in `members`, and is left out");
             let help = "move it into the folder of its cluster, members/<cluster>/";
             notes.insert(file.clone(), finding.at(&self.shown(file), 0, 0).help(help));
         }
@@ -442,7 +415,7 @@ impl Directory {
         match read {
             Read::Gone => {}
             Read::Failed(reason) => {
-                let finding = Finding::new(FindingCode::Unreadable, reason).at(&self.shown(path), 0, 0);
+                let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.shown(path), 0, 0);
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
             Read::Done(stamp, Ok(FileContent::Blank)) => self.take_empty(path, stamp, "the file is empty"),
@@ -450,21 +423,21 @@ impl Directory {
                 self.take_empty(path, stamp, "the file is empty except for comments");
             }
             Read::Done(stamp, Ok(FileContent::NoDocuments)) => {
-                self.replace(path, stamp, Content::default(), Vec::new());
+                self.replace(path, stamp, FileObjects::default(), Vec::new());
             }
             Read::Done(stamp, Ok(FileContent::Objects(content, diagnostics))) => {
                 self.replace(path, stamp, content, diagnostics);
             }
             Read::Done(stamp, Err(Refusal { error: SyntaxError { line, column, message }, help })) => {
                 self.table.set_stamp(path, stamp);
-                let finding = Finding::new(FindingCode::Syntax, message).at(&self.shown(path), line, column);
+                let finding = Diagnostic::new(Reason::InvalidDocument, message).at(&self.shown(path), line, column);
                 self.table
                     .set_stale(path, finding.help(format!("{help}; until then its last good objects, if any, stay")));
             }
         }
     }
 
-    fn replace(&mut self, path: &str, stamp: Stamp, content: Content, diagnostics: Vec<Diagnostic>) {
+    fn replace(&mut self, path: &str, stamp: Stamp, content: FileObjects, diagnostics: Vec<Diagnostic>) {
         self.table.clear_stale(path);
         self.table.replace(path, Some(stamp), content, diagnostics);
     }
@@ -473,12 +446,12 @@ impl Directory {
     /// or no file at all, says that there are none.
     fn take_empty(&mut self, path: &str, stamp: Stamp, message: &str) {
         const HELP: &str = "write it again, or delete it if nothing is intended";
-        let finding = Finding::new(FindingCode::Syntax, message).at(&self.shown(path), 0, 0);
+        let finding = Diagnostic::new(Reason::EmptyFile, message).at(&self.shown(path), 0, 0);
         if self.table.has_objects(path) {
             self.table.set_stamp(path, stamp);
             self.table.set_stale(path, finding.help(format!("{HELP}; until then its last good objects stay")));
         } else {
-            self.replace(path, stamp, Content::default(), vec![finding.help(HELP).into()]);
+            self.replace(path, stamp, FileObjects::default(), vec![finding.help(HELP)]);
         }
     }
 

@@ -2,8 +2,8 @@
 
 use std::{fs, io::Read, path::Path};
 
-use mcdns_core::{
-    check::{Finding, FindingCode},
+use mcdns_model::{
+    check::{Diagnostic, Reason},
     text::transcode,
 };
 
@@ -18,9 +18,9 @@ const SEARCHED_ENTRIES: usize = 100;
 const IRRELEVANT: [&str; 9] = [".md", "~", ".bak", ".orig", ".old", ".new", ".tmp", ".swp", ".disabled"];
 
 /// The finding, without a place, about an entry at `path` that is not read; `None` if it is irrelevant.
-pub(super) fn finding(root: &Path, path: &str) -> Option<Finding> {
+pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
     let full = root.join(path);
-    let misplaced = |message: &str, help: &str| Some(Finding::new(FindingCode::Misplaced, message).help(help));
+    let misplaced = |message: &str, help: &str| Some(Diagnostic::new(Reason::StrayFile, message).help(help));
     let is_top_level = !path.contains('/');
     let meant = ["host", "members"].into_iter().find(|folder| is_typo(path, folder));
     if let Some(meant) = meant.filter(|_| is_top_level && full.is_dir()) {
@@ -43,12 +43,12 @@ pub(super) fn finding(root: &Path, path: &str) -> Option<Finding> {
 }
 
 /// Reports a file such as `hosts.txt` in a directory for which no hosts file is in use.
-pub fn unused_hosts_file(directory: &Path) -> Option<Finding> {
+pub fn unused_hosts_file(directory: &Path) -> Option<Diagnostic> {
     let path = ["hosts", "Hosts", "HOSTS", "hosts.txt"]
         .map(|name| directory.join(name))
         .into_iter()
         .find(|path| path.symlink_metadata().is_ok() && !path.is_dir())?;
-    let finding = Finding::new(FindingCode::Misplaced, "is not used; host names go to the system's resolvers");
+    let finding = Diagnostic::new(Reason::UnusedHostsFile, "is not used; host names go to the system's resolvers");
     Some(finding.at(&path.display().to_string().into(), 0, 0).help("make it a regular file named `hosts`"))
 }
 

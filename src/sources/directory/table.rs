@@ -9,13 +9,13 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
-    model::{Object, ObjectKey, Observation},
+use mcdns_model::{
+    Object, ObjectKey, Observation,
+    check::{Diagnostic, FindingCode, Severity},
 };
 
 use super::walk::{Stamp, is_at_or_below};
-use crate::objects::{Content, duplicate};
+use crate::objects::{FileObjects, duplicate};
 
 /// A file, or the folder of a member.
 #[derive(Debug, Default)]
@@ -38,9 +38,9 @@ pub(super) struct Table {
     /// Findings about objects, by file.
     findings: BTreeMap<Arc<str>, Vec<Diagnostic>>,
     /// Files and folders that could not be read or parsed, whose last objects stay.
-    stale: BTreeMap<String, Finding>,
+    stale: BTreeMap<String, Diagnostic>,
     /// Other findings about files and folders.
-    notes: BTreeMap<String, Finding>,
+    notes: BTreeMap<String, Diagnostic>,
     ignored: BTreeMap<String, u64>,
     /// The previous state of changed objects.
     before: BTreeMap<ObjectKey, Option<Arc<Object>>>,
@@ -79,7 +79,7 @@ impl Table {
         &mut self,
         path: &str,
         stamp: Option<Stamp>,
-        content: Content,
+        content: FileObjects,
         mut diagnostics: Vec<Diagnostic>,
     ) {
         let path: Arc<str> = match self.files.get_key_value(path) {
@@ -142,7 +142,7 @@ impl Table {
 
     /// Removes a file with its objects and findings.
     pub(super) fn remove(&mut self, path: &str) {
-        self.replace(path, None, Content::default(), Vec::new());
+        self.replace(path, None, FileObjects::default(), Vec::new());
         self.files.remove(path);
         self.clear_stale(path);
     }
@@ -153,7 +153,7 @@ impl Table {
     }
 
     /// Records that `path` cannot be read or parsed now; its last objects stay.
-    pub(super) fn set_stale(&mut self, path: &str, finding: Finding) {
+    pub(super) fn set_stale(&mut self, path: &str, finding: Diagnostic) {
         if self.stale.get(path) != Some(&finding) {
             self.stale.insert(path.to_owned(), finding);
             self.touched = true;
@@ -186,8 +186,8 @@ impl Table {
     }
 
     /// Replaces all notes at and below `path`.
-    pub(super) fn set_notes(&mut self, path: &str, notes: BTreeMap<String, Finding>) {
-        let old: BTreeMap<String, Finding> = self
+    pub(super) fn set_notes(&mut self, path: &str, notes: BTreeMap<String, Diagnostic>) {
+        let old: BTreeMap<String, Diagnostic> = self
             .notes
             .iter()
             .filter(|(noted, _)| is_at_or_below(noted, path))
@@ -228,7 +228,7 @@ impl Table {
 
     /// All current problems, sorted.
     pub(super) fn findings(&self) -> Vec<Diagnostic> {
-        let about_files = self.stale.values().chain(self.notes.values()).cloned().map(Diagnostic::from);
+        let about_files = self.stale.values().chain(self.notes.values()).cloned();
         let mut findings: Vec<Diagnostic> = self.findings.values().flatten().cloned().chain(about_files).collect();
         for key in &self.repeated {
             let mut objects = self.paths_of(key).iter().filter_map(|path| self.object(path, key));
@@ -339,7 +339,7 @@ fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, 
     let wrong: BTreeMap<&ObjectKey, bool> =
         wrong.iter().map(|key| (key, stay.binary_search_by(|(stays, _)| stays.cmp(key)).is_ok())).collect();
     let errors = findings.iter_mut().filter(|finding| finding.severity == Severity::Error);
-    for Diagnostic { finding, subject } in errors {
+    for Diagnostic { finding, subject, .. } in errors {
         match subject.as_ref().and_then(|subject| wrong.get(subject.key()?)) {
             Some(true) => finding.message.push_str("; the object stays as it was"),
             None if has_others && finding.code == FindingCode::WrongObject => {

@@ -8,16 +8,19 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::model::Observation;
+use mcdns_model::Observation;
 use mcdns_runtime::{
-    Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber, error_chain, receive,
+    SourceId, State, error_chain,
+    internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
+    receive,
 };
 use tokio::sync::{mpsc, watch};
 
-use super::{OpenError, QUEUE, RecoveredObjects, context};
+use super::{OpenError, QUEUE, context};
 use crate::{
-    directory::{Batch, Follower},
+    directory::{FileBatch, Follower},
     hosts::HostsFile,
+    internal::RecoveredObjects,
     resolver::{Resolver, Wanted},
 };
 
@@ -28,26 +31,26 @@ pub fn hosts_file(settings: &Settings, directory: Option<&Path>) -> Option<PathB
 
 /// Follows a hosts file.
 pub struct HostsSource {
-    batches: mpsc::Receiver<Batch>,
+    batches: mpsc::Receiver<FileBatch>,
     _follower: Follower,
 }
 
 impl HostsSource {
     /// Reads the file. It may be unreadable only if there are `recovered` addresses to use instead.
-    pub fn open(file: &Path, recovered: RecoveredObjects) -> Result<(Self, SourceEvent), OpenError> {
+    pub fn launch(file: &Path, recovered: RecoveredObjects) -> Result<(Self, SourceEvent), OpenError> {
         let has_fallback = !recovered.is_empty();
         let mut hosts = HostsFile::new(file);
-        hosts.adopt(recovered);
-        let batch = match hosts.scan() {
+        hosts.recover(recovered);
+        let batch = match hosts.load() {
             Ok(batch) => batch,
             Err(error) if has_fallback => {
                 tracing::warn!(file = %file.display(), %error, "{UNREADABLE}");
-                Batch { lost: true, ..Batch::default() }
+                FileBatch { lost: true, ..FileBatch::default() }
             }
             Err(error) => return Err(context(format!("the hosts file {} cannot be read", file.display()))(error)),
         };
         let (sender, batches) = mpsc::channel(QUEUE);
-        let follower = hosts.watch(sender).map_err(context("the hosts file cannot be watched"))?;
+        let follower = hosts.follow(sender).map_err(context("the hosts file cannot be watched"))?;
         Ok((Self { batches, _follower: follower }, event(batch)))
     }
 }
@@ -60,7 +63,7 @@ impl Source for HostsSource {
 
 const UNREADABLE: &str = "the hosts file cannot be read; its last good addresses stay in use";
 
-fn event(batch: Batch) -> SourceEvent {
+fn event(batch: FileBatch) -> SourceEvent {
     let mut status = SourceStatus::with_findings(batch.findings);
     status.stale.extend(batch.lost.then(|| UNREADABLE.to_owned()));
     SourceEvent::new(SourceId("hosts file"), vec![Change::Objects(batch.observations, None)], Some(status))
@@ -74,14 +77,14 @@ pub struct HostNames(watch::Sender<Wanted>);
 
 impl ResolverSource {
     /// Starts to resolve. If the system has no resolver, host names get no addresses.
-    pub fn start(recovered: RecoveredObjects) -> (Self, HostNames) {
+    pub fn launch(recovered: RecoveredObjects) -> (Self, HostNames) {
         // The resolver merges what it learns while a batch waits.
         let ((sender, batches), (names, wanted)) = (mpsc::channel(1), watch::channel(Wanted::default()));
         match Resolver::system() {
             Ok(mut resolver) => {
-                resolver.adopt(recovered);
+                resolver.recover(recovered);
                 // The task ends with its channels.
-                drop(resolver.spawn(wanted, sender));
+                drop(resolver.start(wanted, sender));
             }
             Err(error) => tracing::warn!(
                 error = error_chain(&error),

@@ -4,18 +4,24 @@ use std::{collections::BTreeMap, path::Path};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::check::Diagnostic;
-use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, error_chain, receive};
+use mcdns_runtime::{
+    SourceId, error_chain,
+    internal::{Change, Source, SourceEvent, SourceStatus},
+    receive,
+};
 use tokio::sync::mpsc;
 
-use super::{OpenError, QUEUE, RecoveredObjects, context};
-use crate::directory::{Batch, Directory, Follower, Options};
+use super::{OpenError, QUEUE, context};
+use crate::{
+    directory::{Directory, FileBatch, Follower, Options},
+    internal::RecoveredObjects,
+};
 
 /// Follows a federation directory.
 pub struct DirectorySource {
     /// Objects of unsupported kinds at start-up, counted by `apiVersion/kind`.
     pub ignored: BTreeMap<String, u64>,
-    batches: mpsc::Receiver<(Batch, Vec<Diagnostic>)>,
+    batches: mpsc::Receiver<FileBatch>,
     _follower: Follower,
 }
 
@@ -24,7 +30,7 @@ impl DirectorySource {
     pub const ID: SourceId = SourceId("federation directory");
 
     /// Reads the directory. It may be unreadable only if there are `recovered` objects to serve instead.
-    pub fn open(
+    pub fn launch(
         path: &Path,
         settings: &Settings,
         recovered: RecoveredObjects,
@@ -32,22 +38,21 @@ impl DirectorySource {
         let has_fallback = !recovered.is_empty();
         let mut directory =
             Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
-        directory.adopt(recovered);
-        let (batch, findings) = match directory.scan() {
-            Ok(batch) => (batch, directory.diagnostics()),
+        directory.recover(recovered);
+        let batch = match directory.load() {
+            Ok(batch) => batch,
             Err(error) if has_fallback => {
                 tracing::warn!(
                     error = error_chain(&error),
                     "the federation directory cannot be read; serving the last known state"
                 );
-                (Batch { lost: true, ..Batch::default() }, Vec::new())
+                FileBatch { lost: true, ..FileBatch::default() }
             }
             Err(error) => return Err(context("the federation directory cannot be opened")(error)),
         };
         let (sender, batches) = mpsc::channel(QUEUE);
-        let follower =
-            directory.watch_with_diagnostics(sender).map_err(context("the federation directory cannot be watched"))?;
-        Ok((Self { ignored: batch.ignored.clone(), batches, _follower: follower }, event((batch, findings))))
+        let follower = directory.follow(sender).map_err(context("the federation directory cannot be watched"))?;
+        Ok((Self { ignored: batch.ignored.clone(), batches, _follower: follower }, event(batch)))
     }
 }
 
@@ -57,14 +62,14 @@ impl Source for DirectorySource {
     }
 }
 
-fn event((batch, findings): (Batch, Vec<Diagnostic>)) -> SourceEvent {
+fn event(batch: FileBatch) -> SourceEvent {
     let stale = if batch.lost {
         "the federation directory cannot be read; serving its last known state"
     } else {
         "some files of the federation directory cannot be read; their last good objects, if any, stay in use"
     };
     let stale = (batch.lost || !batch.complete).then(|| stale.to_owned()).into_iter().collect();
-    let status = SourceStatus { lost: batch.lost, stale, findings, ..SourceStatus::default() };
+    let status = SourceStatus { lost: batch.lost, stale, findings: batch.findings, ..SourceStatus::default() };
     SourceEvent::new(DirectorySource::ID, vec![Change::Objects(batch.observations, None)], Some(status))
 }
 

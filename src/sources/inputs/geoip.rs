@@ -10,12 +10,13 @@ use std::{
 
 use futures::future::BoxFuture;
 use maxminddb::{Reader, WithinOptions};
+use mcdns_answer::clients::{ClientOptions, Coordinates, GeoTable, GeoTableBuilder};
 use mcdns_config::Settings;
-use mcdns_core::{
-    check::{Finding, FindingCode},
-    clients::{ClientOptions, Coordinates, GeoTable, GeoTableBuilder},
+use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_runtime::{
+    SourceId,
+    internal::{Change, Source, SourceEvent, SourceStatus},
 };
-use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus};
 use serde::Deserialize;
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -26,7 +27,7 @@ const ID: SourceId = SourceId("clients");
 /// through a damaged tree whose cycles would give 2¹²⁸ networks.
 const NETWORKS_PER_NODE: usize = 16;
 
-type Loaded = Result<GeoTable, Box<Finding>>;
+type Loaded = Result<GeoTable, Box<Diagnostic>>;
 
 /// Follows `clients.*` and `serve.rotateAddresses`, and reloads the database when its file changes.
 pub struct ClientSource {
@@ -50,7 +51,7 @@ struct RecordLocation {
 
 impl ClientSource {
     /// Reads the database, so that the first answers already use it. An unusable one gives a finding.
-    pub fn open(settings: &Settings) -> (Self, SourceEvent) {
+    pub fn launch(settings: &Settings) -> (Self, SourceEvent) {
         Self::with_options(settings.client_options())
     }
 
@@ -62,7 +63,7 @@ impl ClientSource {
         (Self { database, watch, loading: None }, first)
     }
 
-    fn set_options(&mut self, options: ClientOptions) -> SourceEvent {
+    fn replace_options(&mut self, options: ClientOptions) -> SourceEvent {
         self.database.clone_from(&options.geoip_database);
         self.watch = FileWatch::new(self.database.clone());
         self.load();
@@ -92,12 +93,12 @@ impl Source for ClientSource {
     }
 
     fn reload(&mut self, settings: &Settings) -> Option<SourceEvent> {
-        Some(self.set_options(settings.client_options()))
+        Some(self.replace_options(settings.client_options()))
     }
 }
 
 /// After an error, the previous table stays.
-fn event(loaded: Result<Option<GeoTable>, Box<Finding>>) -> SourceEvent {
+fn event(loaded: Result<Option<GeoTable>, Box<Diagnostic>>) -> SourceEvent {
     match loaded {
         Ok(table) => SourceEvent::new(ID, vec![Change::Geoip(table.map(Arc::new))], Some(SourceStatus::default())),
         Err(finding) => SourceEvent::new(ID, Vec::new(), Some(SourceStatus::with_findings([*finding]))),
@@ -105,12 +106,12 @@ fn event(loaded: Result<Option<GeoTable>, Box<Finding>>) -> SourceEvent {
 }
 
 /// Compiles a MaxMind database with coordinates, such as `GeoLite2-City.mmdb`.
-pub fn read_geoip(path: &Path) -> Result<GeoTable, Box<Finding>> {
+pub fn read_geoip(path: &Path) -> Result<GeoTable, Box<Diagnostic>> {
     compile(path).map_err(|error| unusable(path, &*error).into())
 }
 
-fn unusable(path: &Path, error: &dyn Error) -> Finding {
-    let finding = Finding::new(FindingCode::Unreadable, format!("the database cannot be used: {error}"));
+fn unusable(path: &Path, error: &dyn Error) -> Diagnostic {
+    let finding = Diagnostic::new(Reason::GeoipUnusable, format!("the database cannot be used: {error}"));
     let help =
         "provide an unpacked City database in MaxMind DB format (.mmdb); the last good one, if any, stays in use";
     finding.at(&path.to_string_lossy().into(), 0, 0).field("clients.geoipDatabase").help(help)
@@ -161,7 +162,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use maxminddb_writer::{Database, metadata::IpVersion, paths::IpAddrWithMask};
-    use mcdns_core::clients::ClientMap;
+    use mcdns_answer::clients::ClientMap;
 
     use super::*;
 
@@ -214,7 +215,7 @@ mod tests {
         fs::write(&path, database("country", &[("2001:db8::/32", 0.0, 0.0)])).unwrap();
         assert!(refusal(source.next().await).contains("location.latitude"));
 
-        let event = source.set_options(ClientOptions::default());
+        let event = source.replace_options(ClientOptions::default());
         assert_eq!((describe(&event, "198.51.100.7"), event.status), (None, Some(SourceStatus::default())));
     }
 

@@ -5,22 +5,27 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use futures::future::BoxFuture;
 use mcdns_api::StandingKind;
 use mcdns_config::Settings;
-use mcdns_core::model::{ClusterName, Kind};
-use mcdns_runtime::{Change, InitialSync, Published, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
+use mcdns_model::{ClusterName, ResourceKind};
+use mcdns_runtime::{
+    InitialSync, Published, SourceId, changed,
+    internal::{Change, Source, SourceEvent, SourceStatus},
+    receive,
+};
 use tokio::sync::{mpsc, watch};
 
-use super::{QUEUE, RecoveredObjects};
+use super::QUEUE;
 use crate::{
-    kubernetes::{Batch, Handle, HealthMode, HealthOptions, Kubernetes, Options, Report},
+    internal::RecoveredObjects,
+    kubernetes::{Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Report},
     objects::discovery_resources,
 };
 
-type Listener = dyn Fn(Option<Batch>, &Report) + Send + Sync;
+type Listener = dyn Fn(Option<KubernetesBatch>, &Report) + Send + Sync;
 
 /// Watches the host and all members.
 pub struct KubernetesSource {
     handle: Arc<Handle>,
-    batches: mpsc::Receiver<Batch>,
+    batches: mpsc::Receiver<KubernetesBatch>,
     reports: watch::Receiver<Arc<Report>>,
     listener: Arc<Listener>,
     system_namespace: String,
@@ -38,12 +43,12 @@ impl KubernetesSource {
     /// Starts the watches. `karmada` is the Karmada API server, unless that is the host.
     ///
     /// Once an event is served, `listener` gets the rest of its batch, if any, and the report.
-    pub fn open(
+    pub fn launch(
         client: kube::Client,
         karmada: Option<kube::Client>,
         settings: &Settings,
         recovered: RecoveredObjects,
-        listener: impl Fn(Option<Batch>, &Report) + Send + Sync + 'static,
+        listener: impl Fn(Option<KubernetesBatch>, &Report) + Send + Sync + 'static,
     ) -> (Self, SourceEvent) {
         let kubernetes = &settings.kubernetes;
         let options = Options {
@@ -67,9 +72,9 @@ impl KubernetesSource {
         let discovery = settings.discovery_options();
         let unread = (!discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
         let mut watches = Kubernetes::new(client, options).with_karmada(karmada).with_discovery(discovery);
-        watches.adopt(recovered);
+        watches.recover(recovered);
         let (sender, batches) = mpsc::channel(QUEUE);
-        let handle = Arc::new(watches.spawn(sender));
+        let handle = Arc::new(watches.start(sender));
         let (reports, listener) = (handle.reports(), Arc::new(listener));
         let source = Self {
             handle,
@@ -90,7 +95,7 @@ impl KubernetesSource {
         &self.handle
     }
 
-    fn event(&mut self, mut batch: Option<Batch>) -> SourceEvent {
+    fn event(&mut self, mut batch: Option<KubernetesBatch>) -> SourceEvent {
         let mut event = SourceEvent::new(Self::ID, Vec::new(), None);
         let before = (self.has_first_batch, self.knows_names);
         let mut has_read_more = false;
@@ -103,7 +108,7 @@ impl KubernetesSource {
             self.has_first_batch |= batch.first;
             self.knows_names |= batch.progress.names;
             event.read_at = batch.since;
-            event.changes.push(Change::Objects(take(&mut batch.observations), Some(take(&mut batch.word))));
+            event.changes.push(Change::Objects(take(&mut batch.observations), Some(take(&mut batch.inventory))));
             event.changes.extend(Some(self.serials(batch)).filter(|serials| !serials.is_empty()).map(Change::Serials));
         }
         let (report, listener) = (self.reports.borrow().clone(), self.listener.clone());
@@ -115,7 +120,7 @@ impl KubernetesSource {
     }
 
     /// The changed generation annotations, by Domain name.
-    fn serials(&self, batch: &Batch) -> Vec<(String, Option<Published>)> {
+    fn serials(&self, batch: &KubernetesBatch) -> Vec<(String, Option<Published>)> {
         let changes = batch.standings.iter();
         changes
             .filter(|change| {
@@ -138,11 +143,11 @@ impl KubernetesSource {
         if !missing.is_empty() {
             stale.push(format!("the host cluster has no {}; install the CRDs that are missing", missing.join(", ")));
         }
-        let domains = report.host.kinds.iter().find(|kind| kind.name == Kind::Domain.as_str());
+        let domains = report.host.kinds.iter().find(|kind| kind.name == ResourceKind::Domain.as_str());
         let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
         let unread = self.unread.iter().flatten().map(|name| format!("member {name}")).collect();
-        SourceStatus { sync, lost: report.host.is_lost(), stale, unread, findings: self.handle.diagnostics() }
+        SourceStatus { sync, lost: report.host.is_lost(), stale, unread, findings: self.handle.findings() }
     }
 }
 

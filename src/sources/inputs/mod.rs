@@ -1,8 +1,8 @@
-//! Implementations of [`mcdns_runtime::Source`]. Each `open` returns the source with its first event.
+//! Implementations of [`mcdns_runtime::internal::Source`]. Each `launch` returns the source with its first event.
 
 mod addresses;
 mod directory;
-mod geoip;
+pub(crate) mod geoip;
 mod kubernetes;
 mod nacos;
 mod skydns;
@@ -10,13 +10,14 @@ mod static_records;
 mod webhook;
 mod zones;
 
-use std::{error::Error, sync::Arc};
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::inputs::{RecoveredObjects, read_geoip};
 
-use mcdns_core::model::{Object, ObjectKey};
+use std::error::Error;
 
 pub use addresses::{HostNames, HostsSource, ResolverSource, hosts_file};
 pub use directory::{DirectorySource, directory_options};
-pub use geoip::{ClientSource, read_geoip};
+pub use geoip::ClientSource;
 pub use kubernetes::KubernetesSource;
 pub use nacos::NacosSource;
 pub use skydns::SkyDnsSource;
@@ -26,9 +27,6 @@ pub use zones::ZoneSource;
 
 /// How many batches of one source may wait for the runtime.
 const QUEUE: usize = 64;
-
-/// Objects from the state directory. A source keeps them until it has read that they are gone.
-pub type RecoveredObjects = Vec<(ObjectKey, Arc<Object>)>;
 
 /// Why a source cannot be opened.
 #[derive(Debug, thiserror::Error)]

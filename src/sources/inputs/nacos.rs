@@ -4,18 +4,22 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::{
-    check::Diagnostic,
-    model::{ExtensionKind, ObjectKey, Observation},
+use mcdns_model::{ObjectKey, Observation, ResourceKind, check::Diagnostic};
+use mcdns_runtime::{
+    InitialSync, SourceId,
+    internal::{Change, Source, SourceEvent, SourceStatus},
+    receive,
 };
-use mcdns_runtime::{Change, InitialSync, Source, SourceEvent, SourceId, SourceStatus, receive};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
 };
 
-use super::{QUEUE, RecoveredObjects};
-use crate::nacos::{Follower, Report};
+use super::QUEUE;
+use crate::{
+    internal::RecoveredObjects,
+    nacos::{Follower, Report},
+};
 
 /// Follows each entry of `sources.nacos`.
 pub struct NacosSource {
@@ -37,13 +41,13 @@ struct Entry {
 
 impl NacosSource {
     /// Whether an object belongs to this source.
-    pub fn owns(key: &ObjectKey) -> bool {
-        key.extension_kind() == Some(ExtensionKind::NacosService)
+    pub fn is_source_of(key: &ObjectKey) -> bool {
+        key.kind == ResourceKind::NacosService
     }
 
     /// Starts to read. The first event deletes the recovered services that no entry covers any more. Returns `None` if
     /// there is nothing to read or to delete.
-    pub fn open(settings: &Settings, mut recovered: RecoveredObjects) -> Option<(Self, SourceEvent)> {
+    pub fn launch(settings: &Settings, mut recovered: RecoveredObjects) -> Option<(Self, SourceEvent)> {
         let (sender, reports) = mpsc::channel(QUEUE);
         let (grace, mut followers, mut entries) =
             (watch::Sender::new(settings.grace.value), JoinSet::new(), Vec::new());

@@ -3,9 +3,16 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use mcdns_answer::OtherZone;
 use mcdns_config::SkyDnsSettings;
-use mcdns_core::{answer::OtherZone, check::FindingCode, dns::Serial, records::HoldSummary};
-use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, changed, now};
+use mcdns_dns::Serial;
+use mcdns_engine::HoldSummary;
+use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason};
+use mcdns_runtime::{
+    SourceId, changed,
+    internal::{Change, Source, SourceEvent, SourceStatus},
+    now,
+};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use tokio::sync::watch;
 
@@ -20,7 +27,7 @@ pub struct SkyDnsSource {
 
 impl SkyDnsSource {
     /// Opens the source if the settings have endpoints. Until etcd answers, its zones give SERVFAIL.
-    pub fn open(settings: &SkyDnsSettings) -> Result<Option<(Self, SourceEvent)>, OpenError> {
+    pub fn launch(settings: &SkyDnsSettings) -> Result<Option<(Self, SourceEvent)>, OpenError> {
         let Some(options) = options(settings, Serial(mcdns_catalog::unix_seconds(now()))) else { return Ok(None) };
         let follower = skydns::open(options).map_err(context("SkyDNS keys cannot be watched"))?;
         let mut source = Self { states: follower.states(), follower };
@@ -36,7 +43,7 @@ impl SkyDnsSource {
     fn event(&mut self) -> SourceEvent {
         let state = self.states.borrow_and_update();
         let zones = state.zones.iter().map(|zone| -> Arc<dyn OtherZone> { Arc::new(zone.clone()) }).collect();
-        let mut status = SourceStatus::with_findings(state.findings.clone());
+        let mut status = SourceStatus::with_findings(state.findings.iter().map(diagnose));
         status.stale.extend((state.standing != Standing::Fresh).then(|| format!("SkyDNS keys: {}", state.standing)));
         let finding = state.findings.iter().find(|finding| finding.code == FindingCode::Held);
         let hold = state.held.as_ref().zip(finding);
@@ -53,6 +60,12 @@ impl Source for SkyDnsSource {
             self.event()
         })
     }
+}
+
+/// Adds the reason to a finding. Of the codes that keys can have, only `held` has several.
+fn diagnose(finding: &Finding) -> Diagnostic {
+    let reason = if finding.code == FindingCode::Held { Reason::KeysHeld } else { finding.code.into() };
+    Diagnostic { reason, ..finding.clone().into() }
 }
 
 /// Options to open the source with; none if there is no endpoint. Serials of zones start at `serial`.

@@ -7,16 +7,18 @@ use std::{
 };
 
 use futures::future::BoxFuture;
+use mcdns_answer::assembly;
 use mcdns_config::{Settings, ZoneSettings};
-use mcdns_core::{
-    check::{Finding, zone},
-    dns::OwnerName,
-    records::{Options, StaticZone, ZoneOptions},
+use mcdns_dns::OwnerName;
+use mcdns_engine::{Options, StaticZone, ZoneOptions};
+use mcdns_model::check::{Diagnostic, Finding};
+use mcdns_runtime::{
+    SourceId,
+    internal::{Change, OpenState, Source, SourceEvent, SourceStatus},
 };
-use mcdns_runtime::{Change, OpenState, Source, SourceEvent, SourceId, SourceStatus};
 
 use super::hosts_file;
-use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, Versions, read, warn_of_refusal};
+use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, Versions, diagnose, read, warn_of_refusal};
 
 /// Follows the master files of the settings.
 pub struct StaticRecords {
@@ -27,16 +29,20 @@ pub struct StaticRecords {
 
 impl StaticRecords {
     /// Reads all files. One that has a new error is replaced by its copy in the state directory.
-    pub fn open(settings: &Settings, state: Option<&OpenState>) -> (Self, SourceEvent) {
-        let files = ZoneFiles { last_good: LastGood::new(state), zones: BTreeMap::new() };
+    pub fn launch(settings: &Settings, state: Option<&OpenState>) -> (Self, SourceEvent) {
+        Self::with_last_good(settings, LastGood::new(state))
+    }
+
+    pub(crate) fn with_last_good(settings: &Settings, last_good: LastGood) -> (Self, SourceEvent) {
+        let files = ZoneFiles { last_good, zones: BTreeMap::new() };
         let mut source = Self { settings: settings.clone(), files, watch: FileWatch::new([]) };
         let first = source.read(None);
         (source, first)
     }
 
     /// Findings about the files as they are now.
-    pub fn findings(&self) -> Vec<Finding> {
-        self.files.findings().cloned().collect()
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+        self.files.findings().map(diagnose).collect()
     }
 
     /// The settings and files as options of the engine.
@@ -77,7 +83,7 @@ impl StaticRecords {
         }
         let backups = self.files.read(self.settings.zone_files(), changed);
         self.files.zones.values().for_each(|file| self.watch.note(&file.path, &file.versions));
-        SourceEvent::new(SourceId("static records"), backups, Some(SourceStatus::with_findings(self.findings())))
+        SourceEvent::new(SourceId("static records"), backups, Some(SourceStatus::with_findings(self.diagnostics())))
     }
 
     fn reread(&mut self, changed: Option<&[PathBuf]>) -> SourceEvent {
@@ -179,7 +185,7 @@ impl ZoneFile {
 }
 
 /// The contents as the static part of a zone.
-fn static_zone(contents: &zone::ZoneContents) -> StaticZone {
+fn static_zone(contents: &assembly::ZoneContents) -> StaticZone {
     let names = contents.names().map(|(owner, entry)| (owner, entry.rrsets));
     StaticZone { names: names.collect(), soa: contents.soa.clone() }
 }

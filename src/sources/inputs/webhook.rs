@@ -13,12 +13,15 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_core::{
-    check::Finding,
-    dns::OwnerName,
-    model::{Fact, ForeignRrset, Kind, Object, ObjectKey, Observation, unpack_endpoints},
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    EndpointEntry, EndpointFamily, Object, ObjectKey, Observation, Resource, ResourceKind, check::Finding,
 };
-use mcdns_runtime::{Change, RuntimeHandle, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, changed,
+    internal::{Change, Source, SourceEvent, SourceStatus},
+    receive,
+};
 use serde_json::Value;
 use tokio::{
     net::TcpListener,
@@ -27,7 +30,9 @@ use tokio::{
 };
 
 use super::{OpenError, QUEUE, context};
-use crate::webhook::{self, FAMILY, KeepError, Keeper, Names, Options, Report, name_of, object_name, spec_endpoints};
+use crate::webhook::{
+    self, KeepError, Options, RecordStore, Report, StoredNames, object_name, owner_of, spec_endpoints,
+};
 
 const ID: SourceId = SourceId("webhook");
 
@@ -81,8 +86,8 @@ struct Records {
 
 impl WebhookSource {
     /// True for the objects of [`WebhookStorage::Local`].
-    pub fn owns(key: &ObjectKey) -> bool {
-        key.kind == Kind::ForeignRrsets && matches!(key.plain_name(), (_, Some(FAMILY)))
+    pub fn is_source_of(key: &ObjectKey) -> bool {
+        key.kind == ResourceKind::DnsEndpoint(EndpointFamily::Webhook)
     }
 
     /// Binds `webhook.listen`.
@@ -120,7 +125,7 @@ impl WebhookSource {
             };
             let place = listener.local_addr().map_or_else(|_| address.to_string(), |address| address.to_string());
             tracing::info!(address = place, "listening for external-dns (webhook provider)");
-            webhook::serve(listener, options, Arc::new(records), reporter).await;
+            webhook::run(listener, options, Arc::new(records), reporter).await;
         });
         Ok(Self { findings: report.findings(), report, events, unstarted: Some(server), task: JoinSet::new() })
     }
@@ -133,7 +138,7 @@ impl Source for WebhookSource {
             tokio::select! {
                 event = receive(&mut self.events) => event,
                 () = changed(&mut self.findings) => {
-                    SourceEvent::new(ID, Vec::new(), Some(SourceStatus::with_findings(self.findings.borrow().clone())))
+                    SourceEvent::new(ID, Vec::new(), Some(SourceStatus::with_findings(self.report.diagnostics())))
                 }
             }
         })
@@ -157,28 +162,28 @@ async fn bound(address: SocketAddr) -> TcpListener {
     }
 }
 
-impl Keeper for Records {
-    fn names(&self) -> Result<Names, KeepError> {
+impl RecordStore for Records {
+    fn names(&self) -> Result<StoredNames, KeepError> {
         let (zones, system_namespace) = (self.zones.clone(), self.system_namespace.clone());
         let names = self.runtime.blocking_view(move |state| {
             if state.is_incomplete() {
                 // What looks missing would be created again, over the records of other owners.
                 return Err(KeepError::NotHere("initial sync of the host cluster is incomplete".to_owned()));
             }
-            let objects = state.engine().foreign_objects();
-            let named = objects.filter_map(|(key, rrsets)| {
-                let owner = name_of(key, rrsets, &system_namespace)?;
+            let objects = state.engine().dns_endpoints();
+            let named = objects.filter_map(|(key, entries)| {
+                let owner = owner_of(key, entries, &system_namespace)?;
                 // Outside these zones, only ownership records are stored.
-                let is_mark = unpack_endpoints(rrsets).all(|(rrset, _)| rrset.record_type == "TXT");
+                let is_mark = entries.iter().all(|entry| entry.rrset.record_type == "TXT");
                 let is_here = is_mark || zones.iter().any(|apex| owner.is_at_or_below(apex));
-                is_here.then(|| (owner, rrsets.to_vec()))
+                is_here.then(|| (owner, entries.to_vec()))
             });
             Ok(named.collect())
         });
         names.ok_or_else(stopping)?
     }
 
-    fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>> {
+    fn write(&self, changed: StoredNames) -> BoxFuture<'_, Result<(), KeepError>> {
         Box::pin(async move {
             let objects = match &self.storage {
                 WebhookStorage::Local => return self.observe(self.commit(self.observations(changed)).await?).await,
@@ -190,7 +195,7 @@ impl Keeper for Records {
             if let Some(why) = objects.unavailable() {
                 return Err(KeepError::NotHere(why));
             }
-            let named = changed.iter().map(|(owner, rrsets)| (object_name(owner), spec_endpoints(rrsets))).collect();
+            let named = changed.iter().map(|(owner, entries)| (object_name(owner), spec_endpoints(entries))).collect();
             let (done, error) = objects.write(named).await;
             let (done, mut stored) = (HashSet::<String>::from_iter(done), self.observations(changed));
             stored.retain(|observation| done.contains(&*observation.key.name));
@@ -204,8 +209,7 @@ impl Records {
     /// Makes a change durable. The engine has not seen it yet, so after a failure it is neither served nor listed.
     async fn commit(&self, observations: Vec<Observation>) -> Result<Vec<Observation>, KeepError> {
         let Some(state) = self.runtime.status().state else { return Ok(observations) };
-        let committed =
-            tokio::task::spawn_blocking(move || state.commit_observations(&observations).map(|()| observations));
+        let committed = tokio::task::spawn_blocking(move || state.commit_objects(&observations).map(|()| observations));
         committed.await.map_err(|_| stopping())?.map_err(|error| KeepError::Failed(error.to_string()))
     }
 
@@ -218,18 +222,20 @@ impl Records {
         if tokio::time::timeout(TIMEOUT, served).await == Ok(true) { Ok(()) } else { Err(stopping()) }
     }
 
-    fn observations(&self, changed: Names) -> Vec<Observation> {
-        changed.into_iter().map(|(owner, rrsets)| self.observation(&owner, rrsets)).collect()
+    fn observations(&self, changed: StoredNames) -> Vec<Observation> {
+        changed.into_iter().map(|(owner, entries)| self.observation(&owner, entries)).collect()
     }
 
-    fn observation(&self, owner: &OwnerName, rrsets: Vec<ForeignRrset>) -> Observation {
+    fn observation(&self, owner: &OwnerName, entries: Vec<EndpointEntry>) -> Observation {
         let key = match self.storage {
-            WebhookStorage::Host(_) => {
-                ObjectKey::host(Kind::ForeignRrsets, &self.system_namespace, &object_name(owner))
-            }
-            _ => ObjectKey::foreign("", &owner.to_string(), FAMILY),
+            WebhookStorage::Host(_) => ObjectKey::host(
+                ResourceKind::DnsEndpoint(EndpointFamily::KubeFed),
+                &self.system_namespace,
+                &object_name(owner),
+            ),
+            _ => ObjectKey::host(ResourceKind::DnsEndpoint(EndpointFamily::Webhook), "", &owner.to_string()),
         };
-        let object = (!rrsets.is_empty()).then(|| Arc::new(Object::new(Fact::ForeignRrsets(rrsets))));
+        let object = (!entries.is_empty()).then(|| Arc::new(Object::new(Resource::DnsEndpoint(entries))));
         Observation { key, object }
     }
 }

@@ -7,16 +7,19 @@ use std::{
 };
 
 use futures::future::BoxFuture;
+use mcdns_answer::{AuthoritativeZone, PatchError};
 use mcdns_config::Settings;
-use mcdns_core::{
-    answer::{AuthoritativeZone, PatchError},
-    check::{Finding, FindingCode},
-    dns::OwnerName,
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Finding, FindingCode};
+use mcdns_runtime::{
+    Note, SourceId, error_chain, faults,
+    internal::{Change, OpenState, Source, SourceEvent, SourceStatus},
 };
-use mcdns_runtime::{Change, Note, OpenState, Source, SourceEvent, SourceId, SourceStatus, error_chain, faults};
 
 use super::{OpenError, context};
-use crate::master_file::{Errors, FileWatch, LastGood, Reading, Served, ensure_readable, read, warn_of_refusal};
+use crate::master_file::{
+    Errors, FileWatch, LastGood, Reading, Served, diagnose, ensure_readable, read, warn_of_refusal,
+};
 
 /// Follows the files of `mcdns serve`.
 pub struct ZoneSource {
@@ -29,8 +32,12 @@ pub struct ZoneSource {
 
 impl ZoneSource {
     /// Reads all files. One may be missing only if it was served before the restart.
-    pub fn open(paths: &[PathBuf], state: Option<&OpenState>) -> Result<(Self, SourceEvent), OpenError> {
-        let (watch, last_good) = (FileWatch::new(paths.iter().cloned()), LastGood::new(state));
+    pub fn launch(paths: &[PathBuf], state: Option<&OpenState>) -> Result<(Self, SourceEvent), OpenError> {
+        Self::with_last_good(paths, LastGood::new(state))
+    }
+
+    pub(crate) fn with_last_good(paths: &[PathBuf], last_good: LastGood) -> Result<(Self, SourceEvent), OpenError> {
+        let watch = FileWatch::new(paths.iter().cloned());
         for path in paths.iter().filter(|path| last_good.served(&note_key(path)).is_none()) {
             ensure_readable(path).map_err(context(format!("{} cannot be opened", path.display())))?;
         }
@@ -46,8 +53,8 @@ impl ZoneSource {
     }
 
     /// Findings about the files as they are now.
-    pub fn findings(&self) -> Vec<Finding> {
-        self.findings.values().flatten().cloned().collect()
+    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+        self.findings.values().flatten().map(diagnose).collect()
     }
 
     fn read(&mut self, paths: &[PathBuf]) -> SourceEvent {
@@ -60,7 +67,7 @@ impl ZoneSource {
         }
         let files: Vec<Arc<str>> = zones.iter().map(|(_, file, _)| Arc::clone(file)).collect();
         let log = move |_| files.iter().for_each(|file| tracing::info!(%file, "master file reloaded"));
-        let status = Some(SourceStatus::with_findings(self.findings()));
+        let status = Some(SourceStatus::with_findings(self.diagnostics()));
         SourceEvent {
             on_applied: Some(Box::new(log)),
             ..SourceEvent::new(SourceId("master files"), vec![Change::Zones(zones)], status)

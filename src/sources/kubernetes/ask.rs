@@ -83,6 +83,6 @@ async fn read(reader: impl AsyncBufRead + Unpin, limit: u64) -> Result<Vec<u8>, 
     let mut text = Vec::new();
     // One octet more than allowed, to detect answers that are too large.
     let read = reader.take(limit.saturating_add(1)).read_to_end(&mut text).await;
-    read.map_err(|error| Fault::Cut(mcdns_core::check::causes(&error)))?;
+    read.map_err(|error| Fault::Cut(mcdns_model::check::causes(&error)))?;
     if text.len() as u64 > limit { Err(Fault::TooLarge) } else { Ok(text) }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kube::{Client, Config, client::AuthError};
-use mcdns_core::check::said;
+use mcdns_model::check::said;
 use thiserror::Error;
 
 use super::{

@@ -17,11 +17,11 @@ use std::{
 };
 
 use mcdns_api::{FIELD_MANAGER, Standing, StandingChange, StandingKey};
-use mcdns_core::{
+use mcdns_model::{
+    ClusterName, Condition, Inventories, InventoryReport, NodeFact, Object, ObjectKey, Observation, Resource,
+    ResourceKind, Scope, Timestamp,
     check::Diagnostic,
-    discovery::Inventories,
-    health::{ProbeOutcome, Verdict, VerdictCondition},
-    model::{ClusterName, Condition, Fact, HostWord, Kind, NodeFact, Object, ObjectKey, Observation, Scope, Timestamp},
+    health::{ProbeOutcome, Verdict},
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -30,7 +30,7 @@ use tokio::{
 };
 
 use super::{
-    Batch, Clients, HealthMode, Kubernetes, Options, Report,
+    Clients, HealthMode, Kubernetes, KubernetesBatch, Options, Report,
     host_status::{Held, Place},
     known::SecretSink,
     member::{Cluster, Common, Member, Start},
@@ -75,7 +75,7 @@ struct Pending {
     observations: BTreeMap<ObjectKey, Option<Arc<Object>>>,
     standings: BTreeMap<StandingKey, Option<Standing>>,
     verdicts: BTreeMap<ClusterName, Option<Verdict>>,
-    word: HostWord,
+    inventory: InventoryReport,
     /// When the first of it arrived.
     since: Option<Instant>,
 }
@@ -168,7 +168,14 @@ impl Desk {
         resource::limit_argocd(&mut resources, discovery.inventories.argocd_namespace.as_deref());
         let sender = Sender::new(From::default(), inbox.clone());
         let mut host = Cluster::default();
-        let start = Start { scope: &Scope::Host, link: &links, karmada: &karmada_links, sender: &sender, host_only };
+        let start = Start {
+            scope: &Scope::Host,
+            link: &links,
+            karmada: &karmada_links,
+            sender: &sender,
+            host_only,
+            inventory: None,
+        };
         host.spawn(resources, of_host, &start, &mut tasks);
         let secrets = Arc::new(Meter::new("Secret"));
         if !host_only {
@@ -233,7 +240,7 @@ impl Desk {
     }
 
     /// Collects and hands over batches until nobody takes them any more.
-    pub(super) async fn run(mut self, batches: mpsc::Sender<Batch>) {
+    pub(super) async fn run<T>(mut self, batches: mpsc::Sender<T>, convert: fn(KubernetesBatch) -> T) {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -249,7 +256,7 @@ impl Desk {
                     let Ok(permit) = permit else { return };
                     let batch = self.batch();
                     let has_observations = !batch.observations.is_empty();
-                    permit.send(batch);
+                    permit.send(convert(batch));
                     if has_observations {
                         // Messages wait for the end of this too: to be woken for each costs more than the message.
                         tokio::time::sleep(GATHER).await;
@@ -270,9 +277,9 @@ impl Desk {
     /// True if there is a batch to hand over.
     fn is_ready(&self) -> bool {
         if self.first_sent {
-            let Pending { observations, standings, verdicts, word, since: _ } = &self.pending;
+            let Pending { observations, standings, verdicts, inventory, since: _ } = &self.pending;
             let says_nothing = observations.is_empty() && standings.is_empty() && verdicts.is_empty();
-            return !says_nothing || *word != HostWord::default() || self.has_progress;
+            return !says_nothing || *inventory != InventoryReport::default() || self.has_progress;
         }
         let waited = self.started.elapsed() >= FIRST;
         // Names that are not known yet would be denied.
@@ -284,18 +291,18 @@ impl Desk {
         is_settled || (waited && since.elapsed() >= FIRST_MEMBERS)
     }
 
-    fn batch(&mut self) -> Batch {
+    fn batch(&mut self) -> KubernetesBatch {
         self.withdraw_verdicts();
         self.recall();
-        let Pending { observations, standings, verdicts, word, since } = std::mem::take(&mut self.pending);
+        let Pending { observations, standings, verdicts, inventory, since } = std::mem::take(&mut self.pending);
         self.forget_left();
         self.has_progress = false;
         let first = !std::mem::replace(&mut self.first_sent, true);
-        Batch {
+        KubernetesBatch {
             observations: observations.into_iter().map(|(key, object)| Observation { key, object }).collect(),
             standings: standings.into_iter().map(|(key, standing)| StandingChange { key, standing }).collect(),
             verdicts: verdicts.into_iter().collect(),
-            word,
+            inventory,
             progress: self.progress(),
             // At the start it is the time that servers took.
             since: since.filter(|_| !first),
@@ -382,14 +389,14 @@ impl Desk {
         let News { observations, standings, clusters, status_writers, localities, held } = news;
         self.pending.since.get_or_insert_with(Instant::now);
         self.held.extend(held);
-        let moved = observations.iter().any(|one| one.key.kind == Kind::Node);
+        let moved = observations.iter().any(|one| one.key.kind == ResourceKind::Node);
         for Observation { key, object } in observations {
             match (key.kind, &member) {
                 (_, None) if self.inventories.is_entry(&key) => self.set_entry(key, object),
-                (Kind::Node, Some(cluster)) => {
+                (ResourceKind::Node, Some(cluster)) => {
                     let nodes = self.nodes.entry(Arc::clone(cluster)).or_default();
                     match object.as_deref() {
-                        Some(Object { fact: Fact::Node(node), .. }) => {
+                        Some(Object { resource: Resource::Node(node), .. }) => {
                             nodes.insert(Arc::clone(&key.name), node.clone())
                         }
                         _ => nodes.remove(&key.name),
@@ -429,7 +436,7 @@ impl Desk {
         if self.members.get(name).is_some_and(|member| !member.reach().is_like(&spec.reach)) {
             self.remove(name);
         }
-        self.pending.word.left.remove(name);
+        self.pending.inventory.unwatched.remove(name);
         let mut adopted = self.left.remove(name).map(|left| left.objects).unwrap_or_default();
         let out_of_reach = adopted.extract_if(.., |key, _| !spec.reach.covers(key));
         self.pending.observations.extend(out_of_reach.map(|(key, _)| (key, None)));
@@ -441,9 +448,9 @@ impl Desk {
             let sender = Sender::new(from, self.inbox.clone());
             let mut member = Member::spawn(&self.common, name, self.epoch, spec, adopted, &sender);
             if let Some(Written { object, .. }) = self.written.get(name)
-                && let Fact::Cluster(fact) = &object.fact
+                && let Resource::Cluster(fact) = &object.resource
             {
-                member.monitor.resume(fact);
+                member.monitor.resume_from(fact);
             }
             self.members.insert(Arc::clone(name), member);
             tracing::info!(cluster = &**name, "a member is observed");
@@ -466,7 +473,7 @@ impl Desk {
             Some((_, seen)) => {
                 // A host that hangs breaks no watch; that it can be written to again is all that shows its return.
                 if seen.elapsed() >= fresh {
-                    self.pending.word.heard.insert(Arc::clone(name));
+                    self.pending.inventory.reported.insert(Arc::clone(name));
                 }
                 true
             }
@@ -513,7 +520,7 @@ impl Desk {
         if member.monitor.take(outcome, at)
             && let Some(verdict) = member.monitor.verdict(None, Vec::new())
         {
-            let VerdictCondition { reason, message, .. } = verdict.ready;
+            let (reason, message) = (verdict.ready.reason, member.describe_health(verdict.ready));
             tracing::info!(cluster = &**name, reason, detail = message, "the health of a member changed");
         }
         self.tell_cluster(name);
@@ -525,7 +532,7 @@ impl Desk {
         let fresh = self.fresh();
         let Some(written) = self.written.get_mut(name) else { return };
         let mut object = Arc::clone(&written.object);
-        if let Fact::Cluster(fact) = &written.object.fact {
+        if let Resource::Cluster(fact) = &written.object.resource {
             let mut fact = fact.clone();
             if let Some(member) = self.members.get_mut(name) {
                 let own = member.monitor.conditions();
@@ -543,7 +550,7 @@ impl Desk {
                 fact.region.clone_from(region);
                 fact.availability_zones.clone_from(availability_zones);
             }
-            object = Arc::new(Object { fact: Fact::Cluster(fact), ..(*written.object).clone() });
+            object = Arc::new(written.object.with_resource(Resource::Cluster(fact)));
         }
         if written.told.as_ref() != Some(&object) {
             written.told = Some(Arc::clone(&object));

@@ -11,7 +11,7 @@ use std::{
 use kube::Config;
 pub(super) use mcdns_aws::eks::Request;
 use mcdns_aws::eks::Token;
-use mcdns_core::{check::shorten, discovery::InventoryOptions};
+use mcdns_model::{check::shorten, discovery::InventoryOptions};
 
 /// How long before it expires a token is replaced.
 const MARGIN: Duration = Duration::from_mins(1);

@@ -4,7 +4,10 @@
 
 use std::time::Duration;
 
-use mcdns_core::check::{causes, said};
+use mcdns_model::{
+    Inventory,
+    check::{causes, said},
+};
 
 /// Why something could not be read from an API server. All of them are worth retrying.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,6 +81,19 @@ impl Fault {
             Self::Cut(said) => format!("the connection broke off: {said}"),
             Self::Garbage(said) => format!("the answer is not understood: {said}"),
             Self::TooLarge => "the answer is too large to read".to_owned(),
+        }
+    }
+
+    /// Like [`Fault::message`], for a member of this inventory; `None` stands for KubeFed.
+    pub(super) fn message_for(&self, inventory: Option<Inventory>) -> String {
+        let advice = match inventory {
+            Some(Inventory::ArgoCd) => "check the cluster's Secret in Argo CD",
+            Some(Inventory::Karmada) => "check the Cluster and its Secret in Karmada",
+            Some(Inventory::Flomesh) | None => return self.message(),
+        };
+        match self {
+            Self::Unauthorized(said) => format!("the token is not accepted ({said}); {advice}"),
+            _ => self.message(),
         }
     }
 

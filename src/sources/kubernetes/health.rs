@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_core::{check::said, health::ProbeOutcome};
+use mcdns_model::{check::said, health::ProbeOutcome};
 
 use super::{
     ask::{self, Form},

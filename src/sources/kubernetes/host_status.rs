@@ -7,11 +7,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_api::ClusterDns;
-use mcdns_core::{
-    model::{
-        ClusterName, Endpoint, EndpointsFact, Extension, ExtensionKind, Fact, Kind, LoadBalancerItem, Object,
-        ObjectKey, Observation, Scope,
-    },
+use mcdns_model::{
+    ClusterName, Endpoint, EndpointsFact, LoadBalancerItem, Object, ObjectKey, Observation, Resource, ResourceKind,
     traffic::ReportedPool,
 };
 use serde::Deserialize;
@@ -33,8 +30,8 @@ pub(super) type Held = (ClusterName, ObjectKey, Arc<Object>);
 /// The key under which the status of a record is a fact; `None` if the object is not a record.
 pub(super) fn key_of(record: &ObjectKey) -> Option<ObjectKey> {
     let kind = match record.kind {
-        Kind::ServiceRecord => Kind::ServiceStatus,
-        Kind::IngressRecord => Kind::IngressStatus,
+        ResourceKind::ServiceRecord => ResourceKind::ServiceStatus,
+        ResourceKind::IngressRecord => ResourceKind::IngressStatus,
         _ => return None,
     };
     Some(ObjectKey { kind, ..record.clone() })
@@ -49,7 +46,7 @@ pub fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
 /// `status.pools` adds the clusters that get no traffic at the moment, and the numbers of ready endpoints.
 pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<Held> {
     let Some((_, status, _)) = read(text, record) else { return Vec::new() };
-    let Fact::ServiceStatus(entries) = &status.fact else { return Vec::new() };
+    let Resource::ServiceStatus(entries) = &status.resource else { return Vec::new() };
     let entries = entries.iter().cloned().map(|(cluster, items)| ReportedPool { cluster, items, ..Default::default() });
     let pools = entries.chain(reported_pools(text)).filter(|pool| !pool.items.is_empty());
     let pools: BTreeMap<ClusterName, ReportedPool> = pools.map(|pool| (pool.cluster.clone(), pool)).collect();
@@ -58,11 +55,11 @@ pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<Held> {
         let key = |kind, name: &str| ObjectKey::member(&cluster, kind, &record.namespace, name);
         let endpoints = |service: Arc<str>, ready: u32| {
             let endpoints = (0..ready.min(MAX_ENDPOINTS)).map(|_| Endpoint { address: None, ready: true }).collect();
-            (key(Kind::Endpoints, &service), Fact::Endpoints(EndpointsFact { service, endpoints }))
+            (key(ResourceKind::Endpoints, &service), Resource::Endpoints(EndpointsFact { service, endpoints }))
         };
         let mut facts = Vec::new();
-        if record.kind == Kind::IngressRecord {
-            facts.push((key(Kind::Ingress, &record.name), Fact::LoadBalancer(items)));
+        if record.kind == ResourceKind::IngressRecord {
+            facts.push((key(ResourceKind::Ingress, &record.name), Resource::LoadBalancer(items)));
             let mut backends = BTreeMap::new();
             for (host, ready) in ready_endpoints.by_host {
                 // No real Service has a slash in its name.
@@ -71,12 +68,10 @@ pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<Held> {
                 backends.insert(host, vec![service]);
             }
             if !backends.is_empty() {
-                let scope = Scope::Member(cluster.clone());
-                let key = ExtensionKind::IngressBackends.key(scope, &record.namespace, &record.name);
-                facts.push((key, Extension::IngressBackends(backends).to_fact()));
+                facts.push((key(ResourceKind::IngressBackends, &record.name), Resource::IngressBackends(backends)));
             }
         } else {
-            facts.push((key(Kind::Service, &record.name), Fact::LoadBalancer(items)));
+            facts.push((key(ResourceKind::Service, &record.name), Resource::LoadBalancer(items)));
             facts.push(endpoints(record.name.clone(), ready_endpoints.total.unwrap_or(1).max(1)));
         }
         held.extend(facts.into_iter().map(|(key, fact)| (cluster.clone(), key, Arc::new(Object::new(fact)))));
@@ -108,7 +103,7 @@ pub(super) fn read(text: &str, record: &ObjectKey) -> Option<Status> {
         let zones = entry.availability_zones.into_iter().map(Arc::from).collect();
         places.push((cluster, (some(entry.region), zones)));
     }
-    Some((key, Arc::new(Object::new(Fact::ServiceStatus(entries))), places))
+    Some((key, Arc::new(Object::new(Resource::ServiceStatus(entries))), places))
 }
 
 #[cfg(test)]
@@ -119,12 +114,12 @@ mod tests {
     fn the_status_of_a_record_becomes_what_each_cluster_has() {
         let text = r#"{"status": {"dns": [{"cluster": "us", "loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]},
             "region": "us", "zones": ["us1"]}, {"cluster": "eu", "loadBalancer": {}}]}}"#;
-        let record = ObjectKey::host(Kind::IngressRecord, "shop", "web");
+        let record = ObjectKey::host(ResourceKind::IngressRecord, "shop", "web");
         let (key, object, places) = read(text, &record).expect("a record");
-        assert_eq!(key, ObjectKey::host(Kind::IngressStatus, "shop", "web"));
+        assert_eq!(key, ObjectKey::host(ResourceKind::IngressStatus, "shop", "web"));
         let item = LoadBalancerItem { ip: Some("192.0.2.1".into()), hostname: None };
-        assert_eq!(object.fact, Fact::ServiceStatus(vec![("us".into(), vec![item]), ("eu".into(), vec![])]));
+        assert_eq!(object.resource, Resource::ServiceStatus(vec![("us".into(), vec![item]), ("eu".into(), vec![])]));
         assert_eq!(places[0], ("us".into(), (Some("us".into()), vec!["us1".into()])));
-        assert!(read(text, &ObjectKey::host(Kind::Domain, "shop", "web")).is_none());
+        assert!(read(text, &ObjectKey::host(ResourceKind::Domain, "shop", "web")).is_none());
     }
 }

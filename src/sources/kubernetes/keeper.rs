@@ -22,7 +22,7 @@ use mcdns_api::{
     token::{IssuedToken, Validity},
 };
 use mcdns_backoff::Backoff;
-use mcdns_core::{discovery::Inventory, model::ClusterName};
+use mcdns_model::{ClusterName, Inventory};
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
 

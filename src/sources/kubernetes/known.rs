@@ -14,10 +14,9 @@ use std::{
 };
 
 use mcdns_api::{StandingChange, StandingKind};
-use mcdns_core::{
-    check::{Diagnostic, Finding, Severity},
-    discovery::Inventory,
-    model::{Kind, Object, ObjectKey, Observation, Scope},
+use mcdns_model::{
+    Object, ObjectKey, Observation, ResourceKind, Scope,
+    check::{Diagnostic, Severity},
 };
 use tokio::sync::mpsc;
 
@@ -51,7 +50,7 @@ pub(super) struct Known {
     slots: BTreeMap<ObjectKey, Slot>,
     /// Kept apart, because they do not count as objects.
     companions: BTreeMap<ObjectKey, Slot>,
-    findings: BTreeMap<ObjectKey, Vec<Finding>>,
+    findings: BTreeMap<ObjectKey, Vec<Diagnostic>>,
     round: u32,
     /// True once a list was complete.
     listed: bool,
@@ -82,7 +81,7 @@ impl Known {
     pub(super) fn adopted(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedKnown {
         let slot = |object| Slot { object: Some(object), ..Slot::default() };
         let slots = objects.into_iter().map(|(key, object)| (key, slot(object)));
-        let (companions, slots) = slots.partition(|(key, _)| key.is_companion());
+        let (companions, slots) = slots.partition(|(key, _)| key.kind.is_companion());
         Arc::new(Mutex::new(Self { slots, companions, ..Self::default() }))
     }
 
@@ -108,16 +107,14 @@ impl Known {
 
     /// Findings about objects.
     pub(super) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
-        self.findings.iter().flat_map(|(key, findings)| {
-            findings.iter().map(move |finding| Diagnostic { finding: finding.clone(), subject: Some(key.into()) })
-        })
+        self.findings.values().flatten().cloned()
     }
 
     fn slots_for(&mut self, key: &ObjectKey) -> &mut BTreeMap<ObjectKey, Slot> {
-        if key.is_companion() { &mut self.companions } else { &mut self.slots }
+        if key.kind.is_companion() { &mut self.companions } else { &mut self.slots }
     }
 
-    fn note(&mut self, key: &ObjectKey, findings: Vec<Finding>) {
+    fn note(&mut self, key: &ObjectKey, findings: Vec<Diagnostic>) {
         if findings.is_empty() {
             self.findings.remove(key);
         } else {
@@ -181,12 +178,13 @@ impl ObjectSink {
         }
     }
 
-    /// Keeps an object as it was last understood; false if it never was. An extension is not kept for a successor of the
-    /// same name.
+    /// Keeps an object as it was last understood; false if it never was. A policy, a Drain, a companion or a
+    /// discovered object is kept only while its UID is the same.
     fn keep(&self, key: &ObjectKey, uid: Option<&Arc<str>>) -> bool {
         let mut known = lock(&self.known);
         let round = known.round;
-        let stays = |object: &Arc<Object>| key.extension_kind().is_none() || object.uid.as_ref() == uid;
+        let needs_same_uid = key.kind.is_attached() || key.kind.is_discovered();
+        let stays = |object: &Arc<Object>| !needs_same_uid || object.uid.as_ref() == uid;
         let slot = known.slots_for(key).get_mut(key).filter(|slot| slot.object.as_ref().is_some_and(stays));
         let Some(slot) = slot else { return false };
         slot.round = round;
@@ -238,22 +236,22 @@ impl Sink for ObjectSink {
         let one = self.read(text)?;
         self.put_companion(&one);
         let One { key, mut object, restored, uid, resource_version, wrong, mut findings, .. } = one;
-        if self.stand(&key, &resource_version, text) && matches!(self.resource.kind, Kind::ForeignRrsets) {
+        if self.stand(&key, &resource_version, text) && matches!(key.kind, ResourceKind::DnsEndpoint(_)) {
             object = None;
         }
         // Names must not disappear because an object cannot be understood.
         let is_kept = wrong && self.keep(&key, uid.as_ref());
-        if is_kept && self.resource.extension.is_some() {
+        if is_kept && (self.resource.is_traffic() || self.resource.is_discovery()) {
             for refusal in findings.iter_mut().filter(|finding| finding.severity == Severity::Error) {
-                refusal.message.push_str("; the last valid version stays in force");
+                refusal.finding.message.push_str("; the last valid version stays in force");
             }
         }
         lock(&self.known).note(&key, findings);
         if is_kept {
             return Ok(resource_version);
         }
-        let inventory = self.resource.extension.and_then(Inventory::of_kind);
-        if self.resource.kind == Kind::Cluster || inventory.is_some() {
+        let inventory = key.kind.inventory();
+        if key.kind == ResourceKind::Cluster || inventory.is_some() {
             let member = object.is_some().then(|| member_spec::read(text, inventory)).flatten();
             self.news.clusters.push((key.clone(), member));
         }
@@ -289,11 +287,11 @@ impl Sink for ObjectSink {
         let mut known = lock(&self.known);
         known.listed = true;
         let round = known.round;
-        let (kind, standing) = (self.resource.kind, self.resource.written);
+        let standing = self.resource.written;
         let gone: Vec<ObjectKey> = known
             .slots
             .iter()
-            .filter(|(key, slot)| slot.round != round && is_answered_by(kind, key.kind))
+            .filter(|(key, slot)| slot.round != round && is_answered_by(self.resource, key.kind))
             .map(|(key, _)| key.clone())
             .collect();
         for key in gone {
@@ -319,13 +317,15 @@ impl Sink for ObjectSink {
     }
 }
 
-/// True if a complete list of `listed` means that an object of `kind` that it lacks is gone. The status of a record
-/// goes with the record.
-fn is_answered_by(listed: Kind, kind: Kind) -> bool {
-    listed == kind
+/// Whether a complete list of `row` shows that an object of `kind` is gone. The status of a record goes with the record.
+/// A watch of DNSEndpoints also holds the recovered ones of API groups that are no longer watched.
+fn is_answered_by(row: &ResourceType, kind: ResourceKind) -> bool {
+    row.gives(kind)
         || matches!(
-            (listed, kind),
-            (Kind::ServiceRecord, Kind::ServiceStatus) | (Kind::IngressRecord, Kind::IngressStatus)
+            (row.resource_kind, kind),
+            (ResourceKind::ServiceRecord, ResourceKind::ServiceStatus)
+                | (ResourceKind::IngressRecord, ResourceKind::IngressStatus)
+                | (ResourceKind::DnsEndpoint(_), ResourceKind::DnsEndpoint(_))
         )
 }
 
@@ -338,7 +338,7 @@ impl News {
                 self.standings.push(StandingChange { key, standing: None });
             }
         }
-        if key.kind == Kind::Cluster || Inventory::of_key(&key).is_some() {
+        if key.kind == ResourceKind::Cluster || key.kind.inventory().is_some() {
             self.clusters.push((key.clone(), None));
         }
         if slot.object.is_some() {
@@ -431,7 +431,7 @@ impl Sink for SecretSink {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::model::ClusterName;
+    use mcdns_model::ClusterName;
 
     use super::*;
     use crate::kubernetes::{desk::From, resource};

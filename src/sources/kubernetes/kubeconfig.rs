@@ -13,7 +13,7 @@ use kube::{
     Config,
     config::{ExecAuthCluster, Kubeconfig, KubeconfigError},
 };
-use mcdns_core::text;
+use mcdns_model::text;
 
 use super::tls;
 

@@ -3,10 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode},
-    discovery::{DiscoveryOptions, Inventories, Inventory},
-    model::{Fact, Kind, Object, ObjectKey, ObjectRef, Observation},
+use mcdns_model::{
+    Inventories, Object, ObjectKey, ObjectRef, Observation, Resource, ResourceKind,
+    check::{Diagnostic, Reason},
+    discovery::DiscoveryOptions,
 };
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     resource::{self, Subscription, escape},
     wire,
 };
-use crate::objects::{ResourceType, discovery_resources, read_listed};
+use crate::objects::{ResourceType, discovery_resources, one::read_listed};
 
 /// Time limit for a list.
 const LIST_TIME: Duration = Duration::from_secs(10);
@@ -31,7 +31,7 @@ pub async fn add_inventories(
     observations: &mut Vec<Observation>,
 ) -> Vec<Diagnostic> {
     let namespace = &options.inventories.system_namespace;
-    let is_inventory = |row: &ResourceType| row.extension.and_then(Inventory::of_kind).is_some();
+    let is_inventory = |row: &ResourceType| row.resource_kind.inventory().is_some();
     let mut resources = resource::of_discovery(&discovery_resources(options), namespace, is_inventory);
     if resources.is_empty() {
         return Vec::new();
@@ -44,16 +44,16 @@ pub async fn add_inventories(
             list(if row.is_in_karmada() { karmada } else { host }, subscription, observations, &mut findings).await
         {
             let finding =
-                Finding::new(FindingCode::Unreadable, format!("{}; its clusters are left out", fault.message()));
+                Diagnostic::new(Reason::InventoryUnreadable, format!("{}; its clusters are left out", fault.message()));
             findings.push(finding.with_subject(ObjectRef::HostResource(row.resource_name().into())));
         }
     }
     let mut inventories = Inventories::new(namespace);
     observations.sort_by(|one, other| one.key.cmp(&other.key));
     *observations = inventories.merge(std::mem::take(observations));
-    let clusters = observations.iter().filter(|one| one.key.kind == Kind::Cluster);
+    let clusters = observations.iter().filter(|one| one.key.kind == ResourceKind::Cluster);
     let members: Vec<_> = clusters.map(|one| ObjectKey::observed_member(&one.key.name)).collect();
-    let observed = Some(Arc::new(Object::new(Fact::Member)));
+    let observed = Some(Arc::new(Object::new(Resource::Member)));
     observations.extend(members.into_iter().map(|key| Observation { key, object: observed.clone() }));
     findings.extend_from_slice(inventories.findings());
     findings

@@ -8,10 +8,10 @@ use std::{
 
 use kube::Client;
 use mcdns_api::StandingKind;
-use mcdns_core::{
-    discovery::{Inventory, InventoryOptions},
-    health::{Monitor, ProbeOutcome, Thresholds},
-    model::{ClusterName, Kind, Object, ObjectKey, Scope, Timestamp, Unreadable},
+use mcdns_model::{
+    ClusterName, Inventory, Object, ObjectKey, ResourceKind, Scope, Timestamp, Unreadable,
+    discovery::InventoryOptions,
+    health::{Monitor, ProbeOutcome, Thresholds, VerdictCondition},
 };
 use tokio::{
     sync::{oneshot, watch},
@@ -41,7 +41,7 @@ pub(super) struct Cluster {
 
 /// A watch and its state.
 pub(super) struct Watched {
-    pub(super) kind: Kind,
+    pub(super) kind: ResourceKind,
     pub(super) row: &'static ResourceType,
     /// The part of its objects that mcdns writes.
     pub(super) standing: Option<StandingKind>,
@@ -125,6 +125,8 @@ pub(super) struct Start<'a> {
     pub(super) karmada: &'a watch::Receiver<Link>,
     pub(super) sender: &'a Sender,
     pub(super) host_only: bool,
+    /// The inventory of a member; `None` for the host and for a KubeFedCluster.
+    pub(super) inventory: Option<Inventory>,
 }
 
 impl Cluster {
@@ -136,22 +138,20 @@ impl Cluster {
         start: &Start<'_>,
         tasks: &mut JoinSet<()>,
     ) {
-        let Start { scope, link, karmada, sender, host_only } = *start;
+        let Start { scope, link, karmada, sender, host_only, inventory } = *start;
         let cluster: ClusterName = match scope {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
         };
-        let families: BTreeSet<_> = resources.iter().map(|(row, _)| (row.kind, row.family)).collect();
+        let kinds: BTreeSet<_> = resources.iter().map(|(row, _)| row.resource_kind).collect();
         for (index, (row, resource)) in resources.into_iter().enumerate() {
-            let kind = row.kind;
+            let kind = row.resource_kind;
             let covers = |key: &ObjectKey| {
-                if key.extension_kind().is_some() || row.extension.is_some() {
-                    return key.extension_kind().is_some_and(|kind| row.gives(kind));
-                }
-                // DNSEndpoints of several groups have one kind, and no list of one group answers for another.
-                let family = key.plain_name().1;
-                let of_another = family != row.family && families.contains(&(key.kind, family));
-                !of_another && kind == key.kind
+                // The first watch of DNSEndpoints takes those of API groups that are no longer watched, and deletes them.
+                let are_endpoints =
+                    matches!((kind, key.kind), (ResourceKind::DnsEndpoint(_), ResourceKind::DnsEndpoint(_)));
+                row.gives(key.kind)
+                    || (are_endpoints && !kinds.contains(&key.kind))
                     || (host_only
                         && super::host_status::key_of(&ObjectKey { kind, ..key.clone() })
                             .is_some_and(|status| status == *key))
@@ -159,7 +159,7 @@ impl Cluster {
             let is_within = |key: &ObjectKey| resource.namespace.as_ref().is_none_or(|only| **only == *key.namespace);
             let mine = adopted.extract_if(.., |key, _| covers(key) && is_within(key));
             let known = Known::adopted(mine);
-            let meter = Arc::new(Meter::new(&resource.name));
+            let meter = Arc::new(Meter::new(&resource.name).with_inventory(inventory));
             let sender = sender.at(index);
             let (turn, has_slices) = oneshot::channel();
             self.watches.push(Watched {
@@ -172,7 +172,7 @@ impl Cluster {
                 settled: false,
                 read: false,
                 missing: Missing::No,
-                turn: (kind == Kind::Endpoints).then_some(turn),
+                turn: (kind == ResourceKind::Endpoints).then_some(turn),
             });
             let sink = ObjectSink::new(row, scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
             // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
@@ -193,7 +193,8 @@ impl Cluster {
     /// Lets Endpoints be read once the slices are known. They count only for a Service without any, and their first list
     /// ends what was assumed from the statuses of records.
     pub(super) fn begin_endpoints(&mut self) {
-        let slices = self.watches.iter().find(|watched| watched.kind == Kind::EndpointSlice && watched.is_known());
+        let slices =
+            self.watches.iter().find(|watched| watched.kind == ResourceKind::EndpointSlice && watched.is_known());
         let Some(has_slices) = slices.map(|slices| slices.read) else { return };
         for turn in self.watches.iter_mut().filter_map(|watched| watched.turn.take()) {
             // A watch ends only with its cluster.
@@ -240,7 +241,7 @@ impl Cluster {
             let report = watched.meter.report();
             watched.read && report.error.is_none() && !report.missing
         };
-        self.watches.iter().filter(|one| one.is_required() && one.kind != Kind::EndpointSlice).all(is_served)
+        self.watches.iter().filter(|one| one.is_required() && one.kind != ResourceKind::EndpointSlice).all(is_served)
     }
 
     /// True once everything was listed, or will not be soon.
@@ -257,7 +258,7 @@ impl Cluster {
     /// Domains at all.
     pub(super) fn can_answer(&self) -> bool {
         let is_without_zones =
-            |watched: &Watched| watched.kind == Kind::Domain && watched.missing != Missing::No && !watched.read;
+            |watched: &Watched| watched.kind == ResourceKind::Domain && watched.missing != Missing::No && !watched.read;
         self.watches.iter().any(is_without_zones)
             || self.watches.iter().all(|watched| watched.is_known() || !watched.is_awaited())
     }
@@ -268,7 +269,7 @@ impl Cluster {
     }
 
     /// True if the kind was listed completely.
-    pub(super) fn is_synced(&self, kind: Kind) -> bool {
+    pub(super) fn is_synced(&self, kind: ResourceKind) -> bool {
         self.watches.iter().any(|watched| watched.kind == kind && watched.meter.is_synced())
     }
 }
@@ -284,7 +285,7 @@ pub(super) struct Member {
     /// What the last probe found, whatever the thresholds make of it.
     pub(super) last_probe: Option<ProbeOutcome>,
     /// What cannot be read, as last reported; `None` until everything was tried.
-    pub(super) unreadable: Option<BTreeMap<Kind, Unreadable>>,
+    pub(super) unreadable: Option<BTreeMap<ResourceKind, Unreadable>>,
     /// True once it was read and reported as observed.
     pub(super) observed: bool,
     /// True if its objects were known before it was started. They may have been given up since.
@@ -336,7 +337,14 @@ impl Member {
         let mut cluster = Cluster::default();
         let known_before = adopted.contains_key(&ObjectKey::observed_member(name));
         let scope = Scope::Member(Arc::clone(name));
-        let start = Start { scope: &scope, link: &links, karmada: &links, sender, host_only: false };
+        let start = Start {
+            scope: &scope,
+            link: &links,
+            karmada: &links,
+            sender,
+            host_only: false,
+            inventory: spec.reach.inventory,
+        };
         cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);
         let keeper = Keeper::new(name, common, &link, sender);
         tasks.spawn(keeper.run(reaches, Arc::clone(&signals)));
@@ -373,6 +381,21 @@ impl Member {
     pub(super) fn has_fresh_health(&self, fresh: Duration) -> bool {
         self.reach().inventory == Some(Inventory::Karmada)
             || self.written.is_some_and(|(_, seen)| seen.elapsed() < fresh)
+    }
+
+    /// Describes the result of the probes, with advice that fits the member's inventory. `ready` is the condition that
+    /// a KubeFedCluster gets.
+    pub(super) fn describe_health(&self, ready: VerdictCondition) -> String {
+        let reach = self.reach();
+        let (problem, detail) = match self.monitor.outcome().filter(|_| reach.inventory.is_some()) {
+            Some(ProbeOutcome::NotReady(detail)) => ("the API server is not ready", detail),
+            Some(ProbeOutcome::Unauthorized(detail)) => ("the API server rejected the token", detail),
+            Some(ProbeOutcome::CertificateRejected(detail)) => ("the API server's certificate is not accepted", detail),
+            Some(ProbeOutcome::NotReachable(detail)) => ("the API server cannot be reached", detail),
+            // An error in the connection settings comes with its own advice.
+            Some(ProbeOutcome::Ready | ProbeOutcome::Misconfigured(_)) | None => return ready.message,
+        };
+        format!("{problem}: {detail}; {}", reach.advice())
     }
 
     /// Applies changed connection settings.
@@ -412,7 +435,8 @@ impl Member {
     pub(super) fn is_read(&self) -> bool {
         let is_read = |watched: &Watched| {
             let is_forbidden = || watched.meter.report().error.is_some_and(|error| error.reason == "Forbidden");
-            watched.is_known() || (matches!(watched.kind, Kind::Node | Kind::Endpoints) && is_forbidden())
+            watched.is_known()
+                || (matches!(watched.kind, ResourceKind::Node | ResourceKind::Endpoints) && is_forbidden())
         };
         self.known_before || self.cluster.watches.iter().all(is_read)
     }

@@ -17,10 +17,7 @@ use kube::{
     config::{AuthInfo, ExecConfig, Kubeconfig},
 };
 use mcdns_api::has_valid_port;
-use mcdns_core::{
-    discovery::{Inventory, InventoryOptions},
-    text,
-};
+use mcdns_model::{Inventory, discovery::InventoryOptions, text};
 use tower::BoxError;
 
 use super::{argocd, eks, kubeconfig, member_spec::Reach, proxy, resource::escape, tls};

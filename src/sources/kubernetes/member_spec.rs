@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::{
-    discovery::{Inventory, KarmadaMembers},
-    model::{ExtensionKind, Kind, ObjectKey, Timestamp},
-};
+use mcdns_model::{Inventory, ObjectKey, ResourceKind, Timestamp, discovery::KarmadaMembers};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -114,8 +111,8 @@ impl Reach {
     /// Whether an object of the member is within what may be read.
     pub(super) fn covers(&self, key: &ObjectKey) -> bool {
         let is_allowed = match &*key.namespace {
-            "" if key.extension_kind() == Some(ExtensionKind::ImportsListed) => true,
-            "" => key.kind == Kind::Member || !self.lacks_cluster_scope,
+            "" if key.kind == ResourceKind::ImportsListed => true,
+            "" => key.kind == ResourceKind::Member || !self.lacks_cluster_scope,
             namespace => self.namespaces.is_empty() || self.namespaces.contains(namespace),
         };
         is_allowed && self.route != Route::None

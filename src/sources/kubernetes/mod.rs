@@ -19,16 +19,17 @@
 
 mod argocd;
 mod ask;
+pub(crate) mod batch;
 mod client;
 mod desk;
 mod eks;
 mod fault;
 mod health;
-mod host_status;
+pub(crate) mod host_status;
 mod keeper;
 mod known;
 pub mod kubeconfig;
-mod listing;
+pub(crate) mod listing;
 mod member;
 mod member_client;
 mod member_spec;
@@ -40,30 +41,29 @@ mod tls;
 mod watch;
 mod wire;
 
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::kubernetes::{Batch, add_inventories, member_objects};
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     sync::{Arc, PoisonError, RwLock},
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, SystemTime},
 };
 
 use kube::Client;
+use mcdns_api::StandingKind;
 pub use mcdns_api::token::Validity;
-use mcdns_api::{StandingChange, StandingKind};
-use mcdns_core::{
-    check::Diagnostic,
-    discovery::DiscoveryOptions,
-    health::Verdict,
-    model::{ClusterName, HostWord, LabelSelector, Object, ObjectKey, Observation, Scope, Timestamp},
+use mcdns_model::{
+    ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Diagnostic, discovery::DiscoveryOptions,
 };
 use tokio::{
     sync::{mpsc, watch as channel},
     task::JoinHandle,
 };
 
+pub(crate) use batch::KubernetesBatch;
 pub use client::{ClientError, client_of, host_client};
-pub use host_status::member_objects;
-pub use listing::add_inventories;
 pub use report::{ClusterReport, HealthReport, KindReport, Report, WatchError};
 
 /// Which clusters and objects are observed, and how.
@@ -119,27 +119,6 @@ pub enum HealthMode {
     /// Another program, as long as it has written the status within three periods; otherwise mcdns.
     #[default]
     Auto,
-}
-
-/// What has changed since the last batch.
-#[derive(Debug, Clone, Default)]
-pub struct Batch {
-    /// What changed, sorted by key; the first batch contains everything, and what is gone since [`Kubernetes::adopt`].
-    pub observations: Vec<Observation>,
-    /// Changes to the objects in the host that mcdns writes, sorted by key.
-    pub standings: Vec<StandingChange>,
-    /// The status to be written about members, by name. Empty if another program maintains it; `None` for a member
-    /// once, when another program takes over.
-    pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// What the host itself says about clusters. Needed because an observation of a KubeFedCluster may stem from our
-    /// own probes, and because nothing is observed of the objects of clusters that left.
-    pub word: HostWord,
-    /// How much had been read when this batch was made.
-    pub progress: Progress,
-    /// When the first of it arrived; `None` for the first batch.
-    pub since: Option<Instant>,
-    /// True only for the first batch.
-    pub first: bool,
 }
 
 /// How much has been read: the rest may be out of date or unknown.
@@ -230,7 +209,7 @@ impl Kubernetes {
 
     /// Adds what was known before a restart. It stays known until its kind was listed completely in its cluster;
     /// objects that belong to no cluster are ignored.
-    pub fn adopt(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
+    pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
         self.adopted.extend(objects.into_iter().filter(|(key, _)| key.scope != Scope::World));
     }
 
@@ -246,12 +225,20 @@ impl Kubernetes {
     /// sent once the host and all members have answered, or after 5 s with what was read by then; if nothing was
     /// adopted, not before Domains, KubeFedClusters, ServiceDNSRecords, TrafficPolicies and Drains were read, and the kinds
     /// of discovery were read or given up.
-    pub fn spawn(self, batches: mpsc::Sender<Batch>) -> Handle {
+    pub fn start(self, batches: mpsc::Sender<KubernetesBatch>) -> Handle {
+        self.start_with(batches, std::convert::identity)
+    }
+
+    pub(crate) fn start_with<T: Send + 'static>(
+        self,
+        batches: mpsc::Sender<T>,
+        message: fn(KubernetesBatch) -> T,
+    ) -> Handle {
         let (report, reports) = channel::channel(Arc::new(Report::default()));
         let clients = Clients::default();
         let desk = desk::Desk::new(self, Arc::clone(&clients), report);
         let diagnostics = desk.diagnostics.subscribe();
-        let desk = tokio::spawn(desk.run(batches));
+        let desk = tokio::spawn(desk.run(batches, message));
         Handle { desk, reports, diagnostics, clients: SharedClients(clients) }
     }
 }
@@ -262,8 +249,8 @@ impl Handle {
         self.reports.clone()
     }
 
-    /// Returns [`Report::findings`] with their subjects. The result is never older than the latest report.
-    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+    /// Returns [`Report::findings`] with their subjects and reasons. The result is never older than the latest report.
+    pub fn findings(&self) -> Vec<Diagnostic> {
         self.diagnostics.borrow().clone()
     }
 

@@ -11,7 +11,8 @@ pub(super) fn add_from_environment(config: &mut Config) -> Result<(), String> {
     if let Some(own) = &config.proxy_url {
         // The client's own error would quote the URL.
         parse("proxy-url", &own.to_string())?;
-    } else if let Some(proxy) = mcdns_core::proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok())
+    } else if let Some(proxy) =
+        mcdns_model::proxy::select(scheme, host, url.port_u16(), |name| std::env::var(name).ok())
     {
         config.proxy_url = Some(parse(proxy.variable, &proxy.url)?);
     }

@@ -5,11 +5,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_core::{
-    check::Finding,
-    health::ProbeOutcome,
-    model::{ClusterName, Timestamp},
-};
+use mcdns_model::{ClusterName, Inventory, Timestamp, check::Finding, health::ProbeOutcome};
 
 use super::{HealthMode, fault::Fault, resource::DISCOVERY_PREFIX};
 
@@ -143,6 +139,8 @@ pub(super) struct Meter {
     report: Mutex<KindReport>,
     /// The server's message, if the kind counts as missing because reading it is forbidden.
     refusal: Mutex<Option<String>>,
+    /// The inventory of the watched member, which decides the advice in errors.
+    pub(super) inventory: Option<Inventory>,
 }
 
 impl Meter {
@@ -150,6 +148,10 @@ impl Meter {
         let meter = Self::default();
         name.clone_into(&mut meter.lock().name);
         meter
+    }
+
+    pub(super) fn with_inventory(self, inventory: Option<Inventory>) -> Self {
+        Self { inventory, ..self }
     }
 
     fn lock(&self) -> MutexGuard<'_, KindReport> {
@@ -193,7 +195,8 @@ impl Meter {
         report.errors += 1;
         report.missing &= *fault == Fault::NotFound;
         let since = report.error.as_ref().map_or(at, |before| before.since);
-        report.error = Some(WatchError { reason: fault.reason(), message: fault.message(), at, since });
+        report.error =
+            Some(WatchError { reason: fault.reason(), message: fault.message_for(self.inventory), at, since });
     }
 
     /// Records that the server does not have the kind, or refuses it with this message; what was listed before stays.

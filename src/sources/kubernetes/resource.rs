@@ -1,6 +1,7 @@
 //! Which resources are watched, and under which choices: the newest version first, then those of older servers.
 
-use mcdns_core::model::{ExtensionKind, LabelOperator, LabelSelector};
+use mcdns_model::{LabelOperator, LabelSelector, ResourceKind};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::member_spec::Reach;
 use crate::objects::{DiscoveryResource, Location, RESOURCES, ResourceType};
@@ -83,8 +84,7 @@ pub(super) fn of_discovery(
     is_here: impl Fn(&ResourceType) -> bool,
 ) -> Vec<Subscription> {
     let subscribe = |DiscoveryResource { resource: row, selector }: &DiscoveryResource| {
-        let family = row.extension.map_or("", ExtensionKind::family);
-        let name = format!("{DISCOVERY_PREFIX}{}", family.trim_start_matches("mcdns.io/"));
+        let name = format!("{DISCOVERY_PREFIX}{}", row.watch_name);
         let request = request(row, (row.location == Location::SystemNamespace).then_some(system_namespace));
         (*row, Resource { name, labels: label_query(selector), ..request })
     };
@@ -93,7 +93,7 @@ pub(super) fn of_discovery(
 
 /// Limits the watch of Argo CD's cluster Secrets to its namespace.
 pub(super) fn limit_argocd(resources: &mut [Subscription], namespace: Option<&str>) {
-    for (row, resource) in resources.iter_mut().filter(|(row, _)| row.gives(ExtensionKind::ArgoCluster)) {
+    for (row, resource) in resources.iter_mut().filter(|(row, _)| row.gives(ResourceKind::ArgoCluster)) {
         resource.choices = row.paths(namespace).collect();
     }
 }
@@ -117,8 +117,9 @@ pub(super) fn within(resources: &[Subscription], reach: &Reach) -> Vec<Subscript
 
 fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {
     let kind = row.kind_name();
+    let group = if let ResourceKind::DnsEndpoint(family) = row.resource_kind { family.qualifier() } else { None };
     Resource {
-        name: row.family.map_or_else(|| kind.to_owned(), |family| format!("{kind}.{family}")),
+        name: group.map_or_else(|| kind.to_owned(), |group| format!("{kind}.{group}")),
         choices: row.paths(namespace).collect(),
         namespace: None,
         labels: String::new(),
@@ -130,7 +131,7 @@ fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {
 
 /// A label selector in the form of a query.
 fn label_query(selector: &LabelSelector) -> String {
-    let requirement = |one: &mcdns_core::model::LabelRequirement| {
+    let requirement = |one: &mcdns_model::LabelRequirement| {
         let (key, values) = (&one.key, one.values.join(","));
         match one.operator {
             LabelOperator::In if one.values.len() == 1 => format!("{key}={values}"),
@@ -143,25 +144,15 @@ fn label_query(selector: &LabelSelector) -> String {
     selector.requirements.iter().map(requirement).collect::<Vec<_>>().join(",")
 }
 
-/// A value in a query: everything but unreserved characters is escaped (RFC 3986 section 2.3).
+/// Percent-encodes all but the unreserved characters (RFC 3986 section 2.3), for a path segment or a query value.
 pub(super) fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for octet in text.bytes() {
-        if octet.is_ascii_alphanumeric() || b"-._~".contains(&octet) {
-            escaped.push(char::from(octet));
-        } else {
-            escaped.push('%');
-            for half in [octet >> 4, octet & 15] {
-                escaped.push(char::from(b"0123456789ABCDEF"[usize::from(half)]));
-            }
-        }
-    }
-    escaped
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::model::LabelRequirement;
+    use mcdns_model::LabelRequirement;
 
     use super::*;
 

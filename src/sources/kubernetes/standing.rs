@@ -1,11 +1,8 @@
 //! What exists in the host, for the writer: digests of the parts that mcdns writes, and who wrote them last.
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
-use mcdns_core::{
-    discovery::WorkloadRef,
-    dns::Serial,
-    model::{ObjectKey, RESTORE_LABEL},
-};
+use mcdns_dns::Serial;
+use mcdns_model::{ObjectKey, RESTORE_LABEL, WorkloadRef};
 use mcdns_runtime::Published;
 use serde_json::Value;
 
@@ -17,12 +14,12 @@ pub(super) fn is_foreign(kind: StandingKind, name: &str) -> bool {
     matches!(kind, StandingKind::Endpoint | StandingKind::ExternalDnsEndpoint)
         && !name.starts_with("service-")
         && !name.starts_with("ingress-")
-        && WorkloadRef::of_endpoint(name.split_once('@').map_or(name, |(name, _)| name)).is_none()
+        && WorkloadRef::of_endpoint(name).is_none()
 }
 
 /// The key by which the writer identifies an object.
 pub(super) fn key_of(kind: StandingKind, key: &ObjectKey) -> StandingKey {
-    StandingKey { kind, namespace: key.namespace.to_string(), name: key.plain_name().0.to_owned() }
+    StandingKey { kind, namespace: key.namespace.to_string(), name: key.name.to_string() }
 }
 
 /// The state of an object, and whether it is a DNSEndpoint made for a record; `None` if the text is not an object.

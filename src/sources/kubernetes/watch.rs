@@ -189,7 +189,7 @@ impl<S: Sink> Watch<S> {
                     } else if fault != Fault::NotFound || place.proven {
                         // Having to try an older version is not a failure.
                         meter.failed(&fault, now());
-                        place.log(&fault, whose, &resource.name);
+                        place.log(&fault, whose, meter.inventory, &resource.name);
                     }
                     // The first batch waits for an unreadable host, whatever is wrong.
                     if fault.is_definite() && fault != Fault::NotFound && !cluster.is_empty() {
@@ -359,7 +359,7 @@ impl<S: Sink> Reader<'_, S> {
         stream: &mut Stream,
     ) -> Result<bool, Fault> {
         let read = tokio::time::timeout(silence, reader.fill_buf()).await.map_err(|_| Fault::Timeout)?;
-        let chunk = read.map_err(|error| Fault::Cut(mcdns_core::check::causes(&error)))?;
+        let chunk = read.map_err(|error| Fault::Cut(mcdns_model::check::causes(&error)))?;
         if chunk.is_empty() {
             return Ok(false);
         }

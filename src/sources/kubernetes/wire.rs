@@ -72,7 +72,7 @@ pub(super) fn event(line: &[u8]) -> Result<Event<'_>, Fault> {
         "DELETED" => Ok(Event::Gone(object)),
         "BOOKMARK" => bookmark(object),
         "ERROR" => Err(error_event(object)),
-        other => Err(Fault::Garbage(format!("an event of type {}", mcdns_core::check::said(other)))),
+        other => Err(Fault::Garbage(format!("an event of type {}", mcdns_model::check::said(other)))),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{fs::File, path::Path};
 
 use http::HeaderValue;
-use mcdns_core::bounded;
+use mcdns_model::bounded;
 use sha2::{Digest as _, Sha256};
 
 /// Fewest characters of a token.

@@ -9,9 +9,10 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    check::{Finding, FindingCode, zone},
-    dns::{OwnerName, master},
+use mcdns_answer::{assembly, master};
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    check::{Finding, FindingCode},
     text::{DecodeError, transcode},
 };
 
@@ -59,7 +60,7 @@ pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
     if let Some(finding) = excess {
         return refused(finding, versions);
     }
-    let missing = match apex.cloned().or_else(|| zone::apex_of(&records)) {
+    let missing = match apex.cloned().or_else(|| assembly::apex_of(&records)) {
         // The cause is reported already.
         _ if records.is_empty() && findings.iter().any(|finding| finding.code == FindingCode::Unreadable) => None,
         Some(apex) if apex.is_root() && stated.is_none() => Some(
@@ -67,7 +68,7 @@ pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
                 .help("begin with `$ORIGIN example.com.`, with the name of the zone"),
         ),
         Some(apex) => {
-            let (zone, more) = zone::assemble(&apex, records);
+            let (zone, more) = assembly::assemble(&apex, records);
             findings.extend(more);
             findings.sort();
             return Reading { zone, findings, guessed_apex: guess.map(|_| apex), versions };
@@ -170,7 +171,7 @@ mod tests {
             fs::write(path, octets).expect("a file");
         }
         let Reading { zone, findings, .. } = read(&folder.path().join(files[0].0), None);
-        let names = zone.iter().flat_map(zone::ZoneContents::names).map(|(name, _)| name.to_string());
+        let names = zone.iter().flat_map(assembly::ZoneContents::names).map(|(name, _)| name.to_string());
         (names.collect(), findings.into_iter().map(|finding| finding.message).collect())
     }
 

@@ -12,7 +12,7 @@ use h2::{
 use http::{Request, header};
 use hyper::body::Bytes;
 use mcdns_config::NacosServer;
-use mcdns_core::{check::shorten, redact::HIDDEN};
+use mcdns_model::{check::shorten, redact::HIDDEN};
 use prost::Message;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};

@@ -12,10 +12,10 @@ use std::{
 use futures::{StreamExt, TryStreamExt, stream};
 use mcdns_backoff::Backoff;
 use mcdns_config::{NacosServer, NacosSettings};
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode},
+use mcdns_model::{
+    Object, ObjectKey, Observation, Resource, ResourceKind,
+    check::{Diagnostic, Reason},
     discovery::{NacosFact, NacosInstance},
-    model::{Extension, ExtensionKind, Object, ObjectKey, Observation},
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -65,7 +65,7 @@ pub(crate) struct Follower {
 struct Service {
     /// As last reported.
     fact: Option<Arc<NacosFact>>,
-    findings: Vec<Finding>,
+    findings: Vec<Diagnostic>,
     /// When it was last queried on this connection while listed; `None` if it needs a subscription.
     queried: Option<Instant>,
     /// Since when it is empty and not listed.
@@ -84,10 +84,10 @@ impl Follower {
 
     /// Takes over an object from the state directory; false if it belongs to another entry.
     pub(crate) fn recover(&mut self, key: &ObjectKey, object: &Object) -> bool {
-        let Some(Extension::Nacos(fact)) = Extension::from_fact(&object.fact) else { return false };
+        let Resource::Nacos(fact) = &object.resource else { return false };
         let is_own = self.key(&fact.name) == *key;
         if is_own {
-            self.services.insert(fact.name.to_string(), Service { fact: Some(fact), ..Service::default() });
+            self.services.insert(fact.name.to_string(), Service { fact: Some(fact.clone()), ..Service::default() });
         }
         is_own
     }
@@ -102,8 +102,9 @@ impl Follower {
                 rounds = 0;
             } else {
                 let message = format!("{server} cannot be read, so the last known instances stay in use: {error}");
-                let finding = Finding::new(FindingCode::Unreadable, message).about(&self.settings).help(error.help());
-                errors.push(finding.into());
+                let finding =
+                    Diagnostic::new(Reason::NacosUnreadable, message).about(&self.settings).help(error.help());
+                errors.push(finding);
             }
             if errors.len() == servers.len() {
                 let findings = self.findings().chain(std::mem::take(&mut errors)).collect();
@@ -252,16 +253,17 @@ impl Follower {
                         let message =
                             "Nacos reports no instance and no such service; the last ones stay in use for now";
                         let help = "it is deleted after the grace period, unless an instance registers again";
-                        service.findings.push(Finding::new(FindingCode::NoTargets, message).help(help));
+                        service.findings.push(Diagnostic::new(Reason::NacosServiceMissing, message).help(help));
                     } else if service.fact.replace(fact.clone()).as_ref() != Some(&fact) {
-                        let object = Object::new(Extension::Nacos(fact.clone()).to_fact());
+                        let object = Object::new(Resource::Nacos(fact.clone()));
                         observations.push(Observation { key: key.clone(), object: Some(object.into()) });
                     }
                     fact.instances.is_empty()
                 }
                 Err(error) => {
                     let message = format!("it cannot be read, so its last known instances stay in use: {error}");
-                    service.findings = vec![Finding::new(FindingCode::Unreadable, message).help(error.help())];
+                    service.findings =
+                        vec![Diagnostic::new(Reason::NacosServiceUnreadable, message).help(error.help())];
                     service.fact.as_ref().is_none_or(|fact| fact.instances.is_empty())
                 }
             };
@@ -291,6 +293,6 @@ impl Follower {
     }
 
     fn key(&self, name: &str) -> ObjectKey {
-        ExtensionKind::NacosService.host_key(&self.settings.target_namespace, &self.fact(name, Vec::new()).id)
+        ObjectKey::host(ResourceKind::NacosService, &self.settings.target_namespace, &self.fact(name, Vec::new()).id)
     }
 }

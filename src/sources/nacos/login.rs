@@ -7,7 +7,8 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::Bytes;
 use hyper_util::rt::TokioIo;
 use mcdns_config::NacosServer;
-use mcdns_core::bounded;
+use mcdns_model::bounded;
+use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use tokio::{
     net::TcpStream,
@@ -72,8 +73,6 @@ async fn post(
 }
 
 /// Percent-encodes a value of a form.
-fn escape(text: &str) -> String {
-    let octet =
-        |octet: u8| if octet.is_ascii_alphanumeric() { char::from(octet).into() } else { format!("%{octet:02X}") };
-    text.bytes().map(octet).collect()
+fn escape(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, NON_ALPHANUMERIC)
 }

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
-use mcdns_core::{
-    check::{Finding, FindingCode, shorten},
+use mcdns_model::{
+    check::{Diagnostic, Reason, shorten},
     discovery::NacosInstance,
 };
 use serde::Deserialize;
@@ -35,7 +35,7 @@ struct Instance {
 
 impl ServiceInfo {
     /// Returns the valid instances, and what is wrong.
-    pub(super) fn instances(&self) -> (Vec<NacosInstance>, Vec<Finding>) {
+    pub(super) fn instances(&self) -> (Vec<NacosInstance>, Vec<Diagnostic>) {
         let (mut instances, mut findings) = (Vec::new(), Vec::new());
         for host in &self.hosts {
             match instance(host) {
@@ -43,14 +43,14 @@ impl ServiceInfo {
                 Err(problem) => {
                     let message = format!("the instance {} is omitted: {problem}", shorten(&host["ip"].to_string()));
                     let help = "register it with an IP address and a weight from 0 to 10000";
-                    findings.push(Finding::new(FindingCode::TargetLeftOut, message).help(help));
+                    findings.push(Diagnostic::new(Reason::InvalidInstance, message).help(help));
                 }
             }
         }
         if self.reach_protection_threshold && !instances.is_empty() {
             let message = "it has reached its protection threshold, so Nacos reports unhealthy instances as healthy";
             let help = "repair the instances; a TrafficPolicy with a healthCheck removes those that fail";
-            findings.push(Finding::new(FindingCode::AllDown, message).help(help));
+            findings.push(Diagnostic::new(Reason::ProtectionThreshold, message).help(help));
         }
         findings.sort();
         (instances, findings)
@@ -78,6 +78,7 @@ fn instance(host: &Value) -> Result<NacosInstance, String> {
 
 #[cfg(test)]
 mod tests {
+    use mcdns_model::check::FindingCode;
     use serde_json::json;
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use mcdns_core::model::{Endpoint, EndpointsFact, Fact};
+use mcdns_model::{Endpoint, EndpointsFact, Resource};
 
 use super::{
     facts::{Input, Parsed, load_balancer},
@@ -17,13 +17,13 @@ const SERVICE_NAME: &str = "kubernetes.io/service-name";
 /// Parses the load balancer of a Service or an Ingress.
 pub(super) fn load_balanced(input: &mut Input<'_>) -> Parsed {
     let object: wire::Balanced<'_> = input.body.read("")?;
-    Ok(Some(Fact::LoadBalancer(load_balancer(object.status))))
+    Ok(Some(Resource::LoadBalancer(load_balancer(object.status))))
 }
 
 /// Parses the topology labels of a Node.
 #[expect(clippy::unnecessary_wraps, reason = "all parsers share one signature")]
 pub(super) fn node(input: &mut Input<'_>) -> Parsed {
-    Ok(Some(Fact::Node(topology::node_fact(|key| input.label(key)))))
+    Ok(Some(Resource::Node(topology::node_fact(|key| input.label(key)))))
 }
 
 /// Parses an Endpoints object.
@@ -39,7 +39,7 @@ pub(super) fn endpoints(input: &mut Input<'_>) -> Parsed {
             }
         }
     }
-    Ok(Some(Fact::Endpoints(EndpointsFact { service: input.name.into(), endpoints: endpoints.into_boxed_slice() })))
+    Ok(Some(Resource::Endpoints(EndpointsFact { service: input.name.into(), endpoints: endpoints.into_boxed_slice() })))
 }
 
 /// Parses an EndpointSlice; one that belongs to no Service is ignored.
@@ -58,7 +58,7 @@ pub(super) fn endpoint_slice(input: &mut Input<'_>) -> Parsed {
             endpoints.push(Endpoint { address, ready });
         }
     }
-    Ok(Some(Fact::Endpoints(EndpointsFact { service: service.into(), endpoints: endpoints.into_boxed_slice() })))
+    Ok(Some(Resource::Endpoints(EndpointsFact { service: service.into(), endpoints: endpoints.into_boxed_slice() })))
 }
 
 /// The address of an endpoint. Whether it is ready can be known without it.

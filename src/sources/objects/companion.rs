@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use ipnet::IpNet;
-use mcdns_core::model::{Extension, ExtensionKind, ObjectKey};
+use mcdns_model::{ObjectKey, Resource, ResourceKind};
 use serde::Deserialize;
 
 use super::{
@@ -16,12 +16,12 @@ use super::{
 };
 
 /// A companion parser's result; `None` if there is nothing to report.
-pub(crate) type ParsedCompanion = Result<Option<Extension>, FieldError>;
+pub(crate) type ParsedCompanion = Result<Option<Resource>, FieldError>;
 
 /// How to read the companion of one kind of object.
 #[derive(Debug)]
 pub(crate) struct Companion {
-    pub(crate) kind: ExtensionKind,
+    pub(crate) kind: ResourceKind,
     pub(super) reading: Reading,
     pub(super) parser: fn(Node<'_>) -> ParsedCompanion,
 }
@@ -38,23 +38,23 @@ pub(super) enum Reading {
 }
 
 pub(super) const DOMAIN_RULES: Companion =
-    Companion { kind: ExtensionKind::DomainRules, reading: Reading::Everywhere, parser: domain_rules::parse };
+    Companion { kind: ResourceKind::DomainRules, reading: Reading::Everywhere, parser: domain_rules::parse };
 pub(super) const POLICY_STATUS: Companion =
-    Companion { kind: ExtensionKind::PolicyStatus, reading: Reading::FromApiServer, parser: status::policy };
+    Companion { kind: ResourceKind::PolicyStatus, reading: Reading::FromApiServer, parser: status::policy };
 pub(super) const DRAIN_STATUS: Companion =
-    Companion { kind: ExtensionKind::DrainStatus, reading: Reading::FromApiServer, parser: status::drain };
+    Companion { kind: ResourceKind::DrainStatus, reading: Reading::FromApiServer, parser: status::drain };
 pub(super) const SERVICE_POOLS: Companion =
-    Companion { kind: ExtensionKind::ServicePools, reading: Reading::IfHostOnly, parser: status::pools };
-pub(super) const INGRESS_POOLS: Companion = Companion { kind: ExtensionKind::IngressPools, ..SERVICE_POOLS };
+    Companion { kind: ResourceKind::ServicePools, reading: Reading::IfHostOnly, parser: status::pools };
+pub(super) const INGRESS_POOLS: Companion = Companion { kind: ResourceKind::IngressPools, ..SERVICE_POOLS };
 pub(super) const INGRESS_BACKENDS: Companion =
-    Companion { kind: ExtensionKind::IngressBackends, reading: Reading::Everywhere, parser: ingress_backends };
+    Companion { kind: ResourceKind::IngressBackends, reading: Reading::Everywhere, parser: ingress_backends };
 pub(super) const NODE_NETWORKS: Companion =
-    Companion { kind: ExtensionKind::NodeNetworks, reading: Reading::Everywhere, parser: node_networks };
+    Companion { kind: ResourceKind::NodeNetworks, reading: Reading::Everywhere, parser: node_networks };
 
 impl Companion {
     /// Returns the key of the companion of an object.
     pub(crate) fn key(&self, object: &ObjectKey) -> ObjectKey {
-        self.kind.key(object.scope.clone(), &object.namespace, object.plain_name().0)
+        ObjectKey { kind: self.kind, ..object.clone() }
     }
 }
 
@@ -110,7 +110,7 @@ fn ingress_backends(body: Node<'_>) -> ParsedCompanion {
             add(rule.host.as_deref().unwrap_or_default(), path.backend);
         }
     }
-    Ok((!hosts.is_empty()).then_some(Extension::IngressBackends(hosts)))
+    Ok((!hosts.is_empty()).then_some(Resource::IngressBackends(hosts)))
 }
 
 /// Parses the addresses and pod networks of a Node.
@@ -146,5 +146,5 @@ fn node_networks(body: Node<'_>) -> ParsedCompanion {
     let mut networks: Vec<IpNet> = pods.map(|network| network.trunc()).chain(addresses).collect();
     networks.sort_unstable();
     networks.dedup();
-    Ok((!networks.is_empty()).then_some(Extension::NodeNetworks(networks)))
+    Ok((!networks.is_empty()).then_some(Resource::NodeNetworks(networks)))
 }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
-    check::shorten,
-    model::{DomainRules, Extension, InvalidRule, NamespaceRule},
+use mcdns_model::{
+    DomainRules, InvalidRule, NamespaceRule, Resource,
+    check::{Reason, shorten},
 };
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::value::RawValue;
@@ -34,8 +34,10 @@ struct Rule {
 pub(super) fn parse(body: Node<'_>) -> ParsedCompanion {
     let (mut rules, mut errors) = (DomainRules::default(), Vec::new());
     for (field, value) in body.read::<Fields<'_>>("")?.iter().filter(|(_, value)| value.get() != "null") {
-        let misspelt =
-            |meant| FieldError::about(field, "is not a known field").help(format!("did you mean `{meant}`?"));
+        let misspelt = |meant| {
+            FieldError::new(Reason::UnknownField, field, "is not a known field")
+                .help(format!("did you mean `{meant}`?"))
+        };
         if field == RULES {
             rules.namespace_rules = Some(namespace_rules(Node(value.get()), &mut errors));
         } else if field == RESERVE {
@@ -50,8 +52,8 @@ pub(super) fn parse(body: Node<'_>) -> ParsedCompanion {
         }
     }
     rules.invalid =
-        errors.into_iter().next().map(|FieldError { field, message, help }| InvalidRule { field, message, help });
-    Ok((rules != DomainRules::default()).then(|| Extension::DomainRules(rules.into())))
+        errors.into_iter().next().map(|FieldError { field, message, help, .. }| InvalidRule { field, message, help });
+    Ok((rules != DomainRules::default()).then(|| Resource::DomainRules(rules.into())))
 }
 
 fn namespace_rules(list: Node<'_>, errors: &mut Vec<FieldError>) -> Vec<NamespaceRule> {
@@ -98,8 +100,12 @@ pub(super) fn pruned(body: Node<'_>) -> Vec<FieldError> {
     let (applied, stored) = (fields(&object.metadata.annotations.applied), fields(body.0));
     let is_lost = |field: &&str| applied.get(*field).is_some_and(Option::is_some) && !stored.contains_key(*field);
     let error = |field| {
-        FieldError::about(field, "was applied, but the Domain does not have it, so it restricts nothing")
-            .help("the CRD may be older than version 4: apply deploy/crds, and then the Domain again")
+        FieldError::new(
+            Reason::IneffectiveField,
+            field,
+            "was applied, but the Domain does not have it, so it restricts nothing",
+        )
+        .help("the CRD may be older than version 4: apply deploy/crds, and then the Domain again")
     };
     [RULES, RESERVE].into_iter().filter(is_lost).map(error).collect()
 }

@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    check::shorten,
-    model::{Fact, LoadBalancerItem, Timestamp},
-};
+use mcdns_model::{LoadBalancerItem, Resource, Timestamp, check::shorten};
 
 use super::{
     field::{FieldError, Node},
@@ -13,10 +10,11 @@ use super::{
 };
 
 /// A parser's result; `None` for a valid object without relevant content.
-pub(super) type Parsed = Result<Option<Fact>, FieldError>;
+pub(super) type Parsed = Result<Option<Resource>, FieldError>;
 
 /// An object to parse, from a file or an API server.
 pub(super) struct Input<'a> {
+    pub(super) namespace: &'a str,
     pub(super) name: &'a str,
     pub(super) meta: &'a wire::Meta<'a>,
     pub(super) body: Node<'a>,

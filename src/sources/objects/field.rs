@@ -1,12 +1,13 @@
 //! Errors about fields, worded for the person who wrote them.
 
-use mcdns_core::check::{Finding, FindingCode, shorten};
+use mcdns_model::check::{Diagnostic, Reason, shorten};
 use serde::Deserialize;
 use serde_path_to_error::{Path, Segment};
 
 /// A field that has the wrong type, is missing, or has an invalid value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FieldError {
+    pub(super) reason: Reason,
     /// Path from the object (`spec.recordTTL`); empty for the object itself.
     pub(super) field: String,
     /// One sentence without a full stop.
@@ -26,22 +27,26 @@ impl<'a> Node<'a> {
     pub(super) fn read<T: Deserialize<'a>>(self, path: &str) -> Result<T, FieldError> {
         serde_json::from_str(self.0).or_else(|_| {
             let mut deserializer = serde_json::Deserializer::from_str(self.0);
-            serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::new(path, &error))
+            serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::from_serde(path, &error))
         })
     }
 }
 
 impl FieldError {
-    /// An error about `field`.
+    pub(super) fn new(reason: Reason, field: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { reason, field: field.into(), message: message.into(), help: None }
+    }
+
+    /// A field with the wrong type or an invalid value.
     pub(super) fn about(field: impl Into<String>, message: impl Into<String>) -> Self {
-        Self { field: field.into(), message: message.into(), help: None }
+        Self::new(Reason::InvalidField, field, message)
     }
 
     /// A required field that is missing.
     pub(super) fn missing(field: impl Into<String>) -> Self {
         let field = field.into();
         let help = Some(format!("add `{field}`"));
-        Self { field, message: "is missing".to_owned(), help }
+        Self { reason: Reason::MissingField, field, message: "is missing".to_owned(), help }
     }
 
     /// Adds what would be right.
@@ -50,7 +55,7 @@ impl FieldError {
         self
     }
 
-    fn new(prefix: &str, error: &serde_path_to_error::Error<serde_json::Error>) -> Self {
+    fn from_serde(prefix: &str, error: &serde_path_to_error::Error<serde_json::Error>) -> Self {
         let mut field = prefix.to_owned();
         push_path(&mut field, error.path());
         let text = error.inner().to_string();
@@ -71,17 +76,19 @@ impl FieldError {
             if let Some((found, wanted)) = parts {
                 let wanted = in_words(wanted);
                 let message = format!("must be {wanted}, not {}", shorten(found));
-                return Self { field, message, help: correction(found, wanted) };
+                return Self { help: correction(found, wanted), ..Self::about(field, message) };
             }
         }
         Self::about(field, shorten(text))
     }
 }
 
-impl From<FieldError> for Finding {
-    fn from(FieldError { field, message, help }: FieldError) -> Self {
-        let field = Some(field).filter(|field| !field.is_empty());
-        Self { field, help, ..Self::new(FindingCode::WrongObject, message) }
+impl From<FieldError> for Diagnostic {
+    fn from(FieldError { reason, field, message, help }: FieldError) -> Self {
+        let mut diagnostic = Self::new(reason, message);
+        diagnostic.finding.field = Some(field).filter(|field| !field.is_empty());
+        diagnostic.finding.help = help;
+        diagnostic
     }
 }
 

@@ -5,10 +5,8 @@
 use std::sync::Arc;
 
 use mcdns_api::StandingKind;
-use mcdns_core::{
-    check::suggestion,
-    discovery::DiscoveryOptions,
-    model::{ExtensionKind, Kind, LabelSelector, ObjectKey, Scope},
+use mcdns_model::{
+    EndpointFamily, LabelSelector, ObjectKey, ResourceKind, Scope, check::suggestion, discovery::DiscoveryOptions,
 };
 
 use super::{
@@ -42,7 +40,7 @@ pub static RESOURCES: &[ResourceType] = &[
         written: Some(StandingKind::DomainAnnotations),
         install_help: INSTALL,
         companion: Some(companion::DOMAIN_RULES),
-        ..row(Kind::Domain, "domains", DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
+        ..row(ResourceKind::Domain, "domains", DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
     },
     ResourceType {
         location: Location::SystemNamespace,
@@ -50,38 +48,55 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::SystemNamespace,
         written: Some(StandingKind::ClusterStatus),
         install_help: INSTALL,
-        ..row(Kind::Cluster, "kubefedclusters", CORE_VERSIONS, kubefed::cluster, shapes::CLUSTER)
+        ..row(ResourceKind::Cluster, "kubefedclusters", CORE_VERSIONS, kubefed::cluster, shapes::CLUSTER)
     },
     ResourceType {
         role: Role::RequiredNames,
         written: Some(StandingKind::ServiceRecordStatus),
         install_help: INSTALL,
         companion: Some(companion::SERVICE_POOLS),
-        ..row(Kind::ServiceRecord, "servicednsrecords", DNS_VERSIONS, kubefed::service_record, shapes::SERVICE_RECORD)
+        ..row(
+            ResourceKind::ServiceRecord,
+            "servicednsrecords",
+            DNS_VERSIONS,
+            kubefed::service_record,
+            shapes::SERVICE_RECORD,
+        )
     },
     ResourceType {
         role: Role::OptionalNames,
         written: Some(StandingKind::IngressRecordStatus),
         install_help: INSTALL,
         companion: Some(companion::INGRESS_POOLS),
-        ..row(Kind::IngressRecord, "ingressdnsrecords", DNS_VERSIONS, kubefed::ingress_record, shapes::INGRESS_RECORD)
+        ..row(
+            ResourceKind::IngressRecord,
+            "ingressdnsrecords",
+            DNS_VERSIONS,
+            kubefed::ingress_record,
+            shapes::INGRESS_RECORD,
+        )
     },
     ResourceType {
         role: Role::OptionalNames,
         watch: Watch::IfEndpointGroup,
         written: Some(StandingKind::Endpoint),
         install_help: INSTALL,
-        ..row(Kind::ForeignRrsets, "dnsendpoints", DNS_VERSIONS, kubefed::dns_endpoint, shapes::DNS_ENDPOINT)
+        ..row(
+            ResourceKind::DnsEndpoint(EndpointFamily::KubeFed),
+            "dnsendpoints",
+            DNS_VERSIONS,
+            kubefed::dns_endpoint,
+            shapes::DNS_ENDPOINT,
+        )
     },
     ResourceType {
-        family: Some("externaldns.k8s.io"),
         role: Role::OptionalNames,
         watch: Watch::IfEndpointGroup,
         listing: Listing::Never,
         written: Some(StandingKind::ExternalDnsEndpoint),
         install_help: Some("install the CRD of external-dns, or leave the group out"),
         ..row(
-            Kind::ForeignRrsets,
+            ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns),
             "dnsendpoints",
             &["externaldns.k8s.io/v1alpha1"],
             kubefed::dns_endpoint,
@@ -91,18 +106,30 @@ pub static RESOURCES: &[ResourceType] = &[
     // Without its placement, a workload would count as placed everywhere.
     ResourceType {
         read_while_terminating: true,
-        ..row(Kind::ServicePlacement, "federatedservices", TYPES_VERSIONS, kubefed::placement, shapes::FEDERATED)
+        ..row(
+            ResourceKind::ServicePlacement,
+            "federatedservices",
+            TYPES_VERSIONS,
+            kubefed::placement,
+            shapes::FEDERATED,
+        )
     },
     ResourceType {
         read_while_terminating: true,
-        ..row(Kind::IngressPlacement, "federatedingresses", TYPES_VERSIONS, kubefed::placement, shapes::FEDERATED)
+        ..row(
+            ResourceKind::IngressPlacement,
+            "federatedingresses",
+            TYPES_VERSIONS,
+            kubefed::placement,
+            shapes::FEDERATED,
+        )
     },
     // Readers of the host alone use the record's own status instead.
     ResourceType {
         watch: Watch::UnlessHostOnly,
         listing: Listing::Never,
         ..row(
-            Kind::ServiceStatus,
+            ResourceKind::ServiceStatus,
             "federatedservicestatuses",
             CORE_VERSIONS,
             kubefed::service_status,
@@ -111,54 +138,63 @@ pub static RESOURCES: &[ResourceType] = &[
     },
     ResourceType {
         companion: Some(companion::POLICY_STATUS),
-        ..traffic_row(ExtensionKind::TrafficPolicy, "trafficpolicies", traffic::policy, shapes::TRAFFIC_POLICY)
+        ..traffic_row(ResourceKind::TrafficPolicy, "trafficpolicies", traffic::policy, shapes::TRAFFIC_POLICY)
     },
     ResourceType {
         listing: Listing::SystemNamespace,
         companion: Some(companion::DRAIN_STATUS),
-        ..traffic_row(ExtensionKind::Drain, "drains", traffic::drain, shapes::DRAIN)
+        ..traffic_row(ResourceKind::Drain, "drains", traffic::drain, shapes::DRAIN)
     },
     ResourceType {
         location: Location::Member,
         role: Role::RequiredTargets,
-        ..row(Kind::Service, "services", &["v1"], builtin::load_balanced, shapes::BALANCED)
+        ..row(ResourceKind::Service, "services", &["v1"], builtin::load_balanced, shapes::BALANCED)
     },
     ResourceType {
         location: Location::Member,
         role: Role::RequiredTargets,
-        ..row(Kind::EndpointSlice, "endpointslices", SLICE_VERSIONS, builtin::endpoint_slice, shapes::ENDPOINT_SLICE)
+        ..row(
+            ResourceKind::EndpointSlice,
+            "endpointslices",
+            SLICE_VERSIONS,
+            builtin::endpoint_slice,
+            shapes::ENDPOINT_SLICE,
+        )
     },
     ResourceType {
         location: Location::Member,
-        ..row(Kind::Endpoints, "endpoints", &["v1"], builtin::endpoints, shapes::ENDPOINTS)
+        ..row(ResourceKind::Endpoints, "endpoints", &["v1"], builtin::endpoints, shapes::ENDPOINTS)
     },
     ResourceType {
         location: Location::Member,
         companion: Some(companion::INGRESS_BACKENDS),
-        ..row(Kind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced, shapes::BALANCED)
+        ..row(ResourceKind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced, shapes::BALANCED)
     },
     ResourceType {
         location: Location::MemberClusterScoped,
         companion: Some(companion::NODE_NETWORKS),
-        ..row(Kind::Node, "nodes", &["v1"], builtin::node, shapes::NODE)
+        ..row(ResourceKind::Node, "nodes", &["v1"], builtin::node, shapes::NODE)
     },
 ];
 
 /// A row of [`RESOURCES`]: how to find and read the objects of one Kubernetes kind.
 #[derive(Debug)]
 pub struct ResourceType {
-    /// The kind in the model; see [`ResourceType::kind_name`] for its Kubernetes name.
-    pub kind: Kind,
+    /// The released form of `resource_kind`; see [`ResourceType::kind_name`] for its Kubernetes name.
+    #[cfg_attr(clippy, deprecated = "the program uses `resource_kind`")]
+    #[allow(deprecated, reason = "a released field")]
+    pub kind: crate::compat::Kind,
+    /// The kind of the resources that its parser returns. It is no interface.
+    #[doc(hidden)]
+    pub resource_kind: ResourceKind,
     /// Supported values of `apiVersion`, preferred one first. Never empty.
     pub api_versions: &'static [&'static str],
     pub(super) plural: &'static str,
     pub(super) parser: fn(&mut Input<'_>) -> Parsed,
     /// Set in the rows of discovery.
     pub(super) selection: Option<Selection>,
-    /// Keeps its keys apart from those of another row with the same kind.
-    pub(crate) family: Option<&'static str>,
-    /// Set if its facts are envelopes.
-    pub(crate) extension: Option<ExtensionKind>,
+    /// Names the watch of a discovery row in reports and metrics; empty in other rows.
+    pub(crate) watch_name: &'static str,
     /// A second fact that its objects give.
     pub(crate) companion: Option<Companion>,
     pub(crate) location: Location,
@@ -224,21 +260,22 @@ pub(super) enum Listing {
 }
 
 /// Returns the row of an optional, read-only host resource.
+#[allow(deprecated, reason = "sets a released field")]
 const fn row(
-    kind: Kind,
+    kind: ResourceKind,
     plural: &'static str,
     api_versions: &'static [&'static str],
     parser: fn(&mut Input<'_>) -> Parsed,
     shape: Shape,
 ) -> ResourceType {
     ResourceType {
-        kind,
+        kind: crate::compat::released_kind(kind),
+        resource_kind: kind,
         api_versions,
         plural,
         parser,
         selection: None,
-        family: None,
-        extension: None,
+        watch_name: "",
         companion: None,
         location: Location::Host,
         role: Role::OptionalTargets,
@@ -253,39 +290,36 @@ const fn row(
 
 /// Returns the row of a kind of the group `mcdns.io`.
 const fn traffic_row(
-    kind: ExtensionKind,
+    kind: ResourceKind,
     plural: &'static str,
     parser: fn(&mut Input<'_>) -> Parsed,
     shape: Shape,
 ) -> ResourceType {
-    ResourceType {
-        extension: Some(kind),
-        role: Role::Traffic,
-        ..row(Kind::ForeignRrsets, plural, TRAFFIC_VERSIONS, parser, shape)
-    }
+    ResourceType { role: Role::Traffic, ..row(kind, plural, TRAFFIC_VERSIONS, parser, shape) }
 }
 
 /// Returns a row of discovery for a namespaced kind in members.
 pub(super) const fn discovery_row(
-    kind: ExtensionKind,
+    kind: ResourceKind,
+    watch_name: &'static str,
     plural: &'static str,
     api_versions: &'static [&'static str],
     parser: fn(&mut Input<'_>) -> Parsed,
     selection: Selection,
 ) -> ResourceType {
     ResourceType {
-        extension: Some(kind),
+        watch_name,
         selection: Some(selection),
         location: Location::Member,
         role: Role::Discovery,
-        ..row(Kind::ForeignRrsets, plural, api_versions, parser, Shape::Any)
+        ..row(kind, plural, api_versions, parser, Shape::Any)
     }
 }
 
 impl ResourceType {
     /// The Kubernetes kind.
     pub fn kind_name(&self) -> &'static str {
-        self.extension.map_or(self.kind.as_str(), ExtensionKind::as_str)
+        self.resource_kind.as_str()
     }
 
     /// Whether it is a TrafficPolicy or a Drain, which an installation need not have the CRD or the rights for.
@@ -308,16 +342,12 @@ impl ResourceType {
 
     /// Returns the key of one of its objects.
     pub(crate) fn key(&self, scope: &Scope, namespace: Arc<str>, name: &str) -> ObjectKey {
-        let key = ObjectKey { scope: scope.clone(), kind: self.kind, namespace, name: name.into() };
-        match self.extension.map(ExtensionKind::family).or(self.family).filter(|_| !name.is_empty()) {
-            Some(family) => ObjectKey { name: ObjectKey::foreign("", name, family).name, ..key },
-            None => key,
-        }
+        ObjectKey { scope: scope.clone(), kind: self.resource_kind, namespace, name: name.into() }
     }
 
-    /// Whether its objects give extensions of this kind.
-    pub(crate) fn gives(&self, kind: ExtensionKind) -> bool {
-        self.extension == Some(kind) || self.companion.as_ref().is_some_and(|companion| companion.kind == kind)
+    /// Whether its objects give resources of this kind.
+    pub(crate) fn gives(&self, kind: ResourceKind) -> bool {
+        self.resource_kind == kind || self.companion.as_ref().is_some_and(|companion| companion.kind == kind)
     }
 
     /// Returns the path at which one-off commands list the preferred version in the host; `None` if they do not.
@@ -355,12 +385,12 @@ impl ResourceType {
     /// Runs the parser. Invalid fields that can be ignored are added to `warnings`.
     pub(super) fn parse(
         &self,
-        name: &str,
+        key: &ObjectKey,
         meta: &wire::Meta<'_>,
         body: Node<'_>,
         warnings: &mut Vec<FieldError>,
     ) -> Parsed {
-        (self.parser)(&mut Input { name, meta, body, warnings })
+        (self.parser)(&mut Input { namespace: &key.namespace, name: &key.name, meta, body, warnings })
     }
 
     fn is_in_group(&self, group: &str) -> bool {
@@ -368,8 +398,8 @@ impl ResourceType {
     }
 
     #[cfg(test)]
-    pub(super) fn of(kind: Kind) -> &'static Self {
-        RESOURCES.iter().find(|row| row.kind == kind).expect("a row")
+    pub(super) fn of(kind: ResourceKind) -> &'static Self {
+        RESOURCES.iter().find(|row| row.resource_kind == kind).expect("a row")
     }
 }
 
@@ -456,7 +486,7 @@ mod tests {
     #[test]
     fn misspelt_kinds_and_groups_are_told_from_those_of_others() {
         let text = |api_version: &str, kind: &str| match recognise(api_version, kind) {
-            Recognised::Known(known) => format!("{:?}", known.kind),
+            Recognised::Known(known) => format!("{:?}", known.resource_kind),
             Recognised::OtherVersion(_, readable) => format!("write {readable}"),
             Recognised::Misspelt(meant) => meant,
             Recognised::Unknown => "unknown".to_owned(),

@@ -5,12 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    check::shorten,
-    model::{
-        ClusterFact, Condition, ConditionStatus, DomainFact, Fact, ForeignRrset, IngressRecordFact, LabelOperator,
-        LabelRequirement, LabelSelector, PlacementFact, Routing, ServiceRecordFact, Unreadable, pack_endpoints,
-    },
+use mcdns_model::{
+    ClusterFact, Condition, ConditionStatus, DomainFact, EndpointEntry, ForeignRrset, IngressRecordFact, LabelOperator,
+    LabelRequirement, LabelSelector, PlacementFact, Resource, Routing, ServiceRecordFact, Unreadable,
+    check::{Reason, shorten},
 };
 
 use super::{
@@ -29,7 +27,7 @@ pub(super) fn domain(input: &mut Input<'_>) -> Parsed {
         input.warnings.extend(check_namespace(&format!("allowedNamespaces[{index}]"), namespace).err());
     }
     input.warnings.extend(domain_rules::pruned(input.body));
-    Ok(Some(Fact::Domain(DomainFact {
+    Ok(Some(Resource::Domain(Box::new(DomainFact {
         domain: domain.domain.ok_or_else(|| {
             FieldError::missing("domain")
                 .help("add the zone's name, for example `domain: example.com` (there is no spec)")
@@ -40,7 +38,7 @@ pub(super) fn domain(input: &mut Input<'_>) -> Parsed {
             .allowed_namespaces
             .map(|namespaces| namespaces.into_iter().map(Into::into).collect()),
         release: release(input.meta),
-    })))
+    }))))
 }
 
 /// Parses a KubeFedCluster.
@@ -54,8 +52,11 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
             [("type", condition.kind.as_str(), ["Ready", "Offline"]), ("status", status, ["True", "False"])]
         {
             if let Some(meant) = known.into_iter().find(|known| is_typo(text, known)) {
-                let error =
-                    FieldError::about(format!("status.conditions[{index}].{field}"), format!("`{text}` has no effect"));
+                let error = FieldError::new(
+                    Reason::IneffectiveField,
+                    format!("status.conditions[{index}].{field}"),
+                    format!("`{text}` has no effect"),
+                );
                 input.warnings.push(error.help(format!("did you mean `{meant}`?")));
             }
         }
@@ -73,7 +74,7 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
             reason: found.reason.as_ref().and_then(shared),
         })
     };
-    let unreadable = Unreadable::CONDITIONS.iter().filter_map(|&(kind, condition)| {
+    let unreadable = Unreadable::BY_KIND.iter().filter_map(|&(kind, condition)| {
         let told = |one: &&wire::Condition<'_>| {
             one.kind.as_str() == condition && one.status.as_ref().is_some_and(|status| status.as_str() == "True")
         };
@@ -82,14 +83,14 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
         Some((kind, Unreadable { reason: text(&found.reason), message: text(&found.message) }))
     });
     let unreadable = unreadable.collect();
-    Ok(Some(Fact::Cluster(ClusterFact {
+    Ok(Some(Resource::Cluster(Box::new(ClusterFact {
         ready: condition("Ready"),
         offline: condition("Offline"),
         region: status.region.as_ref().and_then(shared),
         availability_zones: status.zones.unwrap_or_default().iter().map(|zone| zone.as_str().into()).collect(),
         unreadable,
         ..cluster_metadata(input)
-    })))
+    }))))
 }
 
 /// Returns a cluster with what the labels and annotations of its inventory entry say.
@@ -109,25 +110,25 @@ pub(super) fn service_record(input: &mut Input<'_>) -> Parsed {
     let record: wire::WithSpec<wire::ServiceRecordSpec<'_>> = input.body.read("")?;
     // The schema requires `domainRef` inside `spec`, and no `spec`: a record without one refers to no Domain.
     let Some(spec) = record.spec else {
-        return Ok(Some(Fact::ServiceRecord(ServiceRecordFact::default())));
+        return Ok(Some(Resource::ServiceRecord(Box::default())));
     };
     let domain_ref = spec.domain_ref.ok_or_else(|| {
         FieldError::missing("spec.domainRef").help("add the name of a Domain, for example `domainRef: galactic`")
     })?;
-    Ok(Some(Fact::ServiceRecord(ServiceRecordFact {
+    Ok(Some(Resource::ServiceRecord(Box::new(ServiceRecordFact {
         domain_ref: domain_ref.as_str().into(),
         ttl: spec.record_ttl.unwrap_or(0),
         dns_prefix: spec.dns_prefix.unwrap_or_default(),
         external_name: spec.external_name.unwrap_or_default(),
         allow_without_endpoints: spec.allow_service_without_endpoints.unwrap_or(false),
-    })))
+    }))))
 }
 
 /// Parses an IngressDNSRecord.
 pub(super) fn ingress_record(input: &mut Input<'_>) -> Parsed {
     let record: wire::WithSpec<wire::IngressRecordSpec> = input.body.read("")?;
     let spec = record.spec.unwrap_or_default();
-    Ok(Some(Fact::IngressRecord(IngressRecordFact {
+    Ok(Some(Resource::IngressRecord(IngressRecordFact {
         hosts: spec.hosts.unwrap_or_default(),
         ttl: spec.record_ttl.unwrap_or(0),
     })))
@@ -141,14 +142,14 @@ pub(super) fn placement(input: &mut Input<'_>) -> Parsed {
     let listed = |names: Vec<wire::Text<'_>>| names.iter().map(|name| name.as_str().into()).collect();
     let clusters: Option<Vec<Arc<str>>> = placement.clusters.map(named).or_else(|| placement.cluster_names.map(listed));
     let selector = placement.cluster_selector.map(|one| selector("spec.placement.clusterSelector", one)).transpose()?;
-    Ok(Some(Fact::Placement(PlacementFact { clusters, selector })))
+    Ok(Some(Resource::Placement(PlacementFact { clusters, selector })))
 }
 
 /// Parses a FederatedServiceStatus.
 pub(super) fn service_status(input: &mut Input<'_>) -> Parsed {
     let object: wire::ServiceStatuses<'_> = input.body.read("")?;
     let clusters = object.cluster_status.unwrap_or_default();
-    Ok(Some(Fact::ServiceStatus(
+    Ok(Some(Resource::ServiceStatus(
         clusters.into_iter().map(|entry| (entry.cluster_name.as_str().into(), load_balancer(entry.status))).collect(),
     )))
 }
@@ -177,9 +178,9 @@ pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
             targets: item.targets.unwrap_or_default(),
             ttl: item.record_ttl.unwrap_or(0),
         };
-        Some((rrset, routing))
+        Some(EndpointEntry { rrset, routing })
     });
-    Ok(Some(Fact::ForeignRrsets(pack_endpoints(entries))))
+    Ok(Some(Resource::DnsEndpoint(entries.collect())))
 }
 
 /// Converts the label selector at `path`.

@@ -1,13 +1,13 @@
 //! Kubernetes objects in files, as facts.
 //!
 //! ```text
-//!   text ──► documents ──► objects of Lists ──► what is it? ──► metadata ──► slim type ──► Fact
+//!   text ──► documents ──► objects of Lists ──► what is it? ──► metadata ──► slim type ──► Resource
 //!            (syntax:       (each with its       (unknown:       (label,
 //!             whole file)    line)                counted)        deleted)
 //! ```
 //!
 //! A text that is not valid YAML or JSON is refused as a whole ([`SyntaxError`]): nobody knows what its objects would
-//! have been. Every other error concerns a single object, which is left out with a [`Finding`] that names file, line,
+//! have been. Every other error concerns a single object, which is left out with a finding that names file, line,
 //! object, field and what would be right; its key is reported, so that a caller can keep the last good state. Unknown
 //! fields are reported as warnings, except in a TrafficPolicy or a Drain, which they make invalid.
 
@@ -22,11 +22,11 @@ mod json;
 mod kinds;
 mod kubefed;
 mod names;
-mod one;
+pub(crate) mod one;
 mod reader;
 mod rights;
 mod shapes;
-mod traffic;
+pub(crate) mod traffic;
 mod unknown;
 mod wire;
 mod yaml;
@@ -34,14 +34,17 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::objects::{Content, read, read_listed, read_with_diagnostics, validate_drain};
+
 pub(crate) use discovery::secret_text;
 pub use discovery::{DiscoveryResource, discovery_resources};
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
-pub use one::read_listed;
+
 pub(crate) use one::{Namespaces, One, read_one, reported_pools};
 pub use rights::{Rights, enabled_sources, source_names};
-pub use traffic::validate_drain;
+
 pub(crate) use unknown::is_typo;
 
 use std::{
@@ -50,9 +53,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode},
-    model::{ClusterName, LabelOperator, LabelRequirement, LabelSelector, Object, ObjectKey, Scope},
+use mcdns_model::{
+    ClusterName, LabelOperator, LabelRequirement, LabelSelector, Object, ObjectKey, Scope,
+    check::{Diagnostic, Reason},
     text::{DecodeError, decode, transcode},
 };
 use serde_json::value::RawValue;
@@ -107,7 +110,7 @@ pub(crate) enum FileContent {
     Blank,
     /// Nothing but comments and empty documents.
     NoDocuments,
-    Objects(Content, Vec<Diagnostic>),
+    Objects(FileObjects, Vec<Diagnostic>),
 }
 
 /// The origin of a text, and which of its objects are read.
@@ -121,20 +124,19 @@ pub struct Context<'a> {
     pub selector: &'a LabelSelector,
 }
 
-/// The content of a text.
+/// The objects in a file.
 #[derive(Debug, Default)]
-pub struct Content {
+pub(crate) struct FileObjects {
     /// The objects, sorted by key, each once.
-    pub objects: Vec<(ObjectKey, Arc<Object>)>,
-    /// Findings about invalid objects.
-    pub findings: Vec<Finding>,
+    pub(crate) objects: Vec<(ObjectKey, Arc<Object>)>,
+
     /// Objects whose previous version, if any, should stay: invalid ones, which are left out, and those that lack
     /// records because a field is misspelt.
-    pub wrong: BTreeSet<ObjectKey>,
+    pub(crate) wrong: BTreeSet<ObjectKey>,
     /// True if something is so wrong that nobody knows which object it is.
-    pub has_nameless: bool,
+    pub(crate) has_nameless: bool,
     /// Objects of unsupported kinds, counted by `apiVersion/kind`.
-    pub ignored: BTreeMap<String, u64>,
+    pub(crate) ignored: BTreeMap<String, u64>,
 }
 
 /// The label that KubeFed puts on every object it writes to a member.
@@ -145,24 +147,6 @@ pub fn managed_selector() -> LabelSelector {
             operator: LabelOperator::In,
             values: vec!["true".to_owned()],
         }],
-    }
-}
-
-/// Reads all objects of a text.
-pub fn read(text: &[u8], format: Format, context: &Context<'_>) -> Result<Content, SyntaxError> {
-    let (content, diagnostics) = read_with_diagnostics(text, format, context)?;
-    Ok(Content { findings: diagnostics.into_iter().map(Finding::from).collect(), ..content })
-}
-
-/// Like [`read`], but returns the findings as diagnostics and leaves [`Content::findings`] empty.
-pub fn read_with_diagnostics(
-    text: &[u8],
-    format: Format,
-    context: &Context<'_>,
-) -> Result<(Content, Vec<Diagnostic>), SyntaxError> {
-    match read_file(text, format, context, &[]).map_err(|refusal| refusal.error)? {
-        FileContent::Blank | FileContent::NoDocuments => Ok(Default::default()),
-        FileContent::Objects(content, diagnostics) => Ok((content, diagnostics)),
     }
 }
 
@@ -233,12 +217,12 @@ fn newlines(text: &[u8]) -> usize {
 
 /// The finding about `loser`, which has the same key as `winner` but comes after it.
 pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Diagnostic> {
-    if key.is_companion() {
+    if key.kind.is_companion() {
         return None;
     }
     let (loser, winner) = (loser.origin.as_ref()?, winner.origin.as_ref()?);
     let message = format!("is also in {}:{}, which takes precedence", winner.file, winner.line);
-    let finding = Finding::new(FindingCode::DuplicateObject, message);
+    let finding = Diagnostic::new(Reason::DuplicateDefinition, message);
     Some(finding.at(&loser.file, loser.line, 0).help("keep one of them").with_subject(key))
 }
 

@@ -1,9 +1,6 @@
 //! Checks names and namespaces as an API server does.
 
-use mcdns_core::{
-    check::shorten,
-    model::{Kind, ObjectKey},
-};
+use mcdns_model::{ObjectKey, ResourceKind, check::shorten};
 
 use super::field::FieldError;
 
@@ -12,7 +9,7 @@ pub(super) fn check_key(key: &ObjectKey, name: &str) -> Result<(), FieldError> {
     if !key.namespace.is_empty() {
         check_namespace("metadata.namespace", &key.namespace)?;
     }
-    if key.kind_name() == Kind::Service.as_str() {
+    if key.kind.as_str() == ResourceKind::Service.as_str() {
         check("metadata.name", name, "the name of a Service", false)
     } else {
         check_name("metadata.name", name, "the name of an object")

@@ -4,9 +4,9 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, Severity},
-    model::{Extension, Object, ObjectKey, Observation, RESTORE_LABEL, Restored, Scope},
+use mcdns_model::{
+    Object, ObjectKey, Observation, RESTORE_LABEL, Resource, Restored, Scope,
+    check::{Diagnostic, Severity},
     traffic::ReportedPool,
 };
 use serde::Deserialize;
@@ -46,7 +46,7 @@ pub(crate) struct One {
     /// True if its shape is invalid, so that its content is unknown.
     pub(crate) wrong: bool,
     /// Findings about the object.
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<Diagnostic>,
 }
 
 #[derive(Deserialize)]
@@ -82,27 +82,27 @@ pub(crate) fn read_one(
     let (mut object, mut companion) = (None, None);
     if !is_leaving(resource, &meta) {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-        let fact = resource.parse(name, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
-            findings.push(Finding::from(error).about(&key));
+        let fact = resource.parse(&key, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
+            findings.push(Diagnostic::from(error).with_subject(&key));
             wrong = true;
             None
         });
         let object_generation = meta.generation;
-        object = fact.map(|fact| Arc::new(Object { fact, created, object_generation, uid: uid.clone(), origin: None }));
+        object = fact
+            .map(|resource| Arc::new(Object { resource, created, object_generation, uid: uid.clone(), origin: None }));
         let wanted = resource.companion.as_ref().filter(|one| host_only || one.reading != Reading::IfHostOnly);
-        let extension = wanted.map_or(Ok(None), |wanted| (wanted.parser)(Node(text))).unwrap_or_else(|error| {
+        let parsed = wanted.map_or(Ok(None), |wanted| (wanted.parser)(Node(text))).unwrap_or_else(|error| {
             minor.push(error);
             has_wrong_companion = true;
             None
         });
-        companion = extension.map(|one| Arc::new(Object { uid: uid.clone(), ..Object::new(one.to_fact()) }));
+        companion = parsed.map(|one| Arc::new(Object { uid: uid.clone(), ..Object::new(one) }));
     }
-    let warning = |error: FieldError| Finding { severity: Severity::Warning, ..Finding::from(error).about(&key) };
+    let warning = |error: FieldError| Diagnostic::from(error).with_subject(&key).with_severity(Severity::Warning);
     findings.extend(minor.into_iter().map(warning));
     let restore = meta.labels.as_ref().and_then(|labels| labels.value(RESTORE_LABEL)).filter(|_| *scope == Scope::Host);
     let restored = restore.zip(object.as_ref()).map(|(restore, object)| {
-        Restored { key: key.clone(), uid: uid.clone(), created: object.created, restore: restore.into() }
-            .into_observation()
+        Restored { key: key.clone(), uid: uid.clone(), created: object.created, restore: restore.into() }.into()
     });
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
     Ok(One { key, object, companion, has_wrong_companion, restored, uid, resource_version, wrong, findings })
@@ -112,24 +112,24 @@ pub(crate) fn read_one(
 pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
     let One { key, object, companion, restored, findings, .. } =
         read_one(text, resource, &Scope::Host, false, &mut Namespaces::new())?;
-    let diagnostics = findings.into_iter().map(|finding| finding.with_subject(&key)).collect();
+
     let companion = resource.companion.as_ref().map(|one| Observation { key: one.key(&key), object: companion });
     let observations = std::iter::once(Observation { key, object }).chain(companion).chain(restored);
-    Ok((observations.filter(|one| one.object.is_some()).collect(), diagnostics))
+    Ok((observations.filter(|one| one.object.is_some()).collect(), findings))
 }
 
 /// Returns `status.pools` of a record; nothing if it is invalid.
 pub(crate) fn reported_pools(text: &str) -> Vec<ReportedPool> {
-    if let Ok(Some(Extension::Pools(pools))) = status::pools(Node(text)) { pools } else { Vec::new() }
+    if let Ok(Some(Resource::Pools(pools))) = status::pools(Node(text)) { pools } else { Vec::new() }
 }
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::model::{Fact, Kind, LoadBalancerItem};
+    use mcdns_model::{LoadBalancerItem, Resource, ResourceKind};
 
     use super::*;
 
-    fn read(text: &str, kind: Kind) -> Result<One, String> {
+    fn read(text: &str, kind: ResourceKind) -> Result<One, String> {
         read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, &mut Namespaces::new())
     }
 
@@ -138,19 +138,19 @@ mod tests {
         let text = r#"{"metadata":{"name":"web","namespace":"shop","resourceVersion":"7","uid":"u1",
             "managedFields":[{"manager":"kubectl"}],"annotations":{"a":"b"}},
             "spec":{"clusterIP":"10.0.0.1"},"status":{"loadBalancer":{"ingress":[{"ip":"192.0.2.1"}]}}}"#;
-        let one = read(text, Kind::Service).expect("an object");
-        assert_eq!(one.key, ObjectKey::member(&"us".into(), Kind::Service, "shop", "web"));
+        let one = read(text, ResourceKind::Service).expect("an object");
+        assert_eq!(one.key, ObjectKey::member(&"us".into(), ResourceKind::Service, "shop", "web"));
         assert_eq!(one.resource_version, "7");
         let object = one.object.expect("it counts");
         let item = LoadBalancerItem { ip: Some("192.0.2.1".into()), hostname: None };
-        assert_eq!(object.fact, Fact::LoadBalancer(vec![item]));
+        assert_eq!(object.resource, Resource::LoadBalancer(vec![item]));
         assert_eq!(object.uid.as_deref(), Some("u1"));
     }
 
     #[test]
     fn an_object_that_is_being_deleted_does_not_exist() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"}}"#;
-        let one = read(text, Kind::Service).expect("an object");
+        let one = read(text, ResourceKind::Service).expect("an object");
         assert!(one.object.is_none() && one.findings.is_empty());
     }
 
@@ -162,14 +162,14 @@ mod tests {
                 .expect("an object")
                 .object
         };
-        assert!(read(Kind::ServicePlacement).is_some() && read(Kind::IngressPlacement).is_some());
-        assert!(read(Kind::ServiceRecord).is_none());
+        assert!(read(ResourceKind::ServicePlacement).is_some() && read(ResourceKind::IngressPlacement).is_some());
+        assert!(read(ResourceKind::ServiceRecord).is_none());
     }
 
     #[test]
     fn a_wrong_object_is_left_out_by_name() {
         let text = r#"{"metadata":{"name":"web","namespace":"shop"},"status":{"loadBalancer":{"ingress":"none"}}}"#;
-        let one = read(text, Kind::Service).expect("an object");
+        let one = read(text, ResourceKind::Service).expect("an object");
         assert!(one.object.is_none() && one.wrong);
         assert_eq!(one.findings[0].field.as_deref(), Some("status.loadBalancer.ingress"));
         assert_eq!(one.findings[0].object.as_deref(), Some("Service shop/web in us"));
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn what_has_no_name_is_no_object() {
         for text in ["{}", r#"{"metadata":{}}"#, r#"{"metadata":{"name":""}}"#, "[]", "{"] {
-            assert!(read(text, Kind::Service).is_err(), "{text}");
+            assert!(read(text, ResourceKind::Service).is_err(), "{text}");
         }
     }
 }

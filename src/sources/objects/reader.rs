@@ -4,18 +4,15 @@ mod discovered;
 
 use std::{collections::HashSet, sync::Arc};
 
-use mcdns_core::{
-    check::{Finding, FindingCode, LimitedFindings, Severity, shorten},
+use mcdns_model::{
+    LabelOperator, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Resource, Scope,
+    check::{Diagnostic, FindingCode, LimitedFindings, Reason, Severity, shorten},
     discovery::PUBLISH_LABEL,
-    model::{
-        Fact, LabelOperator, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Scope,
-        unpack_endpoints,
-    },
 };
 use serde_json::value::RawValue;
 
 use super::{
-    Content, Context, DiscoveryResource, FileContent, Location, ResourceType,
+    Context, DiscoveryResource, FileContent, FileObjects, Location, ResourceType,
     companion::Reading,
     duplicate, facts,
     field::{FieldError, Node},
@@ -44,7 +41,7 @@ pub(super) fn read_documents(
     let mut reader = Reader {
         context,
         discovery,
-        content: Content::default(),
+        content: FileObjects::default(),
         diagnostics: LimitedFindings::default(),
         namespaces: HashSet::new(),
     };
@@ -71,7 +68,7 @@ struct Parts<'a> {
 struct Reader<'c> {
     context: &'c Context<'c>,
     discovery: &'c [DiscoveryResource],
-    content: Content,
+    content: FileObjects,
     diagnostics: LimitedFindings,
     /// Namespaces are few and repeated in every object, so they are shared.
     namespaces: HashSet<Arc<str>>,
@@ -140,7 +137,7 @@ impl Reader<'_> {
             }
             (_, Err(error)) => {
                 let help = "every object needs apiVersion and kind; files without objects do not belong here";
-                self.wrong("object", line, if error.message == "is missing" { error.help(help) } else { error });
+                self.wrong("object", line, if error.reason == Reason::MissingField { error.help(help) } else { error });
                 None
             }
         }
@@ -191,7 +188,7 @@ impl Reader<'_> {
         }
         let key = self.key(known, meta);
         let message = format!("version {} is not supported", shorten(api_version));
-        let finding = Finding::new(FindingCode::UnknownVersion, message)
+        let finding = Diagnostic::new(FindingCode::UnknownVersion, message)
             .at(self.context.file, line, 0)
             .field("apiVersion")
             .help(format!("write one of: {readable}"))
@@ -204,14 +201,15 @@ impl Reader<'_> {
     fn misspelt(&mut self, api_version: &str, kind: &str, meant: String, meta: &wire::Meta<'_>, line: u32) {
         let name = [&meta.namespace, &meta.name].map(|part| part.as_ref().map(wire::Text::as_str));
         let name: Vec<&str> = name.into_iter().flatten().collect();
-        let error = FieldError::about("kind", format!("there is no such kind in {}", shorten(api_version)));
+        let error =
+            FieldError::new(Reason::UnknownKind, "kind", format!("there is no such kind in {}", shorten(api_version)));
         let finding = self.finding(line, error.help(meant));
         self.diagnostics.push(match name[..] {
             [namespace, name] => finding.with_subject(ObjectRef::UnknownKind {
                 kind: shorten(kind).into(),
                 name: NamespacedName::new(namespace, name),
             }),
-            _ => finding.about(format!("{} {}", shorten(kind), name.concat())).into(),
+            _ => finding.about(format!("{} {}", shorten(kind), name.concat())),
         });
         self.content.has_nameless = true;
     }
@@ -260,19 +258,19 @@ impl Reader<'_> {
             self.content.has_nameless = true;
         } else {
             let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-            match misspelt.map_or_else(|| known.parse(name, &meta, body, &mut minor), Err) {
+            match misspelt.map_or_else(|| known.parse(&key, &meta, body, &mut minor), Err) {
                 Err(error) => {
                     self.diagnostics.push(self.finding(line, error).with_subject(&key));
                     self.content.wrong.insert(key.clone());
                     self.content.wrong.extend(companion.map(|companion| companion.key(&key)));
                 }
                 Ok(None) => {}
-                Ok(Some(fact)) => {
-                    if has_unknown && !known.is_discovery() && lacks_records(&fact) {
+                Ok(Some(resource)) => {
+                    if has_unknown && !known.is_discovery() && lacks_records(&resource) {
                         self.content.wrong.insert(key.clone());
                     }
                     let object = Object {
-                        fact,
+                        resource,
                         created,
                         object_generation: meta.generation,
                         uid: meta.uid.as_ref().map(|uid| uid.as_str().into()),
@@ -280,9 +278,9 @@ impl Reader<'_> {
                     };
                     // Files need not have a valid spec for an Ingress or a Node.
                     if let Some(companion) = companion
-                        && let Ok(Some(extension)) = (companion.parser)(body)
+                        && let Ok(Some(resource)) = (companion.parser)(body)
                     {
-                        let second = Object { origin: object.origin.clone(), ..Object::new(extension.to_fact()) };
+                        let second = Object { origin: object.origin.clone(), ..Object::new(resource) };
                         self.content.objects.push((companion.key(&key), Arc::new(second)));
                     }
                     self.content.objects.push((key.clone(), Arc::new(object)));
@@ -299,8 +297,8 @@ impl Reader<'_> {
         }
     }
 
-    fn warning(&self, line: u32, error: FieldError) -> Finding {
-        Finding { severity: Severity::Warning, ..self.finding(line, error) }
+    fn warning(&self, line: u32, error: FieldError) -> Diagnostic {
+        self.finding(line, error).with_severity(Severity::Warning)
     }
 
     /// Sorts the objects; of several with the same key, the first stays.
@@ -333,7 +331,7 @@ impl Reader<'_> {
             ("is an object of a member, not of the host cluster", "move it to a file under members/<cluster>/")
         };
         let finding =
-            Finding::new(FindingCode::Misplaced, message).at(self.context.file, line, 0).help(help).with_subject(key);
+            Diagnostic::new(Reason::WrongFolder, message).at(self.context.file, line, 0).help(help).with_subject(key);
         self.diagnostics.push(finding);
     }
 
@@ -357,8 +355,8 @@ impl Reader<'_> {
         self.content.has_nameless = true;
     }
 
-    fn finding(&self, line: u32, error: FieldError) -> Finding {
-        Finding::from(error).at(self.context.file, line, 0)
+    fn finding(&self, line: u32, error: FieldError) -> Diagnostic {
+        Diagnostic::from(error).at(self.context.file, line, 0)
     }
 }
 
@@ -383,27 +381,27 @@ fn miscased_label(known: &ResourceType, selector: &LabelSelector, meta: &wire::M
         let value = meta.labels.as_ref()?.value(&requirement.key)?;
         let meant = requirement.values.iter().find(|meant| *meant != value && meant.eq_ignore_ascii_case(value))?;
         let message = format!("`{value}` does not match the {whose} selector, so the object is ignored");
-        let error = FieldError::about(format!("metadata.labels[{}]", requirement.key), message);
+        let error = FieldError::new(Reason::IneffectiveField, format!("metadata.labels[{}]", requirement.key), message);
         Some(error.help(format!("did you mean `{meant}`?")))
     })
 }
 
 /// True if a host object defines no records, or has an entry that defines none.
-fn lacks_records(fact: &Fact) -> bool {
-    match fact {
-        Fact::IngressRecord(record) => record.hosts.is_empty(),
-        Fact::ForeignRrsets(packed) => {
-            let mut entries = unpack_endpoints(packed).map(|(entry, _)| entry);
-            packed.is_empty()
-                || entries
-                    .any(|entry| entry.owner.is_empty() || entry.record_type.is_empty() || entry.targets.is_empty())
+fn lacks_records(resource: &Resource) -> bool {
+    match resource {
+        Resource::IngressRecord(record) => record.hosts.is_empty(),
+        Resource::DnsEndpoint(entries) => {
+            let mut rrsets = entries.iter().map(|entry| &entry.rrset);
+            entries.is_empty()
+                || rrsets.any(|one| one.owner.is_empty() || one.record_type.is_empty() || one.targets.is_empty())
         }
         _ => false,
     }
 }
 
 fn no_object() -> FieldError {
-    FieldError::about("", "is not a Kubernetes object").help("write a map with apiVersion, kind and metadata")
+    FieldError::new(Reason::NotAnObject, "", "is not a Kubernetes object")
+        .help("write a map with apiVersion, kind and metadata")
 }
 
 fn not_a_list(depth: usize) -> FieldError {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::discovery::{DiscoveryOptions, SourceKind};
+use mcdns_model::discovery::{DiscoveryOptions, SourceKind};
 
 use super::{discovery_resources, kinds::group_of};
 

@@ -1,6 +1,6 @@
 //! Tables of objects: the facts of valid ones, and the findings about invalid ones.
 
-use mcdns_core::model::{Fact, Routing, unpack_endpoints};
+use mcdns_core::model::{Fact, Routing, Scope, unpack_endpoints};
 use serde_json::{Value, json};
 
 use super::*;

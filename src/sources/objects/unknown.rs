@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use mcdns_core::check::{shorten, suggestion};
+use mcdns_model::check::{Reason, shorten, suggestion};
 use serde::{
     Deserializer,
     de::{self, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor},
@@ -112,7 +112,10 @@ impl<'de> Visitor<'de> for Walk<'_> {
                 && let Some(help) = self.correction(&key)
             {
                 push_segment(self.path, &shorten(&key));
-                self.found.push(FieldError::about(&*self.path, "is not a known field, and has no effect").help(help));
+                self.found.push(
+                    FieldError::new(Reason::UnknownField, &*self.path, "is not a known field, and has no effect")
+                        .help(help),
+                );
             }
             let shape = shape.unwrap_or(Shape::Any);
             map.next_value_seed(Walk { shape, parent: self.shape, path: self.path, found: self.found })?;
@@ -124,7 +127,7 @@ impl<'de> Visitor<'de> for Walk<'_> {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::model::Kind;
+    use mcdns_model::ResourceKind;
     use rstest::rstest;
 
     use super::*;
@@ -153,41 +156,49 @@ mod tests {
     }
 
     #[rstest]
-    #[case(Kind::Domain, "allowedNamespace: []", "allowedNamespace: did you mean `allowedNamespaces`?")]
-    #[case(Kind::ServiceRecord, "spec: {recordTtl: 60}", "spec.recordTtl: did you mean `recordTTL`?")]
-    #[case(Kind::ServiceRecord, "dnsPrefix: web", "dnsPrefix: move it under `spec`")]
-    #[case(Kind::IngressRecord, "spec: {a.b: 1}", "spec[a.b]: known fields: hosts, recordTTL")]
-    #[case(Kind::IngressRecord, "{x-shared: 1, status: {any: 1}, spec: null}", "")]
-    #[case(Kind::ForeignRrsets, "spec: {endpoint: []}", "spec.endpoint: did you mean `endpoints`?")]
+    #[case(ResourceKind::Domain, "allowedNamespace: []", "allowedNamespace: did you mean `allowedNamespaces`?")]
+    #[case(ResourceKind::ServiceRecord, "spec: {recordTtl: 60}", "spec.recordTtl: did you mean `recordTTL`?")]
+    #[case(ResourceKind::ServiceRecord, "dnsPrefix: web", "dnsPrefix: move it under `spec`")]
+    #[case(ResourceKind::IngressRecord, "spec: {a.b: 1}", "spec[a.b]: known fields: hosts, recordTTL")]
+    #[case(ResourceKind::IngressRecord, "{x-shared: 1, status: {any: 1}, spec: null}", "")]
     #[case(
-        Kind::ForeignRrsets,
+        ResourceKind::DnsEndpoint(mcdns_model::EndpointFamily::KubeFed),
+        "spec: {endpoint: []}",
+        "spec.endpoint: did you mean `endpoints`?"
+    )]
+    #[case(
+        ResourceKind::DnsEndpoint(mcdns_model::EndpointFamily::KubeFed),
         "spec: {endpoints: [null, {target: []}]}",
         "spec.endpoints[1].target: did you mean `targets`?"
     )]
     #[case(
-        Kind::ForeignRrsets,
+        ResourceKind::DnsEndpoint(mcdns_model::EndpointFamily::KubeFed),
         "spec: {endpoints: [{labels: {any: a}, providerSpecific: [{vlaue: a}]}]}",
         "spec.endpoints[0].providerSpecific[0].vlaue: did you mean `value`?"
     )]
-    #[case(Kind::Cluster, "status: {zone: [a]}", "status.zone: did you mean `zones`?")]
-    #[case(Kind::Cluster, "status: {conditions: [{region: a}]}", "status.conditions[0].region: move it up one level")]
+    #[case(ResourceKind::Cluster, "status: {zone: [a]}", "status.zone: did you mean `zones`?")]
     #[case(
-        Kind::ServicePlacement,
+        ResourceKind::Cluster,
+        "status: {conditions: [{region: a}]}",
+        "status.conditions[0].region: move it up one level"
+    )]
+    #[case(
+        ResourceKind::ServicePlacement,
         "spec: {template: {any: 1}, placement: {cluster: []}}",
         "spec.placement.cluster: did you mean `clusters`?"
     )]
     #[case(
-        Kind::Service,
+        ResourceKind::Service,
         "status: {loadBalancer: {ingress: [{IP: a}]}}",
         "status.loadBalancer.ingress[0].IP: did you mean `ip`?"
     )]
-    #[case(Kind::Service, "status: {loadBalancer: {ingress: [{ipMode: VIP, future: 1}]}}", "")]
+    #[case(ResourceKind::Service, "status: {loadBalancer: {ingress: [{ipMode: VIP, future: 1}]}}", "")]
     #[case(
-        Kind::EndpointSlice,
+        ResourceKind::EndpointSlice,
         "endpoints: [{ready: false, zone: a}]",
         "endpoints[0].ready: move it under `conditions`"
     )]
-    fn an_unknown_field_gets_its_correction(#[case] kind: Kind, #[case] text: &str, #[case] expected: &str) {
+    fn an_unknown_field_gets_its_correction(#[case] kind: ResourceKind, #[case] text: &str, #[case] expected: &str) {
         let json = yaml::convert(text).expect("good syntax").json;
         let found = unknown_fields(ResourceType::of(kind).shape, Node(&json), "").into_iter();
         let found: Vec<_> = found.map(|error| format!("{}: {}", error.field, error.help.unwrap_or_default())).collect();

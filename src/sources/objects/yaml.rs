@@ -16,7 +16,7 @@ use std::{
 };
 
 use granit_parser::{Event, Marker, Options, Parser, ScalarStyle, Span, StrInput, Tag};
-use mcdns_core::check::shorten;
+use mcdns_model::check::shorten;
 use serde_json::{Value, value::RawValue};
 
 use super::{Refusal, SyntaxError};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use mcdns_core::redact;
 use mcdns_etcd_client::Cluster;
+use mcdns_model::redact;
 
 use super::{OpenError, Options, Password, Tls};
 

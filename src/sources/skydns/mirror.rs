@@ -5,11 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use mcdns_core::{
-    answer::OtherZone as _,
-    check::{Finding, FindingCode, causes},
-    dns::{OwnerName, Serial},
-};
+use mcdns_answer::OtherZone as _;
+use mcdns_dns::{OwnerName, Serial};
+use mcdns_model::check::{Finding, FindingCode, causes};
 use mcdns_skydns::{Fault, Keys, Lease, LeaseLimits, Prefix, Revision, SkyDnsZone};
 
 use super::{OpenError, Released, Standing, State};

@@ -28,18 +28,15 @@ mod mirror_tests;
 
 use std::{fmt, path::PathBuf, time::SystemTime};
 
-use mcdns_core::{
-    check::Finding,
-    dns::{NameError, OwnerName, Serial},
-};
+use mcdns_dns::{NameError, OwnerName, Serial};
+use mcdns_model::check::Finding;
 use mcdns_skydns::{LeaseLimits, Prefix, Revision, SkyDnsZone};
+use mirror::Mirror;
 use thiserror::Error;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::JoinHandle,
 };
-
-use mirror::Mirror;
 
 /// Most releases that may wait.
 const RELEASES: usize = 4;

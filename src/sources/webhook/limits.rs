@@ -1,8 +1,8 @@
 //! Limits on requests and on stored records, which together bound the memory that the webhook can use.
 
-use mcdns_core::model::ForeignRrset;
+use mcdns_model::EndpointEntry;
 
-use super::{MAX_NAMES, Names};
+use super::{MAX_NAMES, StoredNames};
 
 /// Most endpoints in a request. An update sends each twice.
 pub(super) const MAX_ENDPOINTS: usize = 2 * MAX_NAMES;
@@ -48,12 +48,12 @@ fn after_string(mut rest: &[u8]) -> &[u8] {
 }
 
 /// Checks the records of one name.
-pub(super) fn check_name(rrsets: &[ForeignRrset]) -> Result<(), String> {
-    Size::of(rrsets).check(Size::default(), MAX_PER_NAME).map_err(|excess| format!("one name can have {excess}"))
+pub(super) fn check_name(entries: &[EndpointEntry]) -> Result<(), String> {
+    Size::of(entries).check(Size::default(), MAX_PER_NAME).map_err(|excess| format!("one name can have {excess}"))
 }
 
 /// Checks that `count` names may replace the stored ones.
-pub(super) fn check_count(names: &Names, count: usize) -> Result<(), String> {
+pub(super) fn check_count(names: &StoredNames, count: usize) -> Result<(), String> {
     if count > MAX_NAMES.max(names.len()) {
         return Err(format!("no more than {MAX_NAMES} names can be stored, ownership records included"));
     }
@@ -61,7 +61,7 @@ pub(super) fn check_count(names: &Names, count: usize) -> Result<(), String> {
 }
 
 /// Checks what would be stored after a change. What is above a limit already may stay so, but may not grow.
-pub(super) fn check_total(names: &Names, changed: &Names) -> Result<(), String> {
+pub(super) fn check_total(names: &StoredNames, changed: &StoredNames) -> Result<(), String> {
     let unchanged = names.iter().filter(|(owner, _)| !changed.contains_key(*owner));
     let after = || unchanged.clone().chain(changed).map(|(_, rrsets)| rrsets).filter(|rrsets| !rrsets.is_empty());
     check_count(names, after().count())?;
@@ -78,10 +78,14 @@ struct Size {
 }
 
 impl Size {
-    fn of<'a>(packed: impl IntoIterator<Item = &'a ForeignRrset>) -> Self {
-        packed.into_iter().fold(Self::default(), |size, rrset| Self {
-            values: size.values + rrset.targets.len(),
-            octets: size.octets + rrset.owner.len() + rrset.targets.iter().map(String::len).sum::<usize>(),
+    fn of<'a>(entries: impl IntoIterator<Item = &'a EndpointEntry>) -> Self {
+        entries.into_iter().fold(Self::default(), |size, EndpointEntry { rrset, routing }| {
+            let properties = routing.properties.iter().flat_map(|(name, value)| [name, value]);
+            let text: usize = rrset.targets.iter().chain(properties).map(String::len).sum();
+            Self {
+                values: size.values + rrset.targets.len() + 2 * routing.properties.len(),
+                octets: size.octets + rrset.owner.len() + routing.set_identifier.len() + text,
+            }
         })
     }
 
@@ -98,14 +102,15 @@ impl Size {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_core::dns::OwnerName;
+    use mcdns_dns::OwnerName;
+    use mcdns_model::ForeignRrset;
 
     use super::*;
 
-    fn names(range: std::ops::Range<usize>, targets: &[&str]) -> Names {
+    fn names(range: std::ops::Range<usize>, targets: &[&str]) -> StoredNames {
         let rrset =
             ForeignRrset { targets: targets.iter().map(|&one| one.into()).collect(), ..ForeignRrset::default() };
-        range.map(|number| (OwnerName::parse(&format!("n{number}")).unwrap(), vec![rrset.clone()])).collect()
+        range.map(|number| (OwnerName::parse(&format!("n{number}")).unwrap(), vec![rrset.clone().into()])).collect()
     }
 
     #[test]
@@ -121,7 +126,9 @@ mod tests {
         let full = names(0..MAX_NAMES + 1, &["a"]);
         assert_eq!(check_total(&full, &names(0..1, &["b"])), Ok(()));
         assert!(check_total(&full, &names(MAX_NAMES..MAX_NAMES + 2, &["a"])).unwrap_err().contains("names can"));
-        assert!(check_total(&Names::new(), &names(0..201, &["a"; 1000])).unwrap_err().contains("targets"));
-        assert!(check_total(&Names::new(), &names(0..300, &[&"a".repeat(60_000)])).unwrap_err().contains("octets"));
+        assert!(check_total(&StoredNames::new(), &names(0..201, &["a"; 1000])).unwrap_err().contains("targets"));
+        assert!(
+            check_total(&StoredNames::new(), &names(0..300, &[&"a".repeat(60_000)])).unwrap_err().contains("octets")
+        );
     }
 }

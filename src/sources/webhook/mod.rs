@@ -4,11 +4,11 @@
 //!   external-dns ── GET /                 ─► the zones, as a domain filter
 //!                ── GET /records          ─► all stored records ◄────────────┐
 //!                ── POST /adjustendpoints ─► the form in which they are kept │
-//!                ── POST /records         ─► table (pure) ─► Keeper::keep ───┴─► observations, state or DNSEndpoints
+//!                ── POST /records         ─► table (pure) ─► RecordStore::write ───┴─► observations, state or DNSEndpoints
 //! ```
 //!
-//! Nothing is stored here: a [`Keeper`] does that elsewhere, and its contents become foreign RRsets
-//! ([`Kind::ForeignRrsets`](mcdns_core::model::Kind::ForeignRrsets)), like those of DNSEndpoints. A request changes all
+//! Nothing is stored here: a [`RecordStore`] does that elsewhere, and its contents become resources
+//! like those of DNSEndpoints. A request changes all
 //! of its names or none, except for those that have to stay unchanged. external-dns exits if the answer is 4xx or 3xx
 //! (and sends the same after its next start), and retries later if it is 5xx, so:
 //!
@@ -39,19 +39,26 @@ mod wire;
 #[cfg(test)]
 mod tests;
 
+#[allow(deprecated, reason = "the released paths")]
+pub use crate::compat::webhook::{FAMILY, Keeper, Names, name_of, serve};
+
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, PoisonError},
 };
 
 use futures::future::BoxFuture;
-use mcdns_core::{check::Finding, dns::OwnerName, model::ForeignRrset};
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    EndpointEntry,
+    check::{Diagnostic, Finding},
+};
 use thiserror::Error;
 use tokio::sync::watch;
 
-pub use server::serve;
-pub(crate) use table::spec_endpoints;
-pub use table::{FAMILY, name_of, object_name};
+pub(crate) use server::run;
+pub use table::object_name;
+pub(crate) use table::{owner_of, spec_endpoints};
 
 /// Largest body, in octets: what external-dns itself allows (`--webhook-provider-max-body-size`).
 pub const MAX_BODY: usize = 33_554_432;
@@ -62,16 +69,16 @@ pub const MAX_NAMES: usize = 50_000;
 /// empty is held.
 pub const GUARDED_FROM: usize = 10;
 
-/// The stored RRsets by owner name, [packed](mcdns_core::model::pack_endpoints) with their routing properties; an empty list means that there are none.
-pub type Names = BTreeMap<OwnerName, Vec<ForeignRrset>>;
+/// The stored entries by owner name; an empty list means that there are none.
+pub(crate) type StoredNames = BTreeMap<OwnerName, Vec<EndpointEntry>>;
 
 /// Stores the records.
-pub trait Keeper: Send + Sync + 'static {
+pub(crate) trait RecordStore: Send + Sync + 'static {
     /// All stored names; [`KeepError::NotHere`] while they have not been read.
-    fn names(&self) -> Result<Names, KeepError>;
+    fn names(&self) -> Result<StoredNames, KeepError>;
 
     /// Stores the new content of these names durably, and serves it from now on.
-    fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>>;
+    fn write(&self, changed: StoredNames) -> BoxFuture<'_, Result<(), KeepError>>;
 }
 
 /// Why records were not stored, worded for people.
@@ -106,9 +113,9 @@ pub struct Report {
 #[derive(Debug, Default)]
 struct Wrong {
     /// From the last request to `/adjustendpoints`.
-    adjusted: Vec<Finding>,
+    adjusted: Vec<Diagnostic>,
     /// From the last request that sent changes.
-    left: Vec<Finding>,
+    left: Vec<Diagnostic>,
     /// True if external-dns has sent changes since its last `/adjustendpoints`; if it has not, none are left out any
     /// more.
     sent: bool,
@@ -134,12 +141,18 @@ impl Report {
         self.findings.subscribe()
     }
 
+    /// Returns the current [`Report::findings`] with their reasons.
+    pub(crate) fn diagnostics(&self) -> Vec<Diagnostic> {
+        let wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
+        [&wrong.adjusted[..], &wrong.left].concat()
+    }
+
     fn count(&self, path: &'static str, outcome: &'static str) {
         *self.counts.lock().unwrap_or_else(PoisonError::into_inner).entry((path, outcome)).or_default() += 1;
     }
 
     /// Records the findings about endpoints; true if they differ from before.
-    fn adjusted(&self, findings: &[Finding]) -> bool {
+    fn adjusted(&self, findings: &[Diagnostic]) -> bool {
         self.note(|wrong| {
             if !std::mem::take(&mut wrong.sent) {
                 wrong.left.clear();
@@ -149,7 +162,7 @@ impl Report {
     }
 
     /// Records the findings about changes; true if they differ from before.
-    fn left(&self, findings: &[Finding]) -> bool {
+    fn left(&self, findings: &[Diagnostic]) -> bool {
         self.note(|wrong| {
             wrong.sent = true;
             std::mem::replace(&mut wrong.left, findings.to_vec()) != findings
@@ -159,7 +172,7 @@ impl Report {
     fn note(&self, note: impl FnOnce(&mut Wrong) -> bool) -> bool {
         let mut wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
         let news = note(&mut wrong);
-        let findings = [&wrong.adjusted[..], &wrong.left].concat();
+        let findings: Vec<_> = wrong.adjusted.iter().chain(&wrong.left).map(|one| one.finding.clone()).collect();
         self.findings.send_if_modified(|known| {
             let changed = *known != findings;
             if changed {

@@ -11,10 +11,8 @@ use axum::{
     routing::{get, post},
 };
 use http_body_util::BodyExt as _;
-use mcdns_core::{
-    check::{Finding, FindingCode, said},
-    dns::OwnerName,
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Reason, said};
 use serde::{Serialize, Serializer as _};
 use tokio::{
     net::TcpListener,
@@ -22,7 +20,7 @@ use tokio::{
 };
 
 use super::{
-    GUARDED_FROM, KeepError, Keeper, MAX_BODY, Names, Options, Report, limits,
+    GUARDED_FROM, KeepError, MAX_BODY, Options, RecordStore, Report, StoredNames, limits,
     table::{self, Changed, Refusal},
     wire::{self, Changes, MEDIA_TYPE},
 };
@@ -37,7 +35,7 @@ const MAX_FINDINGS: usize = 100;
 
 struct Server {
     options: Options,
-    keeper: Arc<dyn Keeper>,
+    store: Arc<dyn RecordStore>,
     report: Report,
     /// Locked while a request is worked on, so that changes do not interleave and only one request is expanded in memory.
     turn: Arc<Mutex<()>>,
@@ -55,9 +53,9 @@ struct Buffer {
 }
 
 /// Serves `listener` until the task ends.
-pub async fn serve(listener: TcpListener, options: Options, keeper: Arc<dyn Keeper>, report: Report) {
+pub(crate) async fn run(listener: TcpListener, options: Options, store: Arc<dyn RecordStore>, report: Report) {
     let transit = Arc::new(Semaphore::new(MAX_IN_TRANSIT));
-    let server = Arc::new(Server { options, keeper, report, turn: Arc::default(), transit });
+    let server = Arc::new(Server { options, store, report, turn: Arc::default(), transit });
     let router = Router::new()
         .route("/", get(negotiate))
         .route("/healthz", get(|| async { "ok\n" }))
@@ -82,7 +80,7 @@ async fn negotiate(State(server): State<Arc<Server>>) -> Response {
 /// What to do about a request.
 enum Action {
     Send(Buffer),
-    Store(Names),
+    Store(StoredNames),
 }
 
 /// The outcome to count with the action, or a refusal.
@@ -111,7 +109,7 @@ async fn handle(
 }
 
 fn records(server: &Server, _: Buffer) -> Answer {
-    let names = server.keeper.names()?;
+    let names = server.store.names()?;
     Ok(("ok", server.json(names.values().flat_map(|rrsets| table::endpoints(rrsets)))?))
 }
 
@@ -121,11 +119,11 @@ fn adjust(server: &Server, body: Buffer) -> Answer {
     let (adjusted, wrong) = table::adjust(&server.options.zones, endpoints);
     drop(body);
     let outcome = if wrong.is_empty() { "ok" } else { "partly" };
-    let findings: Vec<Finding> = wrong
+    let findings: Vec<Diagnostic> = wrong
         .into_iter()
         .take(MAX_FINDINGS)
         .map(|(endpoint, why)| {
-            Finding::new(FindingCode::ForeignRrset, why).about(format!("endpoint of external-dns: {endpoint}"))
+            Diagnostic::new(Reason::WebhookEndpointInvalid, why).about(format!("endpoint of external-dns: {endpoint}"))
         })
         .collect();
     // external-dns asks every minute; unchanged findings are not logged again.
@@ -142,7 +140,7 @@ fn apply(server: &Server, body: Buffer) -> Answer {
     limits::check_request(&body.octets, 2).map_err(Refused::full)?;
     let changes = Changes::read(&body.octets).map_err(|why| Refused::malformed(&why))?;
     drop(body);
-    let names = server.keeper.names()?;
+    let names = server.store.names()?;
     let Changed { names: changed, left } = match table::change(&server.options.zones, &names, changes) {
         Ok(changed) => changed,
         Err(Refusal::Wrong(faults)) => {
@@ -173,10 +171,10 @@ impl Server {
     fn leave(&self, left: BTreeMap<OwnerName, String>) {
         let help = "external-dns sends it again at every interval; the existing record may have to be deleted by hand";
         let finding = |(owner, why): (OwnerName, String)| {
-            let finding = Finding::new(FindingCode::ForeignRrset, format!("it stays unchanged: {why}"));
+            let finding = Diagnostic::new(Reason::WebhookChangeSkipped, format!("it stays unchanged: {why}"));
             finding.about(format!("endpoints of external-dns: {owner}")).help(help)
         };
-        let findings: Vec<Finding> = left.into_iter().take(MAX_FINDINGS).map(finding).collect();
+        let findings: Vec<Diagnostic> = left.into_iter().take(MAX_FINDINGS).map(finding).collect();
         if self.report.left(&findings) {
             for finding in findings.iter().take(SHOWN) {
                 let finding = finding.to_string();
@@ -192,7 +190,7 @@ impl Server {
             Action::Store(changed) => {
                 let count = changed.len();
                 if count > 0 {
-                    self.keeper.keep(changed).await?;
+                    self.store.write(changed).await?;
                     tracing::info!(names = count, "external-dns changed names");
                 }
                 StatusCode::NO_CONTENT.into_response()

@@ -2,27 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, btree_map};
 
-use mcdns_core::{
+use mcdns_dns::{OwnerName, RecordType, display_rdata, to_ascii};
+use mcdns_model::{
+    EndpointEntry, EndpointFamily, EndpointId, ForeignRrset,
     check::{said, shorten},
-    dns::{OwnerName, RecordType, display_rdata, to_ascii},
-    model::{ForeignRrset, NamespacedName, Routing, pack_endpoints, unpack_endpoints},
 };
 use sha2::{Digest, Sha256};
 
 use super::{
-    Names, limits,
+    StoredNames, limits,
     wire::{Changes, Endpoint},
 };
 
-/// Distinguishes objects that are stored without Kubernetes.
-pub const FAMILY: &str = "webhook";
 /// Prefix of the names of DNSEndpoints in which Kubernetes stores the records.
 const PREFIX: &str = "webhook-";
 /// Length of the legible part of an object's name; the rest of the 253 characters is for prefix and hash.
 const LEGIBLE: usize = 200;
 
-/// An RRset in the form in which it is stored.
-type Entry = (ForeignRrset, Routing);
 /// What identifies an entry: its name, its type and its set identifier.
 type Key = (OwnerName, String, String);
 
@@ -39,7 +35,7 @@ pub(super) enum Refusal {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Changed {
     /// New content of the names that change.
-    pub(super) names: Names,
+    pub(super) names: StoredNames,
     /// Names that stay unchanged although the request would change them, each with the reason, worded for people.
     pub(super) left: BTreeMap<OwnerName, String>,
 }
@@ -62,10 +58,12 @@ pub(super) fn adjust(
             }
         };
         match canonical(zones, &endpoint).map(|(key, entry)| (groups.entry(key), entry)) {
-            Ok((btree_map::Entry::Vacant(slot), (rrset, routing))) => {
+            Ok((btree_map::Entry::Vacant(slot), EndpointEntry { rrset, routing })) => {
                 slot.insert((Endpoint::new(rrset, routing).with_labels(endpoint.labels), Vec::new()));
             }
-            Ok((btree_map::Entry::Occupied(mut slot), (rrset, _))) => slot.get_mut().1.extend(rrset.targets),
+            Ok((btree_map::Entry::Occupied(mut slot), EndpointEntry { rrset, .. })) => {
+                slot.get_mut().1.extend(rrset.targets)
+            }
             // external-dns may have other zones too, and knows ours from the negotiation.
             Err(_) if is_elsewhere(zones, &endpoint) => {}
             Err(why) => wrong.push((name(&endpoint), why)),
@@ -77,7 +75,7 @@ pub(super) fn adjust(
             merged.targets = first.targets.iter().chain(&more).filter(|one| seen.insert(*one)).cloned().collect();
             // Two CNAMEs, for example, would make the request with the changes invalid.
             match canonical(zones, &merged) {
-                Ok((_, (rrset, _))) => first.targets = rrset.targets,
+                Ok((_, entry)) => first.targets = entry.rrset.targets,
                 Err(why) => wrong.push((name(&first), format!("only the first of several endpoints is used: {why}"))),
             }
         }
@@ -89,7 +87,7 @@ pub(super) fn adjust(
 /// Computes the changes of a request. If changes conflict with the stored records of a name, or its ownership record
 /// cannot be stored, the name and its ownership records stay unchanged, and the rest is carried out: external-dns would
 /// exit if refused, and send the same after its next start.
-pub(super) fn change(zones: &[OwnerName], names: &Names, changes: Changes) -> Result<Changed, Refusal> {
+pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes) -> Result<Changed, Refusal> {
     // Too many names are refused before the cost of validating them.
     let written: HashSet<&str> = changes.create.iter().map(|endpoint| &*endpoint.dns_name).collect();
     limits::check_count(names, written.len()).map_err(Refusal::Full)?;
@@ -99,7 +97,7 @@ pub(super) fn change(zones: &[OwnerName], names: &Names, changes: Changes) -> Re
         let (old, new) = (changes.update_old.len(), changes.update_new.len());
         faults.push(format!("{old} endpoints in updateOld do not pair with {new} in updateNew"));
     }
-    let mut draft = Draft { stored: names, touched: Names::new(), entries: BTreeMap::new() };
+    let mut draft = Draft { stored: names, touched: StoredNames::new(), entries: BTreeMap::new() };
     let mut left = Left::default();
     for endpoint in changes.update_old.into_iter().chain(changes.delete) {
         // What is gone already, or could never exist, need not be removed.
@@ -161,27 +159,27 @@ pub(super) fn change(zones: &[OwnerName], names: &Names, changes: Changes) -> Re
 
 /// The names that a request touches, while it is applied.
 struct Draft<'a> {
-    stored: &'a Names,
+    stored: &'a StoredNames,
     /// Their contents are in `entries` until the end.
-    touched: Names,
-    entries: BTreeMap<Key, Entry>,
+    touched: StoredNames,
+    entries: BTreeMap<Key, EndpointEntry>,
 }
 
 impl Draft<'_> {
     /// The entries, including those that are stored for `owner`.
-    fn entries_with(&mut self, owner: &OwnerName) -> &mut BTreeMap<Key, Entry> {
+    fn entries_with(&mut self, owner: &OwnerName) -> &mut BTreeMap<Key, EndpointEntry> {
         if self.touched.insert(owner.clone(), Vec::new()).is_none() {
-            for (rrset, routing) in unpack_endpoints(self.stored.get(owner).map_or(&[], Vec::as_slice)) {
-                let key = (owner.clone(), rrset.record_type.clone(), routing.set_identifier.clone());
-                self.entries.insert(key, (rrset.clone(), routing));
+            for entry in self.stored.get(owner).into_iter().flatten() {
+                let key = (owner.clone(), entry.rrset.record_type.clone(), entry.routing.set_identifier.clone());
+                self.entries.insert(key, entry.clone());
             }
         }
         &mut self.entries
     }
 
-    fn finish(mut self) -> Names {
+    fn finish(mut self) -> StoredNames {
         for ((owner, ..), entry) in self.entries {
-            self.touched.entry(owner).or_default().extend(pack_endpoints([entry]));
+            self.touched.entry(owner).or_default().push(entry);
         }
         self.touched.values_mut().for_each(Vec::shrink_to_fit);
         self.touched
@@ -189,13 +187,13 @@ impl Draft<'_> {
 }
 
 /// An alias stands for addresses, so unlike a real CNAME it can share its name.
-fn check_cname(rrsets: &[ForeignRrset]) -> Result<(), String> {
-    let is_cname = |(rrset, routing): (&ForeignRrset, Routing)| {
+fn check_cname(rrsets: &[EndpointEntry]) -> Result<(), String> {
+    let is_cname = |EndpointEntry { rrset, routing }: &EndpointEntry| {
         rrset.record_type == "CNAME" && routing.properties.get("alias").is_none_or(|value| value == "false")
     };
-    let types = unpack_endpoints(rrsets).map(|(rrset, _)| &*rrset.record_type);
+    let types = rrsets.iter().map(|entry| &*entry.rrset.record_type);
     let mut others: Vec<&str> = types.filter(|record_type| *record_type != "CNAME").collect();
-    if others.is_empty() || !unpack_endpoints(rrsets).any(is_cname) {
+    if others.is_empty() || !rrsets.iter().any(is_cname) {
         return Ok(());
     }
     others.dedup();
@@ -244,19 +242,19 @@ impl Left {
 }
 
 /// Number of names after a change.
-pub(super) fn left(names: &Names, changed: &Names) -> usize {
+pub(super) fn left(names: &StoredNames, changed: &StoredNames) -> usize {
     let gone = changed.iter().filter(|(owner, rrsets)| rrsets.is_empty() && names.contains_key(*owner)).count();
     let new = changed.iter().filter(|(owner, rrsets)| !rrsets.is_empty() && !names.contains_key(*owner)).count();
     names.len() - gone + new
 }
 
 /// The stored records of one name in the form that external-dns reads.
-pub(super) fn endpoints(rrsets: &[ForeignRrset]) -> impl Iterator<Item = Endpoint> {
-    unpack_endpoints(rrsets).map(|(rrset, routing)| Endpoint::new(rrset.clone(), routing))
+pub(super) fn endpoints(rrsets: &[EndpointEntry]) -> impl Iterator<Item = Endpoint> {
+    rrsets.iter().map(|entry| Endpoint::new(entry.rrset.clone(), entry.routing.clone()))
 }
 
 /// The stored records of one name as `spec.endpoints` of a DNSEndpoint.
-pub(crate) fn spec_endpoints(rrsets: &[ForeignRrset]) -> Vec<serde_json::Value> {
+pub(crate) fn spec_endpoints(rrsets: &[EndpointEntry]) -> Vec<serde_json::Value> {
     endpoints(rrsets).map(|endpoint| serde_json::json!(endpoint)).collect()
 }
 
@@ -272,26 +270,28 @@ pub fn object_name(owner: &OwnerName) -> String {
 
 /// The owner name that is stored in an object; `None` if the object was not made by the webhook. `namespace` is where
 /// Kubernetes stores them.
-pub fn name_of(key: &NamespacedName, rrsets: &[ForeignRrset], namespace: &str) -> Option<OwnerName> {
-    if let Some((name, FAMILY)) = key.name.split_once('@') {
-        return OwnerName::parse(name).ok();
+pub(crate) fn owner_of(id: &EndpointId, entries: &[EndpointEntry], namespace: &str) -> Option<OwnerName> {
+    let key = &id.name;
+    if id.family == EndpointFamily::Webhook {
+        return OwnerName::parse(&key.name).ok();
     }
-    if *key.namespace != *namespace || !key.name.starts_with(PREFIX) {
+    if id.family != EndpointFamily::KubeFed || *key.namespace != *namespace || !key.name.starts_with(PREFIX) {
         return None;
     }
-    let owner = OwnerName::parse(&rrsets.first()?.owner).ok()?;
+    let owner = OwnerName::parse(&entries.first()?.rrset.owner).ok()?;
     (*key.name == *object_name(&owner)).then_some(owner)
 }
 
 /// An endpoint in the form in which it is stored.
-fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, Entry), String> {
-    let written = ForeignRrset {
+fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, EndpointEntry), String> {
+    let entry = EndpointEntry::from(ForeignRrset {
         owner: endpoint.dns_name.clone(),
         record_type: endpoint.record_type.to_ascii_uppercase(),
         targets: endpoint.targets.clone(),
         ttl: endpoint.record_ttl,
-    };
-    limits::check_name(std::slice::from_ref(&written))?;
+    });
+    limits::check_name(std::slice::from_ref(&entry))?;
+    let written = entry.rrset;
     let routing = endpoint.routing();
     let (owner, rrset) = written.parse(&routing, |owner| zones.contains(owner)).map_err(|why| said(&why))?;
     if !zones.iter().any(|apex| owner.is_at_or_below(apex)) && marked(zones, endpoint).is_none() {
@@ -307,7 +307,7 @@ fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, Entry), S
     // An alias is parsed as a CNAME, and keeps the type that it was written with.
     let record_type = written.record_type.parse().unwrap_or(rrset.record_type).to_string();
     let rrset = ForeignRrset { owner: owner.to_string(), record_type, targets, ttl: endpoint.record_ttl.max(0) };
-    Ok(((owner, rrset.record_type.clone(), routing.set_identifier.clone()), (rrset, routing)))
+    Ok(((owner, rrset.record_type.clone(), routing.set_identifier.clone()), EndpointEntry { rrset, routing }))
 }
 
 fn parse_name(text: &str) -> Option<OwnerName> {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::model::{ForeignRrset, Routing};
+use mcdns_model::{ForeignRrset, Routing};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 

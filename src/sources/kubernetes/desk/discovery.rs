@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
-    model::{ExtensionKind, Object, ObjectKey, ObjectRef},
+use mcdns_model::{
+    Object, ObjectKey, ObjectRef, ResourceKind,
+    check::{Diagnostic, Reason, Severity},
 };
 
 use super::Desk;
@@ -58,7 +58,7 @@ pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
         let mut watches = cluster.watches.iter().filter(|watched| watched.row.gives(kind)).peekable();
         watches.peek().is_some() && watches.all(|watched| watched.read)
     };
-    is_read(ExtensionKind::ServiceImport) && is_read(ExtensionKind::ImportedSlice)
+    is_read(ResourceKind::ServiceImport) && is_read(ResourceKind::ImportedSlice)
 }
 
 /// Removes the recovered facts that no enabled source reads, and returns their deletions.
@@ -67,10 +67,8 @@ pub(super) fn take_disabled(
     enabled: &[DiscoveryResource],
 ) -> BTreeMap<ObjectKey, Option<Arc<Object>>> {
     let is_disabled = |key: &ObjectKey| {
-        let kind = key.extension_kind().filter(|kind| kind.is_discovered());
-        let kind =
-            kind.map(|kind| if kind == ExtensionKind::ImportsListed { ExtensionKind::ServiceImport } else { kind });
-        kind.is_some_and(|kind| !enabled.iter().any(|one| one.resource.gives(kind)))
+        let kind = if key.kind == ResourceKind::ImportsListed { ResourceKind::ServiceImport } else { key.kind };
+        kind.is_discovered() && !enabled.iter().any(|one| one.resource.gives(kind))
     };
     adopted.extract_if(.., |key, _| is_disabled(key)).map(|(key, _)| (key, None)).collect()
 }
@@ -95,7 +93,7 @@ pub(super) fn findings(
         } else if report.missing {
             let message = format!("the API server no longer serves {resource}; the last known state stays");
             let help = "install the CRD again; if the resource is no longer used, disable its source";
-            Finding { severity: Severity::Warning, ..Finding::new(FindingCode::Unreadable, message).help(help) }
+            Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_severity(Severity::Warning)
         } else if let Some(error) = report.error.filter(|error| error.is_of_the_kind() || (is_well && error.lasts())) {
             // A server that is starting may deny a kind that it has; the watch asks again before it reports it missing.
             if error.reason == "NotFound" {
@@ -103,7 +101,7 @@ pub(super) fn findings(
             }
             let state = if is_known { "the last known state stays" } else { "their names are not known yet" };
             let message = format!("{resource} cannot be read for discovery: {}; {state}", error.message);
-            let finding = Finding::new(FindingCode::Unreadable, message);
+            let finding = Diagnostic::new(error.finding_reason(), message);
             if error.reason == "Forbidden" { finding.help(grant) } else { finding }
         } else {
             continue;
@@ -116,9 +114,9 @@ pub(super) fn findings(
     if !absent.is_empty() {
         let resources = absent.join(", ");
         let message = format!("the API server does not serve {resources}, so no names are discovered from them");
-        let finding = Finding::new(FindingCode::Unreadable, message)
+        let finding = Diagnostic::new(Reason::ResourceNotServed, message)
             .help("to use them here, install their CRDs; mcdns notices that without a restart");
-        findings.insert(resources, Finding { severity: Severity::Info, ..finding });
+        findings.insert(resources, finding.with_severity(Severity::Info));
     }
     findings.into_iter().map(|(resources, finding)| finding.with_subject(subject(&resources))).collect()
 }

@@ -1,10 +1,7 @@
 //! The messages to the desk, and their senders.
 
 use mcdns_api::StandingChange;
-use mcdns_core::{
-    health::ProbeOutcome,
-    model::{ClusterName, ObjectKey, Observation, Timestamp},
-};
+use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
 use tokio::sync::mpsc;
 
 use crate::kubernetes::{

@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_core::{
-    discovery::Inventory,
-    model::{ClusterFact, Fact, Object, ObjectKey},
-};
+use mcdns_model::{ClusterFact, Inventory, Object, ObjectKey, Resource};
 
 use super::{Desk, Written};
 use crate::kubernetes::member_spec::MemberSpec;
@@ -14,9 +11,9 @@ impl Desk {
     /// Stores or removes an entry.
     pub(super) fn set_entry(&mut self, key: ObjectKey, mut object: Option<Arc<Object>>) {
         // Until the first probe, a cluster of Argo CD has the health that it had before a restart.
-        if Inventory::of_key(&key) == Some(Inventory::ArgoCd)
+        if key.kind.inventory() == Some(Inventory::ArgoCd)
             && !self.options.host_only
-            && let Some(Object { fact: Fact::Cluster(fact), .. }) = object.as_mut().map(Arc::make_mut)
+            && let Some(Object { resource: Resource::Cluster(fact), .. }) = object.as_mut().map(Arc::make_mut)
         {
             let ClusterFact { ready, offline, .. } = self.inventories.entry(&key).cloned().unwrap_or_default();
             (fact.ready, fact.offline) = (ready, offline);
@@ -39,7 +36,7 @@ impl Desk {
         }
         let mut names = BTreeSet::new();
         for name in self.inventories.refresh() {
-            self.pending.word.heard.insert(Arc::clone(&name));
+            self.pending.inventory.reported.insert(Arc::clone(&name));
             let key = self.inventories.cluster_key(&name);
             let told = self.written.remove(&name).and_then(|written| written.told);
             if let Some((_, object)) = self.inventories.chosen(&name) {

@@ -21,10 +21,7 @@ use std::{
 };
 
 use mcdns_api::StandingKind;
-use mcdns_core::{
-    discovery::imports_listed,
-    model::{ClusterName, Fact, Kind, Object, ObjectKey, Scope},
-};
+use mcdns_model::{ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Scope};
 
 use super::{Desk, From, Left, REMEMBERED, discovery::Stage};
 use crate::kubernetes::{
@@ -41,7 +38,7 @@ impl Desk {
         self.pending.verdicts.remove(name);
         self.judged.remove(name);
         self.clients.write().unwrap_or_else(PoisonError::into_inner).remove(name);
-        self.pending.word.left.insert(Arc::clone(name));
+        self.pending.inventory.unwatched.insert(Arc::clone(name));
         let Some(member) = self.members.remove(name) else { return };
         tracing::info!(cluster = &**name, "a member is no longer observed");
         let watches = member.cluster.watches.iter().map(|watched| Arc::clone(&watched.known)).collect::<Vec<_>>();
@@ -93,10 +90,7 @@ impl Desk {
         for (name, key, object) in std::mem::take(&mut self.held) {
             let is_recalled = |member: &&Member| !member.known_before && member.reach().namespaces.is_empty();
             let Some(member) = self.members.get(&name).filter(is_recalled) else { continue };
-            let watched = member.cluster.watches.iter().find(|watched| match key.extension_kind() {
-                Some(kind) => watched.row.gives(kind),
-                None => watched.kind == key.kind,
-            });
+            let watched = member.cluster.watches.iter().find(|watched| watched.row.gives(key.kind));
             if watched.is_some_and(|watched| lock(&watched.known).recall(&key, &object)) {
                 self.pending.observations.insert(key, Some(object));
                 recalled.insert(name);
@@ -107,7 +101,7 @@ impl Desk {
                 cluster = &*name,
                 "a member could not be read yet; its targets are taken from the statuses of records"
             );
-            let object = Arc::new(Object::new(Fact::Member));
+            let object = Arc::new(Object::new(Resource::Member));
             self.pending.observations.insert(ObjectKey::observed_member(&name), Some(object));
         }
     }
@@ -116,10 +110,10 @@ impl Desk {
         if from.member.is_none() {
             let Some(watched) = self.host.watches.get_mut(from.index) else { return };
             watched.settle();
-            if watched.kind == Kind::Cluster && watched.meter.is_synced() {
+            if watched.kind == ResourceKind::Cluster && watched.meter.is_synced() {
                 // Members whose KubeFedCluster disappeared while mcdns was not running, and those that left before.
                 let unlisted = self.left.keys().filter(|name| self.inventories.chosen(name).is_none());
-                self.pending.word.left.extend(unlisted.cloned());
+                self.pending.inventory.unwatched.extend(unlisted.cloned());
             }
             self.review_host(None);
             return;
@@ -131,10 +125,11 @@ impl Desk {
         member.cluster.accept_absences(None);
         member.cluster.begin_endpoints();
         let is_synced = |kind| member.cluster.is_synced(kind);
-        let read = is_synced(Kind::Service) && (is_synced(Kind::EndpointSlice) || is_synced(Kind::Endpoints));
-        let listed = super::discovery::has_listed_imports(&member.cluster).then(|| imports_listed(&name));
+        let read = is_synced(ResourceKind::Service)
+            && (is_synced(ResourceKind::EndpointSlice) || is_synced(ResourceKind::Endpoints));
+        let listed = super::discovery::has_listed_imports(&member.cluster).then(|| Observation::imports_listed(&name));
         if read && !std::mem::replace(&mut member.observed, true) {
-            let object = Arc::new(Object::new(Fact::Member));
+            let object = Arc::new(Object::new(Resource::Member));
             self.pending.observations.insert(ObjectKey::observed_member(&name), Some(object));
         }
         self.pending.observations.extend(listed.map(|listed| (listed.key, listed.object)));
@@ -168,8 +163,8 @@ impl Desk {
     /// requested from this replica alone while the host was unreachable.
     pub(super) fn heard_again(&mut self, from: &From) {
         let watched = self.host.watches.get(from.index).filter(|_| from.member.is_none());
-        if watched.is_some_and(|watched| watched.kind == Kind::Cluster) {
-            self.pending.word.heard.extend(self.written.keys().cloned());
+        if watched.is_some_and(|watched| watched.kind == ResourceKind::Cluster) {
+            self.pending.inventory.reported.extend(self.written.keys().cloned());
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
+use mcdns_model::{
+    ClusterFact, ClusterName, Inventory, Locality, MemberFacts, ObjectRef, ResourceKind, Unreadable,
+    check::{Diagnostic, Reason, Severity},
     health::ProbeOutcome,
-    model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectRef, Unreadable},
 };
 
 use super::{Desk, Member, discovery};
@@ -44,11 +44,12 @@ impl Desk {
             let Some((object, _)) = self.inventories.chosen(name).cloned() else { continue };
             let is_kubefed = member.reach().inventory.is_none();
             let mut of_member = of_cluster(&member.cluster, &mut findings);
-            let unreadable = unreadable(member, &of_member.kinds);
-            let about = |unreadable: &Unreadable| {
-                Finding::new(FindingCode::Unreadable, &*unreadable.message).with_subject(&object)
+            let problems = unreadable(member, &of_member.kinds);
+            let about = |reason: Reason, unreadable: &Unreadable| {
+                Diagnostic::new(reason, &*unreadable.message).with_subject(&object)
             };
-            findings.extend(unreadable.values().map(about));
+            findings.extend(problems.values().map(|(reason, unreadable)| about(*reason, unreadable)));
+            let unreadable = problems.into_iter().map(|(kind, (_, unreadable))| (kind, unreadable)).collect();
             let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
             let fix = if is_kubefed {
                 format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
@@ -59,11 +60,12 @@ impl Desk {
             // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
             let lost = lost(member).filter(|_| !(is_judged_here && is_kubefed));
             match member.unasked() {
-                Some(why) => findings.push(Finding::new(FindingCode::Unreadable, why).with_subject(object)),
-                None => findings.extend(lost.as_ref().map(about)),
+                Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(object)),
+                None => findings.extend(lost.as_ref().map(|lost| about(Reason::MemberProbeFailing, lost))),
             }
             // Its targets stand still, and nothing else would say so on the records.
-            let all = lost.map(|why| BTreeMap::from([(Kind::Service, why.clone()), (Kind::Ingress, why)]));
+            let all =
+                lost.map(|why| BTreeMap::from([(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)]));
             if let Some(all) = all.filter(|all| member.unreadable.as_ref() != Some(all)) {
                 changed.push((Arc::clone(name), all));
             }
@@ -102,7 +104,7 @@ impl Desk {
         }
         let nodes = self.nodes.get(name).cloned().unwrap_or_default();
         let facts = MemberFacts { observed: true, origin: None, nodes };
-        let place = Locality::of(&ClusterFact::default(), Some(&facts));
+        let place = Locality::of_cluster(&ClusterFact::default(), Some(&facts));
         let monitor = self.members.get(name).map(|member| &member.monitor);
         let verdict =
             monitor.and_then(|monitor| monitor.verdict(place.written_region, place.written_availability_zones));
@@ -123,6 +125,13 @@ impl Desk {
 
     fn health(&self, member: &Member) -> HealthReport {
         let (mode, why) = self.mode();
+        let why = match member.reach().inventory {
+            None => why,
+            Some(Inventory::Karmada) => "Karmada maintains the status of its Clusters".to_owned(),
+            Some(Inventory::ArgoCd | Inventory::Flomesh) => {
+                "its inventory has no status that mcdns could write".to_owned()
+            }
+        };
         HealthReport {
             mode,
             why,
@@ -147,52 +156,44 @@ fn about_host(watched: &Watched, report: &KindReport) -> Option<Diagnostic> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
     if let Some(refusal) = watched.meter.refusal() {
         // An installation that never had the right has nothing to be told.
-        let finding = Finding::new(FindingCode::Unreadable, format!("{refusal}; the last known state stays"));
+        let finding = Diagnostic::new(Reason::ResourceForbidden, format!("{refusal}; the last known state stays"));
         let was_readable = report.synced || report.objects > 0;
-        return was_readable.then(|| Finding { severity: Severity::Warning, ..finding }.with_subject(object));
+        return was_readable.then(|| finding.with_severity(Severity::Warning).with_subject(object));
     }
     if report.missing {
         let help = watched.wanted?;
         let message = "the API server does not have this kind, so none of its objects are known";
-        return Some(Finding::new(FindingCode::Unreadable, message).help(help).with_subject(object));
+        return Some(Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_subject(object));
     }
     let error = report.error.as_ref().filter(|error| error.is_of_the_kind() || error.lasts())?;
     let waits = if watched.is_known() { "" } else { ", and what depends on it is not written" };
     let message = format!("{}; {}{waits}", error.message, stays(report));
-    let finding = Finding::new(FindingCode::Unreadable, message);
+    let finding = Diagnostic::new(error.finding_reason(), message);
     // Not being able to read an optional kind only matters while its objects are unknown.
     let optional = watched.wanted.is_none() && watched.is_known();
     let severity = if optional { Severity::Info } else { finding.severity };
-    Some(Finding { severity, ..finding }.with_subject(object))
+    Some(finding.with_severity(severity).with_subject(object))
 }
 
 /// The finding about the watch of Secrets, without which they are read one by one.
 fn about_secrets(report: &KindReport) -> Option<Diagnostic> {
     let error = report.error.as_ref().filter(|error| error.is_of_the_kind())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
-    let finding = Finding::new(FindingCode::Unreadable, message);
-    Some(
-        Finding { severity: Severity::Warning, ..finding }
-            .with_subject(ObjectRef::HostResource(report.name.as_str().into())),
-    )
+    let finding = Diagnostic::new(error.finding_reason(), message);
+    Some(finding.with_severity(Severity::Warning).with_subject(ObjectRef::HostResource(report.name.as_str().into())))
 }
 
 /// Why nothing can be read of a member, by our own probes; none while it is well.
 fn lost(member: &Member) -> Option<Unreadable> {
     member.monitor.outcome().filter(|outcome| **outcome != ProbeOutcome::Ready)?;
     let ready = member.monitor.verdict(None, Vec::new())?.ready;
-    let reach = member.reach();
-    let message = match ready.message.rsplit_once("; ") {
-        // The advice at the end is for a KubeFedCluster.
-        Some((why, _)) if reach.inventory.is_some() => format!("{why}; {}", reach.advice()),
-        _ => ready.message,
-    };
-    let message = format!("mcdns cannot read this cluster: {message}");
-    Some(Unreadable { reason: ready.reason.into(), message: message.into() })
+    let reason = ready.reason.into();
+    let message = format!("mcdns cannot read this cluster: {}", member.describe_health(ready));
+    Some(Unreadable { reason, message: message.into() })
 }
 
 /// What cannot be read in a member and needs human attention.
-fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<Kind, Unreadable> {
+fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind, (Reason, Unreadable)> {
     let answers = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let kinds = member.cluster.watches.iter().zip(reports).filter_map(|(watched, report)| {
         // Transient errors, and those that the condition Ready reports for the whole member, are not repeated for each
@@ -200,17 +201,28 @@ fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<Kind, Unreada
         let error = report.error.as_ref().filter(|_| !report.missing && !watched.row.is_discovery())?;
         let message = format!("{} objects cannot be read: {}; {}", report.name, error.message, stays(report));
         let unreadable = Unreadable { reason: error.reason.into(), message: message.into() };
-        (error.is_of_the_kind() || (answers && error.lasts())).then_some((watched.kind, unreadable))
+        (error.is_of_the_kind() || (answers && error.lasts()))
+            .then_some((watched.kind, (error.finding_reason(), unreadable)))
     });
     // Without a client, the condition Ready says why.
     let settings = member.misconfigured.as_ref().filter(|_| member.has_client()).map(|why| {
         let message = format!("{why}; until then the connection from before is used");
-        (Kind::Cluster, Unreadable { reason: "Misconfigured".into(), message: message.into() })
+        let unreadable = Unreadable { reason: "Misconfigured".into(), message: message.into() };
+        (ResourceKind::Cluster, (Reason::MemberMisconfigured, unreadable))
     });
     kinds.chain(settings).collect()
 }
 
 impl WatchError {
+    /// The reason of a finding about this error.
+    pub(super) fn finding_reason(&self) -> Reason {
+        match self.reason {
+            "Forbidden" => Reason::ResourceForbidden,
+            "NotFound" => Reason::ResourceNotServed,
+            _ => Reason::WatchFailing,
+        }
+    }
+
     /// True if it concerns the kind and will not pass by itself.
     pub(super) fn is_of_the_kind(&self) -> bool {
         matches!(self.reason, "Forbidden" | "NotFound" | "Refused" | "Garbage" | "TooLarge")

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use mcdns_backoff::Backoff;
+use mcdns_model::Inventory;
 
 use super::PAGE;
 use crate::kubernetes::fault::Fault;
@@ -121,23 +122,17 @@ impl Position {
         self.tell_settled |= !self.settled;
     }
 
-    pub(super) fn log(&mut self, fault: &Fault, cluster: &str, kind: &str) {
-        let reason = fault.reason();
+    pub(super) fn log(&mut self, fault: &Fault, cluster: &str, inventory: Option<Inventory>, kind: &str) {
+        let (reason, error) = (fault.reason(), fault.message_for(inventory));
         if self.logged == Some(reason) {
-            tracing::debug!(cluster, kind, reason, error = fault.message(), "a kind still cannot be watched");
+            tracing::debug!(cluster, kind, reason, error, "a kind still cannot be watched");
             return;
         }
         self.logged = Some(reason);
         match fault {
             Fault::Gone => tracing::debug!(cluster, kind, reason, "a watch expired; the kind is listed again"),
             _ => {
-                tracing::warn!(
-                    cluster,
-                    kind,
-                    reason,
-                    error = fault.message(),
-                    "a kind cannot be watched; its last known state stays"
-                );
+                tracing::warn!(cluster, kind, reason, error, "a kind cannot be watched; its last known state stays");
             }
         }
     }

@@ -1,12 +1,10 @@
 //! The cluster Secrets of Argo CD. Only their metadata and their plain keys are read here, never `config`.
 
 use data_encoding::BASE64;
-use mcdns_core::{
+use mcdns_model::{
+    ClusterFact, Condition, ConditionStatus, LabelOperator, LabelRequirement, LabelSelector, Resource, ResourceKind,
     check::shorten,
     discovery::{CLUSTER_NAME_LABEL, DiscoveryOptions},
-    model::{
-        ClusterFact, Condition, ConditionStatus, ExtensionKind, Fact, LabelOperator, LabelRequirement, LabelSelector,
-    },
 };
 use serde_json::Value;
 
@@ -20,7 +18,7 @@ use crate::objects::{
 
 pub(super) static ROWS: &[ResourceType] = &[ResourceType {
     location: Location::Host,
-    ..discovery_row(ExtensionKind::ArgoCluster, "secrets", &["v1"], cluster, selection)
+    ..discovery_row(ResourceKind::ArgoCluster, "argocd-cluster", "secrets", &["v1"], cluster, selection)
 }];
 
 /// The longest DNS label.
@@ -59,7 +57,7 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
         ..kubefed::cluster_metadata(input)
     };
     fact.labels.insert(CLUSTER_NAME_LABEL.to_owned(), name);
-    Ok(Some(Fact::Cluster(fact)))
+    Ok(Some(Resource::Cluster(fact.into())))
 }
 
 /// Turns a name into a DNS label. Of an ARN, only the name of the cluster is used.

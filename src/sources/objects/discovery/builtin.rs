@@ -5,13 +5,13 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
+use mcdns_model::{
+    LabelOperator, LabelRequirement, LabelSelector, Resource, ResourceKind,
     check::shorten,
     discovery::{
         AnnotatedService, Annotations, DiscoveryOptions, HeadlessPod, IngressFact, NodeAddresses, PUBLISH_LABEL,
         ServiceFact, ServiceType, SliceFact, SourceKind, normal_host,
     },
-    model::{Extension, ExtensionKind, LabelOperator, LabelRequirement, LabelSelector},
 };
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -25,26 +25,35 @@ use crate::objects::{
 };
 
 pub(super) static ROWS: &[ResourceType] = &[
-    discovery_row(ExtensionKind::Service, "services", &["v1"], service, services),
+    discovery_row(ResourceKind::DiscoveredService, "service", "services", &["v1"], service, services),
     // At most one row for slices is selected. Only `annotations` needs more than their counts.
     discovery_row(
-        ExtensionKind::Slice,
+        ResourceKind::DiscoveredSlice,
+        "slice",
         "endpointslices",
         SLICE_VERSIONS,
         |input| slice(input, false),
         |options| services(options).filter(|_| !options.has(SourceKind::Annotations)),
     ),
     discovery_row(
-        ExtensionKind::Slice,
+        ResourceKind::DiscoveredSlice,
+        "slice",
         "endpointslices",
         SLICE_VERSIONS,
         |input| slice(input, true),
         |options| services(options).filter(|_| options.has(SourceKind::Annotations)),
     ),
-    discovery_row(ExtensionKind::Ingress, "ingresses", INGRESS_VERSIONS, ingress, labelled_or_annotated),
+    discovery_row(
+        ResourceKind::DiscoveredIngress,
+        "ingress",
+        "ingresses",
+        INGRESS_VERSIONS,
+        ingress,
+        labelled_or_annotated,
+    ),
     ResourceType {
         location: Location::MemberClusterScoped,
-        ..discovery_row(ExtensionKind::NodeAddresses, "nodes", &["v1"], node, |options| {
+        ..discovery_row(ResourceKind::NodeAddresses, "node-addresses", "nodes", &["v1"], node, |options| {
             options.has(SourceKind::Annotations).then(LabelSelector::default)
         })
     },
@@ -152,7 +161,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         external_name: spec.external_name.filter(|name| kind == ServiceType::ExternalName && !name.is_empty()),
         annotated: annotated.map(Box::new),
     };
-    Ok(Some(Extension::Service(fact.into()).to_fact()))
+    Ok(Some(Resource::Service(fact.into())))
 }
 
 /// Parses an EndpointSlice. One that belongs to no Service, or has the endpoints of another cluster, is ignored.
@@ -206,7 +215,7 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
         let nodes: BTreeSet<&str> = ready().filter_map(|one| one.node_name.as_ref()).map(Text::as_str).collect();
         fact.nodes = nodes.into_iter().map(Arc::from).collect();
     }
-    Ok(Some(Extension::Slice(fact.into()).to_fact()))
+    Ok(Some(Resource::Slice(fact.into())))
 }
 
 pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
@@ -246,7 +255,7 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
         annotations: metadata.unwrap_or_default().external_dns()?,
         labels: labels(input),
     };
-    Ok(Some(Extension::Ingress(fact.into()).to_fact()))
+    Ok(Some(Resource::Ingress(fact.into())))
 }
 
 /// Parses a Node. Nothing in the fact changes with a heartbeat.
@@ -283,5 +292,5 @@ fn node(input: &mut Input<'_>) -> Parsed {
     let is_unavailable = is_unready || spec.is_some_and(|spec| spec.unschedulable == Some(true));
     let fact = NodeAddresses { external: of_type("ExternalIP"), internal: of_type("InternalIP"), is_unavailable };
     let has_addresses = !fact.external.is_empty() || !fact.internal.is_empty();
-    Ok(has_addresses.then(|| Extension::NodeAddresses(fact.into()).to_fact()))
+    Ok(has_addresses.then(|| Resource::NodeAddresses(fact.into())))
 }

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
+use mcdns_model::{
+    ClusterFact, ClusterName, Condition, ConditionStatus, LabelSelector, Resource, ResourceKind,
     check::shorten,
     discovery::{DiscoveryOptions, FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind},
-    model::{ClusterFact, ClusterName, Condition, ConditionStatus, Extension, ExtensionKind, Fact, LabelSelector},
 };
 use serde::Deserialize;
 
@@ -25,15 +25,15 @@ pub(super) static ROWS: &[ResourceType] = &[
     ResourceType {
         location: Location::HostClusterScoped,
         companion: Some(Companion {
-            kind: ExtensionKind::FlomeshGateway,
+            kind: ResourceKind::FlomeshGateway,
             reading: Reading::Everywhere,
             parser: gateway,
         }),
-        ..discovery_row(ExtensionKind::FlomeshCluster, "clusters", VERSIONS, cluster, all)
+        ..discovery_row(ResourceKind::FlomeshCluster, "flomesh-cluster", "clusters", VERSIONS, cluster, all)
     },
-    discovery_row(ExtensionKind::FlomeshExport, "serviceexports", VERSIONS, export, all),
-    discovery_row(ExtensionKind::FlomeshImport, "serviceimports", VERSIONS, import, all),
-    discovery_row(ExtensionKind::FlomeshPolicy, "globaltrafficpolicies", VERSIONS, policy, all),
+    discovery_row(ResourceKind::FlomeshExport, "flomesh-export", "serviceexports", VERSIONS, export, all),
+    discovery_row(ResourceKind::FlomeshImport, "flomesh-import", "serviceimports", VERSIONS, import, all),
+    discovery_row(ResourceKind::FlomeshPolicy, "flomesh-policy", "globaltrafficpolicies", VERSIONS, policy, all),
 ];
 
 fn all(options: &DiscoveryOptions) -> Option<LabelSelector> {
@@ -87,7 +87,12 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
     }
     let known = |text: Option<Arc<str>>| text.filter(|text| !matches!(&**text, "" | "default"));
     let (region, availability_zones) = (known(spec.region), known(spec.zone).into_iter().collect());
-    Ok(Some(Fact::Cluster(ClusterFact { ready, region, availability_zones, ..kubefed::cluster_metadata(input) })))
+    Ok(Some(Resource::Cluster(Box::new(ClusterFact {
+        ready,
+        region,
+        availability_zones,
+        ..kubefed::cluster_metadata(input)
+    }))))
 }
 
 fn gateway(body: Node<'_>) -> ParsedCompanion {
@@ -95,7 +100,7 @@ fn gateway(body: Node<'_>) -> ParsedCompanion {
     let is_managed = object.is("Managed");
     let spec = object.spec.filter(|spec| spec.is_in_cluster != Some(true));
     let fact = spec.map(|spec| FlomeshFact::Gateway { host: not_empty(spec.gateway_host), is_managed });
-    Ok(fact.map(|fact| Extension::Flomesh(fact.into())))
+    Ok(fact.map(|fact| Resource::Flomesh(fact.into())))
 }
 
 fn export(input: &mut Input<'_>) -> Parsed {
@@ -116,7 +121,7 @@ fn export(input: &mut Input<'_>) -> Parsed {
     let conflict = object.is("Conflict").then(|| reason("Conflict", "True"));
     let rejection = conflict.or_else(|| (!object.is("Valid")).then(|| reason("Valid", "not True")));
     let rules = object.spec.and_then(|spec| spec.rules).unwrap_or_default();
-    Ok(Some(envelope(FlomeshFact::Export { rejection, path: rules.into_iter().find_map(|rule| subpath(rule.path)) })))
+    Ok(Some(resource(FlomeshFact::Export { rejection, path: rules.into_iter().find_map(|rule| subpath(rule.path)) })))
 }
 
 fn import(input: &mut Input<'_>) -> Parsed {
@@ -148,7 +153,7 @@ fn import(input: &mut Input<'_>) -> Parsed {
         known.host = known.host.take().or(not_empty(target.host)).or(not_empty(target.ip));
         known.path = known.path.take().or(subpath(target.path));
     }
-    Ok(Some(envelope(FlomeshFact::Import(targets))))
+    Ok(Some(resource(FlomeshFact::Import(targets))))
 }
 
 fn policy(input: &mut Input<'_>) -> Parsed {
@@ -172,7 +177,7 @@ fn policy(input: &mut Input<'_>) -> Parsed {
     if balancing == FlomeshBalancing::FailOver && targets.is_empty() {
         return Err(FieldError::missing("spec.targets").help("list the clusters that FailOver may use"));
     }
-    Ok(Some(envelope(FlomeshFact::Policy { balancing, targets })))
+    Ok(Some(resource(FlomeshFact::Policy { balancing, targets })))
 }
 
 /// Converts `REGION/ZONE/GROUP/NAME`. The name alone is unique, because Clusters have no namespace.
@@ -188,6 +193,6 @@ fn not_empty(text: Option<Arc<str>>) -> Option<Arc<str>> {
     text.filter(|text| !text.is_empty())
 }
 
-fn envelope(fact: FlomeshFact) -> Fact {
-    Extension::Flomesh(fact.into()).to_fact()
+fn resource(fact: FlomeshFact) -> Resource {
+    Resource::Flomesh(fact.into())
 }

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_core::{
+use mcdns_model::{
+    LabelSelector, NamespacedName, Resource, ResourceKind,
     check::shorten,
     discovery::{
         Acceptance, DiscoveryOptions, Gateway, GatewayFact, Listener, ListenerSet, NAMESPACE_NAME_LABEL, Parent,
         ParentRef, Route, RouteNamespaces, RouteRules, SourceKind, normal_host, targets,
     },
-    model::{Extension, ExtensionKind, Fact, LabelSelector, NamespacedName},
 };
 use serde::Deserialize;
 
@@ -28,14 +28,14 @@ const V1_ALPHA3: &str = "gateway.networking.k8s.io/v1alpha3";
 const V1_ALPHA2: &str = "gateway.networking.k8s.io/v1alpha2";
 
 pub(super) static ROWS: &[ResourceType] = &[
-    discovery_row(ExtensionKind::Gateway, "gateways", &[V1, V1_BETA1], gateway, all),
-    discovery_row(ExtensionKind::ListenerSet, "listenersets", &[V1], listener_set, all),
-    discovery_row(ExtensionKind::HttpRoute, "httproutes", &[V1, V1_BETA1], route, selected),
-    discovery_row(ExtensionKind::GrpcRoute, "grpcroutes", &[V1, V1_ALPHA2], route, selected),
-    discovery_row(ExtensionKind::TlsRoute, "tlsroutes", &[V1, V1_ALPHA3, V1_ALPHA2], route, selected),
+    discovery_row(ResourceKind::Gateway, "gateway", "gateways", &[V1, V1_BETA1], gateway, all),
+    discovery_row(ResourceKind::ListenerSet, "listener-set", "listenersets", &[V1], listener_set, all),
+    discovery_row(ResourceKind::HttpRoute, "http-route", "httproutes", &[V1, V1_BETA1], route, selected),
+    discovery_row(ResourceKind::GrpcRoute, "grpc-route", "grpcroutes", &[V1, V1_ALPHA2], route, selected),
+    discovery_row(ResourceKind::TlsRoute, "tls-route", "tlsroutes", &[V1, V1_ALPHA3, V1_ALPHA2], route, selected),
     ResourceType {
         location: Location::MemberClusterScoped,
-        ..discovery_row(ExtensionKind::Namespace, "namespaces", &["v1"], namespace, all)
+        ..discovery_row(ResourceKind::Namespace, "namespace", "namespaces", &["v1"], namespace, all)
     },
 ];
 
@@ -302,6 +302,6 @@ fn is_behind(input: &Input<'_>, observed: Option<i64>) -> bool {
     observed.zip(input.meta.generation).is_some_and(|(observed, current)| 0 < observed && observed < current)
 }
 
-fn wrap(fact: GatewayFact) -> Fact {
-    Extension::Gateway(fact.into()).to_fact()
+fn wrap(fact: GatewayFact) -> Resource {
+    Resource::Gateway(fact.into())
 }

@@ -3,19 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
+use mcdns_model::{
+    ClusterName, LabelSelector, Resource, ResourceKind,
     discovery::{
         DiscoveryOptions, KarmadaBinding, KarmadaFact, KarmadaService, KarmadaStatus, PUBLISH_LABEL, SourceKind,
-        TRAFFIC_CONTROL_LABEL,
     },
-    model::{ClusterName, Extension, ExtensionKind, Fact, LabelSelector},
 };
-use serde::{Deserialize, de::IgnoredAny};
+use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use crate::objects::{
     Location, ResourceType,
     facts::{Input, Parsed, load_balancer},
-    field::FieldError,
+    field::{FieldError, Node},
     kinds::{INGRESS_VERSIONS, discovery_row},
     kubefed, wire,
 };
@@ -23,13 +23,17 @@ use crate::objects::{
 pub(super) static ROWS: &[ResourceType] = &[
     ResourceType {
         location: Location::HostClusterScoped,
-        ..row(ExtensionKind::KarmadaCluster, "clusters", &["cluster.karmada.io/v1alpha1"], cluster)
+        ..row(ResourceKind::KarmadaCluster, "karmada-cluster", "clusters", &["cluster.karmada.io/v1alpha1"], cluster)
     },
-    row(ExtensionKind::KarmadaBinding, "resourcebindings", &["work.karmada.io/v1alpha2"], binding),
-    row(ExtensionKind::KarmadaService, "services", &["v1"], service),
-    row(ExtensionKind::KarmadaIngress, "ingresses", INGRESS_VERSIONS, ingress),
-    row(ExtensionKind::KarmadaDeployment, "deployments", &["apps/v1"], |input| workload(input, "Deployment")),
-    row(ExtensionKind::KarmadaStatefulSet, "statefulsets", &["apps/v1"], |input| workload(input, "StatefulSet")),
+    row(ResourceKind::KarmadaBinding, "karmada-binding", "resourcebindings", &["work.karmada.io/v1alpha2"], binding),
+    row(ResourceKind::KarmadaService, "karmada-service", "services", &["v1"], service),
+    row(ResourceKind::KarmadaIngress, "karmada-ingress", "ingresses", INGRESS_VERSIONS, ingress),
+    row(ResourceKind::KarmadaDeployment, "karmada-deployment", "deployments", &["apps/v1"], |input| {
+        workload(input, "Deployment")
+    }),
+    row(ResourceKind::KarmadaStatefulSet, "karmada-stateful-set", "statefulsets", &["apps/v1"], |input| {
+        workload(input, "StatefulSet")
+    }),
 ];
 
 /// The groups and kinds whose bindings matter.
@@ -42,12 +46,13 @@ const BOUND: [(&str, &[&str]); 5] = [
 ];
 
 const fn row(
-    kind: ExtensionKind,
+    kind: ResourceKind,
+    watch_name: &'static str,
     plural: &'static str,
     versions: &'static [&'static str],
     parser: fn(&mut Input<'_>) -> Parsed,
 ) -> ResourceType {
-    ResourceType { location: Location::Host, ..discovery_row(kind, plural, versions, parser, selection) }
+    ResourceType { location: Location::Host, ..discovery_row(kind, watch_name, plural, versions, parser, selection) }
 }
 
 fn selection(options: &DiscoveryOptions) -> Option<LabelSelector> {
@@ -57,7 +62,7 @@ fn selection(options: &DiscoveryOptions) -> Option<LabelSelector> {
 impl ResourceType {
     /// Whether it is read from the Karmada API server, which need not be the host.
     pub fn is_in_karmada(&self) -> bool {
-        ROWS.iter().any(|row| row.extension == self.extension)
+        ROWS.iter().any(|row| row.resource_kind == self.resource_kind)
     }
 }
 
@@ -81,33 +86,36 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
     }
     let Object::<Spec, Status> { spec, status } = input.body.read("")?;
     // Its conditions and metadata have the form of a KubeFedCluster's.
-    let Some(Fact::Cluster(mut fact)) = kubefed::cluster(input)? else { return Ok(None) };
+    let Some(Resource::Cluster(mut fact)) = kubefed::cluster(input)? else { return Ok(None) };
     let Spec { region, zones, zone } = spec.unwrap_or_default();
     let zones = zones.filter(|zones| !zones.is_empty()).unwrap_or_else(|| zone.into_iter().collect());
     fact.region = region.map(Into::into);
     fact.availability_zones = zones.into_iter().map(Into::into).collect();
-    if status.and_then(|status| status.remedy_actions).into_iter().flatten().any(|action| action == "TrafficControl") {
-        fact.labels.insert(TRAFFIC_CONTROL_LABEL.to_owned(), "true".to_owned());
-    }
-    Ok(Some(Fact::Cluster(fact)))
+    let mut actions = status.and_then(|status| status.remedy_actions).into_iter().flatten();
+    fact.is_under_traffic_control = actions.any(|action| action == "TrafficControl");
+    Ok(Some(Resource::Cluster(fact)))
 }
 
 fn binding(input: &mut Input<'_>) -> Parsed {
     #[derive(Deserialize)]
-    struct Head {
+    struct Binding<'a> {
         spec: Spec,
+        /// Its shape depends on the bound kind, so it is parsed only for the kinds that matter.
+        #[serde(borrow)]
+        status: Option<&'a RawValue>,
     }
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Spec {
-        resource: Resource,
+        #[serde(rename = "resource")]
+        bound: Reference,
         clusters: Option<Vec<Named>>,
         required_by: Option<Vec<Dependent>>,
         graceful_eviction_tasks: Option<Vec<Eviction>>,
     }
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct Resource {
+    struct Reference {
         api_version: String,
         kind: String,
         name: String,
@@ -125,52 +133,51 @@ fn binding(input: &mut Input<'_>) -> Parsed {
     struct Eviction {
         from_cluster: String,
     }
-    let Spec { resource, clusters, required_by, graceful_eviction_tasks } = input.body.read::<Head>("")?.spec;
-    let group = resource.api_version.split_once('/').map_or("", |(group, _)| group);
-    if !BOUND.iter().any(|(known, kinds)| *known == group && kinds.contains(&resource.kind.as_str())) {
+    let Binding { spec, status } = input.body.read("")?;
+    let Spec { bound, clusters, required_by, graceful_eviction_tasks } = spec;
+    let group = bound.api_version.split_once('/').map_or("", |(group, _)| group);
+    if !BOUND.iter().any(|(known, kinds)| *known == group && kinds.contains(&bound.kind.as_str())) {
         return Ok(None);
     }
     let required = required_by.into_iter().flatten().filter_map(|dependent| dependent.clusters);
-    Ok(Some(envelope(KarmadaFact::Binding(KarmadaBinding {
-        resource: format!("{}/{}", resource.kind, resource.name).into(),
+    Ok(Some(resource(KarmadaFact::Binding(KarmadaBinding {
+        resource: format!("{}/{}", bound.kind, bound.name).into(),
         placed: clusters.into_iter().chain(required).flatten().map(|cluster| cluster.name.into()).collect(),
         evicted: graceful_eviction_tasks.into_iter().flatten().map(|task| task.from_cluster.into()).collect(),
-        statuses: statuses(input)?,
+        statuses: status.map(|status| statuses(Node(status.get()))).transpose()?.unwrap_or_default(),
     }))))
 }
 
-/// Reads `status.aggregatedStatus`, whose entries have the shape of the bound kind's status.
-fn statuses(input: &Input<'_>) -> Result<BTreeMap<ClusterName, Option<KarmadaStatus>>, FieldError> {
+/// Parses `status.aggregatedStatus`, whose entries have the shape of the bound kind's status.
+fn statuses(status: Node<'_>) -> Result<BTreeMap<ClusterName, Option<KarmadaStatus>>, FieldError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct Status<S> {
-        aggregated_status: Option<Vec<Entry<S>>>,
+    struct Status<'a> {
+        #[serde(borrow)]
+        aggregated_status: Option<Vec<Entry<'a>>>,
     }
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct Entry<S> {
+    struct Entry<'a> {
         cluster_name: String,
-        status: Option<S>,
+        #[serde(borrow)]
+        status: Option<MemberStatus<'a>>,
     }
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct Replicas {
+    struct MemberStatus<'a> {
+        #[serde(borrow)]
+        load_balancer: Option<wire::LoadBalancer<'a>>,
         replicas: Option<usize>,
         ready_replicas: Option<usize>,
     }
-    let balanced = input.body.read::<Object<IgnoredAny, Status<wire::BalancedStatus<'_>>>>("")?.status;
-    let counted = input.body.read::<Object<IgnoredAny, Status<Replicas>>>("")?.status;
-    let balanced = balanced.and_then(|status| status.aggregated_status).into_iter().flatten();
-    let counted = counted.and_then(|status| status.aggregated_status).into_iter().flatten();
-    let entries = balanced.zip(counted).map(|(balanced, counted)| {
-        let status = counted.status.map(|counts| KarmadaStatus {
-            addresses: load_balancer(balanced.status),
-            ready: counts.ready_replicas.unwrap_or(0),
-            total: counts.replicas.unwrap_or(0),
-        });
-        (counted.cluster_name.into(), status)
-    });
-    Ok(entries.collect())
+    let convert = |status: MemberStatus<'_>| KarmadaStatus {
+        addresses: load_balancer(Some(wire::BalancedStatus { load_balancer: status.load_balancer })),
+        ready: status.ready_replicas.unwrap_or(0),
+        total: status.replicas.unwrap_or(0),
+    };
+    let entries = status.read::<Status<'_>>("status")?.aggregated_status.into_iter().flatten();
+    Ok(entries.map(|entry| (entry.cluster_name.into(), entry.status.map(convert))).collect())
 }
 
 fn service(input: &mut Input<'_>) -> Parsed {
@@ -214,13 +221,13 @@ fn workload(input: &mut Input<'_>, kind: &str) -> Parsed {
     }
     let spec = input.body.read::<wire::WithSpec<Spec>>("")?.spec;
     let labels = spec.and_then(|spec| spec.template?.metadata?.labels).unwrap_or_default();
-    Ok(Some(envelope(KarmadaFact::Workload(format!("{kind}/{}", input.name).into(), labels))))
+    Ok(Some(resource(KarmadaFact::Workload(format!("{kind}/{}", input.name).into(), labels))))
 }
 
-fn template(input: &Input<'_>, template: KarmadaFact) -> Fact {
-    envelope(if input.label(PUBLISH_LABEL) == Some("false") { KarmadaFact::Unpublished } else { template })
+fn template(input: &Input<'_>, template: KarmadaFact) -> Resource {
+    resource(if input.label(PUBLISH_LABEL) == Some("false") { KarmadaFact::Unpublished } else { template })
 }
 
-fn envelope(fact: KarmadaFact) -> Fact {
-    Extension::Karmada(fact.into()).to_fact()
+fn resource(fact: KarmadaFact) -> Resource {
+    Resource::Karmada(fact.into())
 }

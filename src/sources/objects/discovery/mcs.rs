@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use mcdns_core::{
-    check::shorten,
+use mcdns_model::{
+    LabelOperator, LabelRequirement, LabelSelector, Resource, ResourceKind,
+    check::{Reason, shorten},
     discovery::{
         DiscoveryOptions, IMPORT_LABEL, ImportedPort, ImportedSlice, McsFact, SOURCE_CLUSTER_LABEL, SourceKind,
     },
-    model::{Extension, ExtensionKind, Fact, LabelOperator, LabelRequirement, LabelSelector},
 };
 use serde::Deserialize;
 
@@ -22,9 +22,9 @@ use crate::objects::{
 const VERSIONS: &[&str] = &["multicluster.x-k8s.io/v1beta1", "multicluster.x-k8s.io/v1alpha1"];
 
 pub(super) static ROWS: &[ResourceType] = &[
-    discovery_row(ExtensionKind::ServiceExport, "serviceexports", VERSIONS, export, exports),
-    discovery_row(ExtensionKind::ServiceImport, "serviceimports", VERSIONS, import, imports),
-    discovery_row(ExtensionKind::ImportedSlice, "endpointslices", SLICE_VERSIONS, slice, slices),
+    discovery_row(ResourceKind::ServiceExport, "service-export", "serviceexports", VERSIONS, export, exports),
+    discovery_row(ResourceKind::ServiceImport, "service-import", "serviceimports", VERSIONS, import, imports),
+    discovery_row(ResourceKind::ImportedSlice, "imported-slice", "endpointslices", SLICE_VERSIONS, slice, slices),
 ];
 
 #[derive(Deserialize)]
@@ -107,7 +107,11 @@ fn slice(input: &mut Input<'_>) -> Parsed {
     let Some(service) = input.label(IMPORT_LABEL) else { return Ok(None) };
     let slice: Slice = input.body.read("")?;
     if slice.address_type.as_deref() == Some("FQDN") {
-        let error = FieldError::about("addressType", "the host names of an imported slice give no records");
+        let error = FieldError::new(
+            Reason::IneffectiveField,
+            "addressType",
+            "the host names of an imported slice give no records",
+        );
         input.warnings.push(error.help("export a Service whose endpoints have IP addresses"));
         return Ok(None);
     }
@@ -143,6 +147,6 @@ fn ports(written: Option<Vec<Port>>) -> Vec<ImportedPort> {
     written.into_iter().flatten().filter_map(convert).collect()
 }
 
-fn fact(fact: McsFact) -> Fact {
-    Extension::Mcs(fact.into()).to_fact()
+fn fact(fact: McsFact) -> Resource {
+    Resource::Mcs(fact.into())
 }

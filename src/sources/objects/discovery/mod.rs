@@ -10,7 +10,7 @@ mod gateway;
 mod karmada;
 mod mcs;
 
-use mcdns_core::{discovery::DiscoveryOptions, model::LabelSelector};
+use mcdns_model::{LabelSelector, discovery::DiscoveryOptions};
 
 pub(crate) use self::argocd::secret_text;
 use super::ResourceType;

@@ -1,6 +1,10 @@
 //! Reads an object of a file through the rows of discovery, and explains why a label gives it no names.
 
-use mcdns_core::{check::shorten, discovery::PUBLISH_LABEL, model::Kind};
+use mcdns_model::{
+    ResourceKind,
+    check::{Reason, shorten},
+    discovery::PUBLISH_LABEL,
+};
 use serde::Deserialize;
 
 use super::{Reader, readable_meta};
@@ -38,8 +42,9 @@ impl Reader<'_> {
             // The host has Namespaces of its own.
             rows.retain(|one| one.resource.location != Location::MemberClusterScoped);
         }
-        if let Some(row) = builtin.filter(|row| matches!(row.kind, Kind::Service | Kind::Ingress) && self.belongs(row))
-        {
+        if let Some(row) = builtin.filter(|row| {
+            matches!(row.resource_kind, ResourceKind::Service | ResourceKind::Ingress) && self.belongs(row)
+        }) {
             self.check_publish_label(row, !rows.is_empty(), metadata, line);
         }
         if rows.is_empty() || matches!(recognised, Recognised::Misspelt(_)) {
@@ -80,16 +85,21 @@ impl Reader<'_> {
             || node.read::<Annotated<'_>>("").is_ok_and(|one| one.annotations.value(PUBLISH_LABEL).is_some());
         let field = format!("metadata.labels[{PUBLISH_LABEL}]");
         let error = match meta.labels.as_ref().and_then(|labels| labels.value(PUBLISH_LABEL)) {
-            Some("true") if !is_read => FieldError::about(field, "has no effect, because the source `labels` is off")
-                .help("add `labels` to `sources.discovery.from`, and set `sources.discovery.domain`"),
+            Some("true") if !is_read => {
+                FieldError::new(Reason::IneffectiveField, field, "has no effect, because the source `labels` is off")
+                    .help("add `labels` to `sources.discovery.from`, and set `sources.discovery.domain`")
+            }
             Some("true" | "false") => return,
             Some(value) => {
-                FieldError::about(field, format!("`{}` has no effect", shorten(value))).help("did you mean `true`?")
+                FieldError::new(Reason::IneffectiveField, field, format!("`{}` has no effect", shorten(value)))
+                    .help("did you mean `true`?")
             }
-            None if is_annotated() => {
-                FieldError::about(format!("metadata.annotations[{PUBLISH_LABEL}]"), "has no effect")
-                    .help("move it under `labels`")
-            }
+            None if is_annotated() => FieldError::new(
+                Reason::IneffectiveField,
+                format!("metadata.annotations[{PUBLISH_LABEL}]"),
+                "has no effect",
+            )
+            .help("move it under `labels`"),
             None => return,
         };
         let key = self.key(row, &meta);

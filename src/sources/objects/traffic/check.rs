@@ -4,8 +4,8 @@ use std::{net::Ipv4Addr, time::Duration};
 
 use mcdns_api::traffic as api;
 use mcdns_config::parse::show_duration;
-use mcdns_core::{
-    check::shorten,
+use mcdns_model::{
+    check::{Reason, shorten},
     traffic::{HealthCheck, Protocol},
 };
 use rustls::{
@@ -43,7 +43,7 @@ pub(super) fn health_check(spec: &api::HealthCheck, warnings: &mut Vec<FieldErro
     let mut is_used = |name: &str, applies: bool, when: &str| {
         if !applies {
             let help = format!("remove it; it applies only {when}");
-            warnings.push(FieldError::about(field(name), "has no effect").help(help));
+            warnings.push(FieldError::new(Reason::IneffectiveField, field(name), "has no effect").help(help));
         }
         applies
     };

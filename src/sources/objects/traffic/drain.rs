@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use mcdns_api::traffic::DrainSpec;
-use mcdns_core::{check::Finding, dns::Ttl, model::Extension, traffic::Drain};
+use mcdns_dns::Ttl;
+use mcdns_model::{Resource, check::Diagnostic, traffic::Drain};
 
 use super::{duration, each, number, policy::pool_name, read_spec};
 use crate::objects::{
@@ -17,11 +18,11 @@ const MAX_TTL: Ttl = 86_400;
 
 /// Parses a Drain.
 pub(in crate::objects) fn drain(input: &mut Input<'_>) -> Parsed {
-    Ok(Some(Extension::Drain(Arc::new(convert(&read_spec(input)?)?)).to_fact()))
+    Ok(Some(Resource::Drain(Arc::new(convert(&read_spec(input)?)?))))
 }
 
 /// Validates the spec of a Drain and fills in its defaults, as for an object that is read.
-pub fn validate_drain(spec: &DrainSpec) -> Result<Drain, Box<Finding>> {
+pub fn validate_drain(spec: &DrainSpec) -> Result<Drain, Box<Diagnostic>> {
     convert(spec).map_err(|error| Box::new(error.into()))
 }
 

@@ -10,7 +10,7 @@ mod tests;
 use std::{fmt::Display, ops::RangeInclusive, time::Duration};
 
 use mcdns_config::parse;
-use mcdns_core::check::{shorten, suggestion};
+use mcdns_model::check::{Reason, shorten, suggestion};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -55,7 +55,9 @@ fn normalize(path: &str, value: &mut Value, warnings: &mut Vec<FieldError>) {
             normalize(&path, value, warnings);
             if value.is_null() && warnings.len() < MAX_ENTRIES {
                 let help = if path == "spec.proximity" { "write `proximity: {}`" } else { "add a value, or remove it" };
-                warnings.push(FieldError::about(path, "has no value, and counts as absent").help(help));
+                warnings.push(
+                    FieldError::new(Reason::IneffectiveField, path, "has no value, and counts as absent").help(help),
+                );
             }
             !value.is_null()
         }),

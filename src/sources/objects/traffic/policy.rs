@@ -4,11 +4,11 @@ use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
 
 use mcdns_api::traffic as api;
 use mcdns_config::parse;
-use mcdns_core::{
-    check::shorten,
-    discovery::{WorkloadKind, WorkloadRef},
-    model::{ClusterName, Extension, NamespacedName, RecordKind, level_label},
-    traffic::{Affinity, ExternalTarget, Failover, TargetRef, Tier, TrafficPolicy, Weights},
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
+    check::{Reason, shorten},
+    level_label,
+    traffic::{Affinity, ExternalTarget, Failover, Policy, Tier, TrafficPolicy, Weights},
 };
 
 use super::{check::health_check, check_length, check_unique, duration, each, number, one_of, read_spec};
@@ -27,7 +27,7 @@ const MAX_DELAY: Duration = Duration::from_hours(365 * 24);
 /// Parses a TrafficPolicy.
 pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
     let spec: api::TrafficPolicySpec = read_spec(input)?;
-    let target_refs = target_refs(&spec.target_refs)?;
+    let targets = targets(input.namespace, &spec.target_refs)?;
     let check = spec.health_check.as_ref();
     let max_stale = check.and_then(|check| check.max_stale.as_deref());
     let external_targets = each("spec.externalTargets", &spec.external_targets, external_target)?;
@@ -35,7 +35,7 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
     let max_addresses = spec.max_addresses.map(|most| number("spec.maxAddresses", most, 1..=u16::MAX)).transpose()?;
     let affinity = spec.affinity.map(|text| one_of("spec.affinity", &text, &AFFINITIES)).transpose()?;
     let policy = TrafficPolicy {
-        target_refs,
+        target_refs: Vec::new(),
         health_check: check.map(|check| health_check(check, input.warnings)).transpose()?.map(Arc::new),
         max_stale: duration("spec.healthCheck.maxStale", max_stale, Duration::ZERO..=MAX_DELAY)?,
         failover: failover(&spec.failover.unwrap_or_default())?,
@@ -46,30 +46,35 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
         external_targets,
     };
     input.warnings.extend(without_effect(&policy));
-    Ok(Some(Extension::TrafficPolicy(Arc::new(policy)).to_fact()))
+    Ok(Some(Resource::TrafficPolicy(Policy::new(targets, policy).into())))
 }
 
-fn target_refs(spec: &[api::TargetRef]) -> Result<Vec<TargetRef>, FieldError> {
+fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, FieldError> {
     let field = "spec.targetRefs";
     if spec.is_empty() {
         let help = "name a record, for example `targetRefs: [{kind: ServiceDNSRecord, name: web}]`";
-        return Err(FieldError::about(field, "is missing or empty").help(help));
+        return Err(FieldError::new(Reason::MissingField, field, "is missing or empty").help(help));
     }
     let targets = each(field, spec, |field, target| {
-        let parsed = target_ref(&format!("{field}.kind"), &target.kind, &target.name, None)?;
+        let name = NamespacedName::new(namespace, &target.name);
+        let parsed = record_id(&format!("{field}.kind"), &target.kind, &name, None)?;
         check_name(&format!("{field}.name"), &target.name, "the name of a record").map(|()| parsed)
     })?;
     check_unique(field, &targets)?;
     Ok(targets)
 }
 
-/// Refers to a record object, or to a workload or one host of it. `field` is that of the kind.
-pub(super) fn target_ref(field: &str, kind: &str, name: &str, host: Option<&str>) -> Result<TargetRef, FieldError> {
-    let record = |kind| TargetRef { kind, name: name.into() };
-    let workload = |kind| TargetRef::to(&WorkloadRef { kind, name: NamespacedName::new("", name) }.record(host));
-    let mut targets = vec![record(RecordKind::Service), record(RecordKind::Ingress)];
-    targets.extend(WorkloadKind::ALL.map(workload));
-    let kinds: Vec<_> = targets.iter().map(|target| (target.parts().0, target)).collect();
+/// Identifies a record object, or a workload or one host of it. `field` is that of the kind.
+pub(super) fn record_id(
+    field: &str,
+    kind: &str,
+    name: &NamespacedName,
+    host: Option<&str>,
+) -> Result<RecordId, FieldError> {
+    let objects = [RecordKind::Service, RecordKind::Ingress].map(|kind| RecordId::object(kind, name.clone()));
+    let workloads =
+        WorkloadKind::ALL.map(|kind| RecordId::of_workload(&WorkloadRef { kind, name: name.clone() }, host));
+    let kinds: Vec<_> = objects.iter().chain(&workloads).map(|record| (record.kind_name(), record)).collect();
     one_of(field, kind, &kinds).cloned()
 }
 
@@ -128,7 +133,8 @@ fn external_target(field: &str, spec: &api::ExternalTarget) -> Result<ExternalTa
     let field = |name: &str| format!("{field}.{name}");
     let name = pool_name(&field("name"), &spec.name)?;
     if spec.addresses.is_empty() {
-        return Err(FieldError::about(field("addresses"), "is missing or empty").help("add an IPv4 or IPv6 address"));
+        return Err(FieldError::new(Reason::MissingField, field("addresses"), "is missing or empty")
+            .help("add an IPv4 or IPv6 address"));
     }
     let addresses = each(&field("addresses"), &spec.addresses, |field, text| {
         let address = parse::address(&shorten(text));
@@ -151,9 +157,8 @@ fn external_target(field: &str, spec: &api::ExternalTarget) -> Result<ExternalTa
 /// Validates the name of a cluster or an external target.
 pub(super) fn pool_name(field: &str, name: &str) -> Result<ClusterName, FieldError> {
     if name.is_empty() {
-        return Err(
-            FieldError::about(field, "is missing or empty").help("add the name of a cluster or external target")
-        );
+        return Err(FieldError::new(Reason::MissingField, field, "is missing or empty")
+            .help("add the name of a cluster or external target"));
     }
     check_name(field, name, "the name of a cluster or external target").map(|()| name.into())
 }
@@ -175,14 +180,19 @@ fn without_effect(policy: &TrafficPolicy) -> Vec<FieldError> {
             let first = *first_tiers.entry(cluster).or_insert(index);
             if first != index {
                 let message = format!("{cluster} is already in spec.failover.tiers[{first}], which takes precedence");
-                let warning = FieldError::about(format!("spec.failover.tiers[{index}].clusters"), message);
+                let warning = FieldError::new(
+                    Reason::IneffectiveField,
+                    format!("spec.failover.tiers[{index}].clusters"),
+                    message,
+                );
                 warnings.push(warning.help("keep it in one tier"));
             }
         }
     }
     let weighted = policy.external_targets.iter().position(|target| target.weight.is_some());
     if let Some(index) = weighted.filter(|_| policy.weights.is_none()) {
-        let warning = FieldError::about(format!("spec.externalTargets[{index}].weight"), "has no effect");
+        let warning =
+            FieldError::new(Reason::IneffectiveField, format!("spec.externalTargets[{index}].weight"), "has no effect");
         warnings.push(warning.help("add spec.weights, or remove it"));
     }
     warnings

@@ -1,16 +1,16 @@
 //! Parsers for the statuses that the leader writes and every replica acts on.
 
 use mcdns_api::traffic as api;
-use mcdns_core::{
+use mcdns_model::{
+    LoadBalancerItem, NamespacedName, Resource, Timestamp,
     check::shorten,
-    model::{Extension, LoadBalancerItem, Timestamp},
     traffic::{
         AddressVerdict, DrainPhase, DrainStatus, HealthView, PolicyStatus, ReadyEndpoints, RecordHealth, ReportedPool,
     },
 };
 use serde::{Deserialize, de::DeserializeOwned};
 
-use super::{number, one_of, policy::target_ref};
+use super::{number, one_of, policy::record_id};
 use crate::objects::{
     companion::ParsedCompanion,
     field::{FieldError, Node},
@@ -18,21 +18,32 @@ use crate::objects::{
 
 /// Parses the status of a TrafficPolicy.
 pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
-    let status: api::TrafficPolicyStatus = read_status(body)?;
-    let records = status.records.iter().map(record_health).collect::<Result<Vec<_>, _>>()?;
-    Ok((!records.is_empty()).then_some(Extension::PolicyStatus(PolicyStatus { records })))
+    #[derive(Deserialize)]
+    struct Object {
+        metadata: Metadata,
+        status: Option<api::TrafficPolicyStatus>,
+    }
+    #[derive(Deserialize)]
+    struct Metadata {
+        namespace: Option<String>,
+    }
+    let Object { metadata, status } = body.read("")?;
+    let (namespace, status) = (metadata.namespace.unwrap_or_default(), status.unwrap_or_default());
+    let records =
+        status.records.iter().map(|record| record_health(&namespace, record)).collect::<Result<Vec<_>, _>>()?;
+    Ok((!records.is_empty()).then_some(Resource::PolicyStatus(PolicyStatus { records })))
 }
 
 /// Parses the status of a Drain.
 pub(in crate::objects) fn drain(body: Node<'_>) -> ParsedCompanion {
-    Ok(schedule(&read_status(body)?)?.map(Extension::DrainStatus))
+    Ok(schedule(&read_status(body)?)?.map(|status| Resource::DrainStatus(status.into())))
 }
 
 /// Parses `status.pools` of a record.
 pub(in crate::objects) fn pools(body: Node<'_>) -> ParsedCompanion {
     let status: api::PoolsStatus = read_status(body)?;
     let pools: Vec<_> = status.pools.into_iter().map(reported_pool).collect();
-    Ok((!pools.is_empty()).then_some(Extension::Pools(pools)))
+    Ok((!pools.is_empty()).then_some(Resource::Pools(pools)))
 }
 
 fn read_status<Status: DeserializeOwned + Default>(body: Node<'_>) -> Result<Status, FieldError> {
@@ -43,7 +54,7 @@ fn read_status<Status: DeserializeOwned + Default>(body: Node<'_>) -> Result<Sta
     Ok(body.read::<WithStatus<Status>>("")?.status.unwrap_or_default())
 }
 
-fn record_health(record: &api::RecordHealth) -> Result<RecordHealth, FieldError> {
+fn record_health(namespace: &str, record: &api::RecordHealth) -> Result<RecordHealth, FieldError> {
     let field = "status.records";
     let tier = |index: i64| number(field, index, 0..=usize::from(u16::MAX));
     let mut view = HealthView::default();
@@ -66,8 +77,8 @@ fn record_health(record: &api::RecordHealth) -> Result<RecordHealth, FieldError>
         view.active_tiers = Some((tier(first)?, tier(last)?));
     }
     view.active_pools = record.active_pools.iter().map(|pool| pool.as_str().into()).collect();
-    let target = target_ref(field, &record.kind, &record.name, record.host.as_deref())?;
-    Ok(RecordHealth { target, view })
+    let name = NamespacedName::new(namespace, &record.name);
+    Ok(RecordHealth { record: record_id(field, &record.kind, &name, record.host.as_deref())?, view })
 }
 
 fn schedule(status: &api::DrainStatus) -> Result<Option<DrainStatus>, FieldError> {

@@ -1,5 +1,7 @@
 //! Watches against API servers in this process, with every fault on demand.
 
+#![allow(deprecated, reason = "these tests cover the released interface too")]
+
 mod discovery;
 mod faults;
 mod health;

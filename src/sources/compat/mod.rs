@@ -1,0 +1,64 @@
+//! The released items that have successors.
+
+pub(crate) mod files;
+pub(crate) mod inputs;
+pub(crate) mod kubernetes;
+pub(crate) mod objects;
+pub(crate) mod webhook;
+
+use std::sync::Arc;
+
+pub(crate) use mcdns_model::compat::Kind;
+use mcdns_model::{
+    ResourceKind,
+    check::{self, Finding},
+    compat::{Object, ObjectKey, Observation, convert, object_successor},
+};
+
+use crate::internal;
+
+/// `Kind::from` for the rows of the resource table, which is a constant.
+pub(crate) const fn released_kind(kind: ResourceKind) -> Kind {
+    match kind {
+        ResourceKind::Domain => Kind::Domain,
+        ResourceKind::Cluster => Kind::Cluster,
+        ResourceKind::ServiceRecord => Kind::ServiceRecord,
+        ResourceKind::IngressRecord => Kind::IngressRecord,
+        ResourceKind::ServicePlacement => Kind::ServicePlacement,
+        ResourceKind::IngressPlacement => Kind::IngressPlacement,
+        ResourceKind::ServiceStatus => Kind::ServiceStatus,
+        ResourceKind::Service => Kind::Service,
+        ResourceKind::EndpointSlice => Kind::EndpointSlice,
+        ResourceKind::Endpoints => Kind::Endpoints,
+        ResourceKind::Ingress => Kind::Ingress,
+        ResourceKind::Node => Kind::Node,
+        _ => Kind::ForeignRrsets,
+    }
+}
+
+fn successors(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> internal::RecoveredObjects {
+    objects.into_iter().map(|object| object_successor(&object)).collect()
+}
+
+/// Released keys sort differently from their successors.
+fn sorted(observations: &[mcdns_model::Observation]) -> Vec<Observation> {
+    let mut released: Vec<Observation> = convert(observations);
+    released.sort_by(|one, other| one.key.cmp(&other.key));
+    released
+}
+
+fn findings(diagnostics: Vec<check::Diagnostic>) -> Vec<Finding> {
+    diagnostics.into_iter().map(Finding::from).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_row_has_the_released_form_of_its_kind() {
+        for row in crate::objects::RESOURCES {
+            assert_eq!(row.kind, Kind::from(row.resource_kind));
+        }
+    }
+}
