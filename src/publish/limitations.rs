@@ -1,9 +1,15 @@
 //! The parts of traffic policies that a publisher cannot express.
 
-use std::{collections::{BTreeMap, BTreeSet}, sync::{Arc, Mutex, MutexGuard, PoisonError}};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{NamespacedName, ObjectKey, ResourceKind, check::{Diagnostic, FindingCode}};
+use mcdns_model::{
+    NamespacedName, ObjectKey, ResourceKind,
+    check::{Diagnostic, Finding, FindingCode},
+};
 
 /// A part of a TrafficPolicy that one output cannot express.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,11 +4,17 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_config::Settings;
 use mcdns_engine::{Engine, Update};
-use mcdns_model::{Object, ObjectKey, Observation, Timestamp, check::{Diagnostic, Reason}};
+use mcdns_model::{
+    Object, ObjectKey, Observation, Timestamp,
+    check::{Diagnostic, Finding, FindingCode, Reason},
+};
 use mcdns_state::{Change, History, HistoryLimits, StateDirectory, StateError, StateWarning, internal::Recovered};
 use serde_json::{Value, json};
 
-use crate::{RuntimeHandle, SourceId, internal::{SourceEvent, SourceStatus}};
+use crate::{
+    RuntimeHandle, SourceId,
+    internal::{SourceEvent, SourceStatus},
+};
 
 /// Reports findings about the state directory.
 pub(crate) const STATE_DIRECTORY: SourceId = SourceId("state directory");

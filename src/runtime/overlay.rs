@@ -1,8 +1,14 @@
 //! Resolves objects that two sources report under the same key.
 
-use std::{collections::{BTreeMap, BTreeSet}, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use mcdns_model::{Object, ObjectKey, Observation, check::{Diagnostic, Reason}};
+use mcdns_model::{
+    Object, ObjectKey, Observation,
+    check::{Diagnostic, Finding, FindingCode, Reason, Severity},
+};
 
 use crate::SourceId;
 

@@ -3,14 +3,23 @@
 mod drains;
 mod limitations;
 
-use std::{collections::{BTreeMap, BTreeSet}, sync::Arc, time::{Duration, Instant}};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine};
-use mcdns_model::{ObjectRef, Resource, ResourceKind, check::{Diagnostic, FindingCode}};
+use mcdns_model::{
+    DomainFact, ObjectRef, Resource, ResourceKind,
+    check::{Diagnostic, Finding, FindingCode},
+};
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
-use mcdns_publish::{Destination, EngineView, Leadership, Publishing, ReportChanges, RoutedName, Timing, WantedSource, ZoneReport};
+use mcdns_publish::{
+    Destination, EngineView, Leadership, Publishing, ReportChanges, RoutedName, Timing, WantedSource, ZoneReport,
+};
 use tokio::sync::watch;
 
 use self::drains::Confirmations;

@@ -1,16 +1,34 @@
 //! The state machine: equal inputs at equal times give equal commits.
 
-use std::{collections::{BTreeMap, BTreeSet}, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use mcdns_answer::{PatchError, clients::{ClientMap, ClientOptions, GeoTable}};
+use mcdns_answer::{
+    PatchError,
+    clients::{ClientMap, ClientOptions, GeoTable},
+};
 use mcdns_catalog::{Catalog, read_note};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{DeletionGuard, DrainCheckpoint, DynamicRecords, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update};
-use mcdns_model::{ClusterName, InventoryReport, Observation, RecordId, ResourceKind, Timestamp, check::{Diagnostic, FindingCode}, discovery::DiscoveryOptions, traffic::{Confirmation, Drain}};
+use mcdns_engine::{
+    DeletionGuard, DrainCheckpoint, DynamicRecords, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update,
+};
+use mcdns_model::{
+    ClusterName, InventoryReport, Observation, RecordId, ResourceKind, Timestamp,
+    check::{Diagnostic, Finding, FindingCode},
+    discovery::DiscoveryOptions,
+    traffic::{Confirmation, Drain},
+};
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{History, HistoryLimits, StateError};
 
-use crate::{Overlay, SourceId, Status, error_chain, faults, internal::{Change, Commit, OpenState, SourceEvent, SourceStatus}, journal::{CORDONS_NOTE, Journal, MEMORY_NOTE, TRAFFIC_NOTE}, status::SourceStatuses};
+use crate::{
+    Overlay, SourceId, Status, error_chain, faults,
+    internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
+    journal::{CORDONS_NOTE, Journal, MEMORY_NOTE, TRAFFIC_NOTE},
+    status::SourceStatuses,
+};
 
 /// Milliseconds from a change to the next review, which visits all records.
 const REVIEW_DELAY: i64 = 2000;

@@ -53,11 +53,20 @@ mod zones;
 #[cfg(test)]
 mod tests;
 
-use std::{fmt, fs::File, io, path::{Path, PathBuf}, sync::{Arc, Mutex, PoisonError}, thread::{self, JoinHandle}, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+    thread::{self, JoinHandle},
+    time::Duration,
+};
 
 use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, Serial};
-use mcdns_model::Observation;
+use mcdns_model::{Object, ObjectKey, Observation};
 use observations::ObservationFiles;
 use segments::Segments;
 use status::StatusBoard;

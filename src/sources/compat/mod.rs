@@ -1,5 +1,7 @@
 //! The released items that have successors.
 
+#![allow(deprecated, reason = "it converts the released types of other crates")]
+
 pub(crate) mod files;
 pub(crate) mod inputs;
 pub(crate) mod kubernetes;

@@ -1,6 +1,6 @@
 //! Property test: every object in a directory is used as written, irrelevant by a documented rule, or named in a finding.
 
-use mcdns_core::model::{Fact, ObjectKey};
+use mcdns_core::model::{Fact, ObjectKey, Observation};
 use proptest::{
     prelude::*,
     sample::Index,

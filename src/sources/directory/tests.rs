@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::symlink;
 
-use mcdns_core::model::{Fact, Kind, ObjectKey, Observation};
+use mcdns_core::model::{Fact, Kind, Object, ObjectKey, Observation};
 use tempfile::TempDir;
 
 use super::*;

@@ -18,14 +18,14 @@ use crate::objects::reported_pools;
 /// Most endpoints that stand in for one count in a status, which anyone with the right to write it may have set.
 const MAX_ENDPOINTS: u32 = 10_000;
 
-/// The location of a cluster according to a record's status: region, availability zones.
-pub(super) type Place = (Option<Arc<str>>, Vec<Arc<str>>);
+/// The region and availability zones of a cluster, from a record status.
+pub(super) type ClusterLocation = (Option<Arc<str>>, Vec<Arc<str>>);
 
 /// The status of a record as a fact, and the locations of clusters that it contains.
-pub(super) type Status = (ObjectKey, Arc<Object>, Vec<(ClusterName, Place)>);
+pub(super) type Status = (ObjectKey, Arc<Object>, Vec<(ClusterName, ClusterLocation)>);
 
-/// An object of a cluster according to the status of a record.
-pub(super) type Held = (ClusterName, ObjectKey, Arc<Object>);
+/// A member object derived from a record status.
+pub(super) type StatusObject = (ClusterName, ObjectKey, Arc<Object>);
 
 /// The key under which the status of a record is a fact; `None` if the object is not a record.
 pub(super) fn key_of(record: &ObjectKey) -> Option<ObjectKey> {
@@ -44,7 +44,7 @@ pub fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
 
 /// The objects in clusters from which the status of a record follows: an Ingress, or a Service with ready endpoints.
 /// `status.pools` adds the clusters that get no traffic at the moment, and the numbers of ready endpoints.
-pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<Held> {
+pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<StatusObject> {
     let Some((_, status, _)) = read(text, record) else { return Vec::new() };
     let Resource::ServiceStatus(entries) = &status.resource else { return Vec::new() };
     let entries = entries.iter().cloned().map(|(cluster, items)| ReportedPool { cluster, items, ..Default::default() });

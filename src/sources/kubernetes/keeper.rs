@@ -28,8 +28,8 @@ use tokio::sync::{Notify, watch};
 
 use super::{
     MemberClient,
+    aggregator::{Message, Sender},
     ask::{self, Form},
-    desk::{Message, Sender},
     eks,
     fault::Fault,
     member::Common,
@@ -146,7 +146,7 @@ impl Keeper {
                 }
             };
             if let Some(misconfigured) = misconfigured
-                && !self.sender.message(Message::Reachable(self.sender.from(), misconfigured)).await
+                && !self.sender.message(Message::SettingsChecked(self.sender.id(), misconfigured)).await
             {
                 return;
             }
@@ -267,7 +267,7 @@ impl Keeper {
             Ok(text) => {
                 let namespace: Value = serde_json::from_slice(&text).unwrap_or_default();
                 if let Some(uid) = namespace["metadata"]["uid"].as_str() {
-                    self.sender.message(Message::Identified(self.sender.from(), uid.to_owned())).await;
+                    self.sender.message(Message::Identified(self.sender.id(), uid.to_owned())).await;
                 }
             }
             Err(Fault::Forbidden(_) | Fault::NotFound) => {}

@@ -20,10 +20,10 @@ use tokio::{
 
 use super::{
     Clients, Connect, HealthOptions,
-    desk::{Message, Sender},
+    aggregator::{Message, Sender},
+    cache::{ObjectCache, ObjectSink, SharedCache},
     health,
     keeper::{Keeper, Signals},
-    known::{Known, ObjectSink, SharedKnown},
     member_spec::{MemberSpec, Reach},
     now,
     report::Meter,
@@ -36,60 +36,60 @@ use crate::objects::{ResourceType, Role};
 #[derive(Default)]
 pub(super) struct Cluster {
     pub(super) streaming: Arc<Streaming>,
-    pub(super) watches: Vec<Watched>,
+    pub(super) watches: Vec<WatchState>,
 }
 
 /// A watch and its state.
-pub(super) struct Watched {
+pub(super) struct WatchState {
     pub(super) kind: ResourceKind,
     pub(super) row: &'static ResourceType,
     /// The part of its objects that mcdns writes.
     pub(super) standing: Option<StandingKind>,
-    /// What to do if the server does not have this kind.
-    pub(super) wanted: Option<&'static str>,
-    pub(super) known: SharedKnown,
+    /// Advice for when the API server does not serve the kind.
+    pub(super) install_help: Option<&'static str>,
+    pub(super) cache: SharedCache,
     pub(super) meter: Arc<Meter>,
-    /// True once everything was listed, or will not be soon.
+    /// Whether listing has completed, or has failed in a way that is not worth waiting for.
     pub(super) settled: bool,
-    /// True once it was listed, and everything of that was reported to the desk.
+    /// True once it was listed, and everything of that was reported to the aggregator.
     pub(super) read: bool,
     missing: Missing,
     /// Set while the watch of Endpoints waits to hear whether the cluster has slices.
     turn: Option<oneshot::Sender<bool>>,
 }
 
-/// Whether the server lacks a kind.
+/// How certain it is that the API server does not serve a kind.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Missing {
     No,
-    /// It has said so, as one that is starting, or a proxy in its place, does too.
-    Said,
-    /// It has said so, or has forbidden the kind, and was not starting. Only for policies, drains and discovery.
-    Credibly,
-    /// It has said so while it served the kinds that are required.
-    Certainly,
+    /// It returned 404, as a starting server or a proxy also can.
+    Reported,
+    /// It returned 404 or 403 while it was not starting. Only for policies, drains and discovery.
+    Likely,
+    /// It returned 404 while it served the required kinds.
+    Confirmed,
 }
 
-impl Watched {
-    /// Called once the desk knows that the kind was listed, or will not be soon; everything read before has been
+impl WatchState {
+    /// Called once the aggregator knows that the kind was listed, or will not be soon; everything read before has been
     /// reported.
     pub(super) fn settle(&mut self) {
         let report = self.meter.report();
         self.settled = true;
         self.read |= report.synced;
         if report.missing {
-            self.missing = self.missing.max(Missing::Said);
+            self.missing = self.missing.max(Missing::Reported);
         }
     }
 
     /// True once all objects of the kind are known. A server that does not have the kind has none.
     pub(super) fn is_known(&self) -> bool {
         let is_optional = !self.is_awaited() && !self.row.is_discovery();
-        self.read || self.missing >= Missing::Credibly || (self.missing == Missing::Said && is_optional)
+        self.read || self.missing >= Missing::Likely || (self.missing == Missing::Reported && is_optional)
     }
 
-    /// True if nobody need wait for it: it is settled, or waits for a watch that is asked in its place. After a
-    /// failure in discovery, the desk decides how long to wait.
+    /// Whether start-up need not wait for this watch: it is settled, or deferred until the slices are known. After a
+    /// failure in discovery, the aggregator decides how long to wait.
     fn is_settled(&self) -> bool {
         self.settled || self.turn.is_some() || (self.row.is_discovery() && self.meter.report().error.is_some())
     }
@@ -158,23 +158,23 @@ impl Cluster {
             };
             let is_within = |key: &ObjectKey| resource.namespace.as_ref().is_none_or(|only| **only == *key.namespace);
             let mine = adopted.extract_if(.., |key, _| covers(key) && is_within(key));
-            let known = Known::adopted(mine);
+            let cache = ObjectCache::adopted(mine);
             let meter = Arc::new(Meter::new(&resource.name).with_inventory(inventory));
             let sender = sender.at(index);
             let (turn, has_slices) = oneshot::channel();
-            self.watches.push(Watched {
+            self.watches.push(WatchState {
                 kind,
                 row,
                 standing: row.written,
-                wanted: row.install_help,
-                known: Arc::clone(&known),
+                install_help: row.install_help,
+                cache: Arc::clone(&cache),
                 meter: Arc::clone(&meter),
                 settled: false,
                 read: false,
                 missing: Missing::No,
                 turn: (kind == ResourceKind::Endpoints).then_some(turn),
             });
-            let sink = ObjectSink::new(row, scope.clone(), known, Arc::clone(&meter), sender.clone(), host_only);
+            let sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&meter), sender.clone(), host_only);
             // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
             let (link, streaming) =
                 if row.is_in_karmada() { (karmada, Arc::default()) } else { (link, Arc::clone(&self.streaming)) };
@@ -202,51 +202,51 @@ impl Cluster {
         }
     }
 
-    /// Takes the server's word that it lacks a kind which it need not have and was never seen to have, if it is well
-    /// otherwise. Returns the watch the one time that it does so.
-    pub(super) fn confirm_missing(&mut self, index: usize) -> Option<&Watched> {
-        let is_well = self.is_well();
+    /// Confirms that an optional kind is not served, if it was never listed and the API server is healthy. Returns the
+    /// watch only the first time.
+    pub(super) fn confirm_missing(&mut self, index: usize) -> Option<&WatchState> {
+        let is_healthy = self.is_healthy();
         let watched = self.watches.get_mut(index)?;
         let is_forbidden = watched.meter.refusal().is_some();
-        let must_stay = watched.read || watched.wanted.is_some() || watched.row.is_discovery();
-        if !is_well || is_forbidden || must_stay || watched.missing == Missing::Certainly {
+        let must_stay = watched.read || watched.install_help.is_some() || watched.row.is_discovery();
+        if !is_healthy || is_forbidden || must_stay || watched.missing == Missing::Confirmed {
             return None;
         }
-        watched.missing = Missing::Certainly;
+        watched.missing = Missing::Confirmed;
         Some(watched)
     }
 
     /// Stops waiting for policies and drains that are missing or forbidden, and for missing kinds of discovery; true if
-    /// that changes anything. `just_said` is the watch that has heard so a moment ago.
+    /// that changes anything. `just_reported` is the watch that has heard so a moment ago.
     ///
     /// A server that is starting says the same of kinds that it has. So an earlier answer counts only if no required kind
     /// has ever failed.
-    pub(super) fn accept_absences(&mut self, just_said: Option<usize>) -> bool {
+    pub(super) fn accept_absences(&mut self, just_reported: Option<usize>) -> bool {
         let mut required = self.watches.iter().filter(|watched| watched.is_required());
         let never_failed = required.all(|watched| watched.missing == Missing::No && watched.meter.report().errors == 0);
-        let (is_well, mut changed) = (self.is_well(), false);
+        let (is_healthy, mut changed) = (self.is_healthy(), false);
         for (index, watched) in self.watches.iter_mut().enumerate() {
-            let is_absent = just_said == Some(index) || (never_failed && watched.missing == Missing::Said);
+            let is_absent = just_reported == Some(index) || (never_failed && watched.missing == Missing::Reported);
             let may_be_absent = watched.row.is_traffic() || watched.row.is_discovery();
-            if is_well && is_absent && may_be_absent && !watched.is_known() {
-                (watched.missing, changed) = (Missing::Credibly, true);
+            if is_healthy && is_absent && may_be_absent && !watched.is_known() {
+                (watched.missing, changed) = (Missing::Likely, true);
             }
         }
         changed
     }
 
-    /// True while the server serves the kinds that every version of it has.
-    fn is_well(&self) -> bool {
-        let is_served = |watched: &Watched| {
+    /// Whether the API server serves the required kinds that all Kubernetes versions have.
+    fn is_healthy(&self) -> bool {
+        let is_served = |watched: &WatchState| {
             let report = watched.meter.report();
             watched.read && report.error.is_none() && !report.missing
         };
         self.watches.iter().filter(|one| one.is_required() && one.kind != ResourceKind::EndpointSlice).all(is_served)
     }
 
-    /// True once everything was listed, or will not be soon.
+    /// Whether listing has completed, or has failed in a way that is not worth waiting for.
     pub(super) fn is_settled(&self) -> bool {
-        self.watches.iter().all(Watched::is_settled)
+        self.watches.iter().all(WatchState::is_settled)
     }
 
     /// True once each kind was listed, or could not be.
@@ -257,14 +257,15 @@ impl Cluster {
     /// True once enough is known of the host to answer: every required kind, policies and drains, or that it has no
     /// Domains at all.
     pub(super) fn can_answer(&self) -> bool {
-        let is_without_zones =
-            |watched: &Watched| watched.kind == ResourceKind::Domain && watched.missing != Missing::No && !watched.read;
+        let is_without_zones = |watched: &WatchState| {
+            watched.kind == ResourceKind::Domain && watched.missing != Missing::No && !watched.read
+        };
         self.watches.iter().any(is_without_zones)
             || self.watches.iter().all(|watched| watched.is_known() || !watched.is_awaited())
     }
 
     /// The watches of discovery whose objects are not known yet.
-    pub(super) fn unread_discovery(&self) -> impl Iterator<Item = &Watched> {
+    pub(super) fn unread_discovery(&self) -> impl Iterator<Item = &WatchState> {
         self.watches.iter().filter(|watched| watched.row.is_discovery() && !watched.is_known())
     }
 
@@ -280,7 +281,7 @@ pub(super) struct Member {
     pub(super) epoch: u64,
     pub(super) cluster: Cluster,
     pub(super) monitor: Monitor,
-    /// What is wrong with its KubeFedCluster or Secret.
+    /// The error in its inventory entry or Secret.
     pub(super) misconfigured: Option<String>,
     /// What the last probe found, whatever the thresholds make of it.
     pub(super) last_probe: Option<ProbeOutcome>,
@@ -292,7 +293,7 @@ pub(super) struct Member {
     pub(super) known_before: bool,
     /// When its watches were started.
     pub(super) started: tokio::time::Instant,
-    /// The time of the last probe that somebody wrote, and when, by our own clock, that was seen to change.
+    /// `lastProbeTime` in the host, and when this replica saw it change.
     pub(super) written: Option<(Timestamp, Instant)>,
     /// Whether the written condition counted at the last check.
     pub(super) written_counts: bool,
@@ -424,16 +425,16 @@ impl Member {
         self.link.borrow().client.is_some()
     }
 
-    /// Why there is no client at all. A client that was made before an error continues to be used: settings that cannot
-    /// be read here say nothing about the member.
-    pub(super) fn unasked(&self) -> Option<&String> {
+    /// Returns why the member has no client. An existing client stays in use despite invalid settings, which say
+    /// nothing about the health of the member.
+    pub(super) fn client_error(&self) -> Option<&String> {
         self.misconfigured.as_ref().filter(|_| !self.has_client())
     }
 
     /// True once everything in it was read, or known from before. Nodes and Endpoints that may not be read are not
     /// waited for: few targets depend on them, if any.
     pub(super) fn is_read(&self) -> bool {
-        let is_read = |watched: &Watched| {
+        let is_read = |watched: &WatchState| {
             let is_forbidden = || watched.meter.report().error.is_some_and(|error| error.reason == "Forbidden");
             watched.is_known()
                 || (matches!(watched.kind, ResourceKind::Node | ResourceKind::Endpoints) && is_forbidden())
@@ -446,9 +447,9 @@ impl Member {
         !self.known_before && self.cluster.unread_discovery().next().is_some()
     }
 
-    /// True once it has answered, or certainly will not.
+    /// Whether the first batch need not wait for this member.
     pub(super) fn is_settled(&self) -> bool {
-        self.unasked().is_some() || (self.cluster.is_settled() && self.monitor.outcome().is_some())
+        self.client_error().is_some() || (self.cluster.is_settled() && self.monitor.outcome().is_some())
     }
 }
 
@@ -470,7 +471,7 @@ async fn probe(
             // There may be a newer token.
             signals.refused.notify_one();
         }
-        if !sender.message(Message::Probed(sender.from(), outcome, now())).await {
+        if !sender.message(Message::Probed(sender.id(), outcome, now())).await {
             return;
         }
         // The period varies by up to a tenth, so that members are not all probed at once.

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //!   host ─── Domain, KubeFedCluster, records, DNSEndpoints … ───┐
-//!     │ KubeFedCluster + Secret                                  │ watches ──► desk ──► Batch ──► core, control
-//!     └──► member ─ Service, EndpointSlice, Ingress, Node ───────┤                └──► Report
+//!     │ inventory entry + Secret                                 │ watches ──► aggregator ──► batches
+//!     └──► member ─ Service, EndpointSlice, Ingress, Node ───────┤                 └────────► Report
 //!            └───── /readyz ─────────────────────────────────────┘
 //! ```
 //!
-//! Each resource of each cluster is read by one task (`watch.rs`), which immediately reduces what arrives to facts
-//! (`known.rs`); one desk collects them (`desk.rs`), in order of arrival. Principles:
+//! Each resource of each cluster is read by one task (`watch.rs`), which parses each object as it arrives
+//! (`cache.rs`). One aggregator merges the results in order of arrival (`aggregator.rs`). Principles:
 //!
 //! * "Cannot be read" is never "empty": an object is removed only if the server reports its deletion, if a complete
 //!   list lacks it, or with its cluster. Faults of any kind (`fault.rs`) leave everything as it is.
@@ -17,17 +17,17 @@
 //! * No object is written, and credentials are neither stored nor logged. Secrets are read by name when a member's client is
 //!   made; the watch on them receives only names and versions. Only the cluster Secrets of Argo CD are watched in full.
 
+mod aggregator;
 mod argocd;
 mod ask;
 pub(crate) mod batch;
+mod cache;
 mod client;
-mod desk;
 mod eks;
 mod fault;
 mod health;
 pub(crate) mod host_status;
 mod keeper;
-mod known;
 pub mod kubeconfig;
 pub(crate) mod listing;
 mod member;
@@ -172,7 +172,7 @@ struct MemberClient {
 /// The running watches; dropping it ends them.
 #[derive(Debug)]
 pub struct Handle {
-    desk: JoinHandle<()>,
+    aggregator: JoinHandle<()>,
     reports: channel::Receiver<Arc<Report>>,
     diagnostics: channel::Receiver<Vec<Diagnostic>>,
     clients: SharedClients,
@@ -236,10 +236,10 @@ impl Kubernetes {
     ) -> Handle {
         let (report, reports) = channel::channel(Arc::new(Report::default()));
         let clients = Clients::default();
-        let desk = desk::Desk::new(self, Arc::clone(&clients), report);
-        let diagnostics = desk.diagnostics.subscribe();
-        let desk = tokio::spawn(desk.run(batches, message));
-        Handle { desk, reports, diagnostics, clients: SharedClients(clients) }
+        let aggregator = aggregator::Aggregator::new(self, Arc::clone(&clients), report);
+        let diagnostics = aggregator.diagnostics.subscribe();
+        let aggregator = tokio::spawn(aggregator.run(batches, message));
+        Handle { aggregator, reports, diagnostics, clients: SharedClients(clients) }
     }
 }
 
@@ -275,7 +275,7 @@ impl Handle {
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        self.desk.abort();
+        self.aggregator.abort();
     }
 }
 

@@ -38,10 +38,10 @@ use tokio::sync::watch;
 use tracing::Instrument;
 
 use super::{
+    aggregator::{Message, Sender},
     ask::{self, Form},
-    desk::{Message, Sender},
+    cache::Sink,
     fault::Fault,
-    known::Sink,
     now,
     report::Meter,
     resource::{Resource, escape},
@@ -167,7 +167,7 @@ impl<S: Sink> Watch<S> {
                 }
             };
             // However reading ended, and even if it was interrupted, what was read is reported.
-            if !reader.tell(&mut place).await {
+            if !reader.send_pending(&mut place).await {
                 return;
             }
             let Some(result) = result else { continue };
@@ -199,15 +199,15 @@ impl<S: Sink> Watch<S> {
                     match next {
                         Next::Retry(pause) => pause,
                         Next::Missing => {
-                            place.tell_settled |= meter.missing(refusal);
+                            place.send_settled |= meter.missing(refusal);
                             place.settle();
-                            sender.message(Message::Missing(sender.from())).await;
+                            sender.message(Message::Missing(sender.id())).await;
                             MISSING_PAUSE
                         }
                     }
                 }
             };
-            if !reader.tell(&mut place).await {
+            if !reader.send_pending(&mut place).await {
                 return;
             }
             tokio::select! {
@@ -425,7 +425,7 @@ impl<S: Sink> Reader<'_, S> {
     /// Records that everything up to now was read.
     async fn is_current(&mut self, place: &mut Position) {
         place.succeeded(self.cluster, &self.resource.name);
-        self.tell(place).await;
+        self.send_pending(place).await;
     }
 
     /// Records that a list is complete.
@@ -434,26 +434,26 @@ impl<S: Sink> Reader<'_, S> {
         (place.version, place.proven, place.unpaged) = (Some(version), true, false);
         self.meter.synced(&self.resource.choices[place.choice], now());
         place.succeeded(self.cluster, &self.resource.name);
-        // Even if the desk no longer waits, because a kind that could not be read was reported in the same way.
-        place.tell_settled = true;
-        self.tell(place).await;
+        // Even if the aggregator no longer waits, because a kind that could not be read was reported in the same way.
+        place.send_settled = true;
+        self.send_pending(place).await;
     }
 
     /// Reports what was read, followed by the pending messages; false once nobody wants them any more. It may be
     /// dropped while it waits: what was not reported then stays pending.
-    async fn tell(&mut self, place: &mut Position) -> bool {
+    async fn send_pending(&mut self, place: &mut Position) -> bool {
         if !self.sink.flush().await {
             return false;
         }
-        if place.tell_again {
-            let Some(room) = self.sender.room().await else { return false };
-            room.send(Message::Again(self.sender.from()));
-            place.tell_again = false;
+        if place.send_recovered {
+            let Some(permit) = self.sender.reserve().await else { return false };
+            permit.send(Message::Recovered(self.sender.id()));
+            place.send_recovered = false;
         }
-        if place.tell_settled {
-            let Some(room) = self.sender.room().await else { return false };
-            room.send(Message::Settled(self.sender.from()));
-            (place.tell_settled, place.settled) = (false, true);
+        if place.send_settled {
+            let Some(permit) = self.sender.reserve().await else { return false };
+            permit.send(Message::Settled(self.sender.id()));
+            (place.send_settled, place.settled) = (false, true);
         }
         true
     }

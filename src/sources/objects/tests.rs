@@ -666,3 +666,23 @@ fn near_misses_that_would_hide_an_object_are_reported() {
         assert_eq!(helps, [format!("did you mean `{help}`?")], "{text}");
     }
 }
+
+#[test]
+fn findings_have_precise_reasons() {
+    let record = |spec: &str| format!("{DNS}kind: ServiceDNSRecord\n{META}spec: {{{spec}}}\n");
+    let valid = record("domainRef: a");
+    for (text, reason) in [
+        (record("domainRef: a, recordTTL: soon"), "invalid-field"),
+        (record(""), "missing-field"),
+        (record("domainRef: a, recordTtl: 5"), "unknown-field"),
+        (format!("{DNS}kind: Zone\n{META}"), "unknown-kind"),
+        ("text".to_owned(), "not-an-object"),
+        (format!("{valid}---\n{valid}"), "duplicate-definition"),
+        (format!("apiVersion: v1\nkind: Service\n{MANAGED}"), "wrong-folder"),
+    ] {
+        let context = Context { file: &"f".into(), scope: &Scope::Host, selector: &managed_selector() };
+        let file = read_file(text.as_bytes(), Format::Yaml, &context, &[]);
+        let Ok(FileContent::Objects(_, findings)) = file else { panic!("{text}") };
+        assert_eq!(findings.iter().map(|one| one.reason.as_str()).collect::<Vec<_>>(), [reason], "{text}");
+    }
+}

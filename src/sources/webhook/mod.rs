@@ -7,7 +7,7 @@
 //!                ── POST /records         ─► table (pure) ─► RecordStore::write ───┴─► observations, state or DNSEndpoints
 //! ```
 //!
-//! Nothing is stored here: a [`RecordStore`] does that elsewhere, and its contents become resources
+//! Nothing is stored here: a `RecordStore` does that elsewhere, and its contents become resources
 //! like those of DNSEndpoints. A request changes all
 //! of its names or none, except for those that have to stay unchanged. external-dns exits if the answer is 4xx or 3xx
 //! (and sends the same after its next start), and retries later if it is 5xx, so:

@@ -62,7 +62,7 @@ pub(super) fn adjust(
                 slot.insert((Endpoint::new(rrset, routing).with_labels(endpoint.labels), Vec::new()));
             }
             Ok((btree_map::Entry::Occupied(mut slot), EndpointEntry { rrset, .. })) => {
-                slot.get_mut().1.extend(rrset.targets)
+                slot.get_mut().1.extend(rrset.targets);
             }
             // external-dns may have other zones too, and knows ours from the negotiation.
             Err(_) if is_elsewhere(zones, &endpoint) => {}

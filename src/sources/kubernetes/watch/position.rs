@@ -44,12 +44,12 @@ pub(super) struct Position {
     pub(super) looked: Option<Instant>,
     /// The reason that was last logged.
     pub(super) logged: Option<&'static str>,
-    /// True once the desk no longer waits for this watch.
+    /// True once the aggregator no longer waits for this watch.
     pub(super) settled: bool,
-    /// To be sent to the desk after what was read: it need no longer wait, or a list is complete.
-    pub(super) tell_settled: bool,
+    /// To be sent to the aggregator after what was read: it need no longer wait, or a list is complete.
+    pub(super) send_settled: bool,
     /// To be sent likewise: the server can be read again after a fault.
-    pub(super) tell_again: bool,
+    pub(super) send_recovered: bool,
 }
 
 /// What to do after a fault.
@@ -117,9 +117,9 @@ impl Position {
         }
     }
 
-    /// Notes that the desk need no longer wait, unless it was already told.
+    /// Notes that the aggregator need no longer wait, unless it was already told.
     pub(super) fn settle(&mut self) {
-        self.tell_settled |= !self.settled;
+        self.send_settled |= !self.settled;
     }
 
     pub(super) fn log(&mut self, fault: &Fault, cluster: &str, inventory: Option<Inventory>, kind: &str) {
@@ -137,12 +137,12 @@ impl Position {
         }
     }
 
-    /// Notes a success; if there were faults before, the desk is to be told.
+    /// Notes a success; if there were faults before, the aggregator is to be told.
     pub(super) fn succeeded(&mut self, cluster: &str, kind: &str) {
         (self.faults, self.misses) = (0, 0);
         if self.logged.take().is_some() {
             tracing::info!(cluster, kind, "a kind is watched again");
-            self.tell_again = true;
+            self.send_recovered = true;
         }
     }
 }

@@ -142,7 +142,7 @@ impl View {
     /// Takes the next batch.
     pub(crate) async fn next(&mut self) -> Batch {
         let batch = tokio::time::timeout(PATIENCE, self.batches.recv()).await;
-        let batch = batch.expect("a batch in time").expect("the desk lives");
+        let batch = batch.expect("a batch in time").expect("the aggregator is running");
         let accepted = self.engine.observe_with(&batch.observations, &batch.word, self.clock).accepted;
         for observation in &accepted {
             if let Some(object) = &observation.object {
@@ -190,7 +190,7 @@ impl View {
                     return report;
                 }
                 tokio::select! {
-                    changed = reports.changed() => changed.expect("the desk lives"),
+                    changed = reports.changed() => changed.expect("the aggregator is running"),
                     _ = self.next() => {}
                 }
             }

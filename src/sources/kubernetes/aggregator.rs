@@ -1,14 +1,13 @@
-//! Brings together everything that was read, in the order in which it arrived.
+//! The aggregator merges the messages of all watches and probes into batches, in order of arrival.
 //!
 //! ```text
-//!   watches, probes, Secrets ──► inbox ──► desk ──► pending (latest per object) ──► Batch
-//!                                 bounded,  │
-//!                                 in turn   └─ members start, change and end with their KubeFedClusters
+//!   watches, probes, Secrets ──► inbox ──► aggregator ──► pending (latest per object) ──► KubernetesBatch
+//!                               (bounded)      │
+//!                                              └─ starts, updates and stops members as inventory entries change
 //! ```
 //!
-//! Waiting senders are served in turn, so a member with a lot to report waits for its own turn. While nobody takes a
-//! batch, messages are still processed and the latest state of each object is kept: memory is bounded by the number of
-//! objects, and a batch is never older than necessary.
+//! The inbox is fair, so a busy member cannot starve the others. While the receiver takes no batch, the aggregator
+//! keeps only the latest state of each object. Memory is therefore bounded by the number of objects.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,8 +30,8 @@ use tokio::{
 
 use super::{
     Clients, HealthMode, Kubernetes, KubernetesBatch, Options, Report,
-    host_status::{Held, Place},
-    known::SecretSink,
+    cache::SecretSink,
+    host_status::{ClusterLocation, StatusObject},
     member::{Cluster, Common, Member, Start},
     member_spec::{MemberSpec, Route},
     now,
@@ -48,54 +47,53 @@ mod inventories;
 mod members;
 mod reporting;
 
-pub(super) use inbox::{From, Message, News, Sender};
+pub(super) use inbox::{Changes, Message, Sender, SenderId};
 
-/// Most messages that may wait. Each is a chunk of one watch, which waits with it.
-const INBOX: usize = 256;
-/// Messages that are processed before checking again whether a batch can be handed over.
-const AT_ONCE: usize = 512;
-/// How long the first batch waits for members that do not answer, and for kinds of the host that answers can do without.
-const FIRST: Duration = Duration::from_secs(5);
-/// How long members have after the host has answered, however late that is.
-const FIRST_MEMBERS: Duration = Duration::from_secs(2);
-/// Observations are handed over at once, and those that follow within this time are sent together: a batch costs the
-/// same whatever it contains, and a thousand changes a second are not unusual.
-const GATHER: Duration = Duration::from_millis(8);
-/// How often written conditions are checked for their age, and the report is made.
+/// Capacity of the inbox. A message holds one chunk of a watch, and a full inbox pauses the watch.
+const INBOX_CAPACITY: usize = 256;
+/// Maximum number of messages processed between two attempts to send a batch.
+const MAX_MESSAGES_PER_TURN: usize = 512;
+/// How long the first batch waits for unresponsive members and for optional kinds of the host.
+const FIRST_BATCH_TIMEOUT: Duration = Duration::from_secs(5);
+/// Minimum time that the first batch waits for members after the host has been listed.
+const MEMBER_GRACE: Duration = Duration::from_secs(2);
+/// Pause after a batch with observations. Each batch has a fixed cost, and a thousand changes per second are common.
+const BATCH_PAUSE: Duration = Duration::from_millis(8);
+/// Interval of the report and of the check for expired health conditions.
 const TICK: Duration = Duration::from_secs(1);
-/// How long the objects of a cluster that left are remembered. Its answers may be held until a person decides, and objects
-/// that were deleted meanwhile can only be found out from what was known.
-const REMEMBERED: Duration = Duration::from_hours(24);
-/// Number of probe periods after which a written condition no longer counts.
+/// How long the objects of a removed cluster are retained. Its deletion may be held, and if it returns, only these
+/// objects show what was deleted in the meantime.
+const RETENTION: Duration = Duration::from_hours(24);
+/// Number of probe periods after which a condition in the host expires.
 const FRESH_PERIODS: u32 = 3;
 
-/// The latest state of everything that has not been handed over yet.
+/// The changes for the next batch.
 #[derive(Default)]
 struct Pending {
     observations: BTreeMap<ObjectKey, Option<Arc<Object>>>,
     standings: BTreeMap<StandingKey, Option<Standing>>,
     verdicts: BTreeMap<ClusterName, Option<Verdict>>,
     inventory: InventoryReport,
-    /// When the first of it arrived.
+    /// Arrival time of the oldest change.
     since: Option<Instant>,
 }
 
-/// A cluster as its inventory has it.
-struct Written {
+/// The chosen inventory entry of a cluster.
+struct ClusterEntry {
     key: ObjectKey,
     object: Arc<Object>,
-    /// The same object with the health that counts, as last handed over.
-    told: Option<Arc<Object>>,
+    /// The object as last sent, with its effective health.
+    emitted: Option<Arc<Object>>,
 }
 
-/// What was known of a member that is not watched now.
-struct Left {
+/// The last known objects of a member that is not being watched.
+struct RetainedObjects {
     objects: BTreeMap<ObjectKey, Arc<Object>>,
     since: Instant,
 }
 
-/// Processes all messages and keeps the state that this needs.
-pub(super) struct Desk {
+/// Turns messages into batches and reports, and manages the members.
+pub(super) struct Aggregator {
     options: Options,
     common: Arc<Common>,
     clients: Clients,
@@ -106,32 +104,31 @@ pub(super) struct Desk {
     inventories: Inventories,
     /// The connection settings of each inventory entry.
     specs: BTreeMap<ObjectKey, MemberSpec>,
-    written: BTreeMap<ClusterName, Written>,
+    entries: BTreeMap<ClusterName, ClusterEntry>,
     /// Nodes of each member.
     nodes: BTreeMap<ClusterName, BTreeMap<Arc<str>, NodeFact>>,
-    /// Objects of members according to the statuses of records at the start, until [`Desk::recall`] has used them.
-    held: Vec<Held>,
-    /// Locations of clusters according to the statuses of records, for a server that sees no member.
-    places: BTreeMap<ClusterName, Place>,
-    /// What was known of members that have not started yet, or left: it stays known until a returning member has been
-    /// listed.
-    left: BTreeMap<ClusterName, Left>,
+    /// Member objects derived from the initial record statuses, until [`Aggregator::seed_from_status`] consumes them.
+    status_objects: Vec<StatusObject>,
+    /// Cluster locations from record statuses, for a host-only server.
+    locations: BTreeMap<ClusterName, ClusterLocation>,
+    /// The objects of members that are not started yet or were removed. A starting member takes them over.
+    retained: BTreeMap<ClusterName, RetainedObjects>,
     has_adopted: bool,
-    /// How far the first lists of discovery are.
+    /// Progress of the initial lists of discovery.
     discovery: discovery::Stage,
-    /// True if more was read since the last batch.
+    /// Whether [`Progress`](super::Progress) may have changed since the last batch.
     has_progress: bool,
-    /// Who last wrote the status of each KubeFedCluster.
+    /// The field manager that last wrote the status of each KubeFedCluster.
     writers: BTreeMap<ClusterName, String>,
-    /// When somebody else was last seen to write health, and who.
-    foreign: Option<(Instant, String)>,
-    /// Clusters with a verdict in force.
-    judged: BTreeSet<ClusterName>,
+    /// When another controller last wrote cluster health, and its field manager.
+    other_writer: Option<(Instant, String)>,
+    /// The clusters whose verdict has been sent and not withdrawn.
+    with_verdict: BTreeSet<ClusterName>,
     pending: Pending,
     epoch: u64,
     started: Instant,
-    /// When enough was known of the host to answer.
-    answerable: Option<Instant>,
+    /// When the required kinds of the host had been listed.
+    host_ready_at: Option<Instant>,
     first_sent: bool,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
@@ -139,7 +136,7 @@ pub(super) struct Desk {
     _tasks: JoinSet<()>,
 }
 
-impl Desk {
+impl Aggregator {
     pub(super) fn new(setup: Kubernetes, clients: Clients, report: watch::Sender<Arc<Report>>) -> Self {
         let Kubernetes { client, options, discovery, karmada, adopted, connect } = setup;
         let discovered = discovery_resources(&discovery);
@@ -149,7 +146,7 @@ impl Desk {
         let disabled = discovery::take_disabled(&mut adopted, &discovered);
         let karmada = karmada.unwrap_or_else(|| client.clone());
         let (karmada_link, karmada_links) = watch::channel(Link { client: Some(karmada.clone()), ..Link::default() });
-        let (inbox, messages) = mpsc::channel(INBOX);
+        let (inbox, messages) = mpsc::channel(INBOX_CAPACITY);
         let (link, links) = watch::channel(Link { client: Some(client.clone()), ..Link::default() });
         let (has_adopted, started) = (!adopted.is_empty(), Instant::now());
         let mut of_host = BTreeMap::new();
@@ -166,7 +163,7 @@ impl Desk {
         let mut resources = resource::of_host(&options.system_namespace, &options.endpoint_groups, host_only);
         resources.extend(resource::of_discovery(&discovered, &options.system_namespace, ResourceType::is_in_host));
         resource::limit_argocd(&mut resources, discovery.inventories.argocd_namespace.as_deref());
-        let sender = Sender::new(From::default(), inbox.clone());
+        let sender = Sender::new(SenderId::default(), inbox.clone());
         let mut host = Cluster::default();
         let start = Start {
             scope: &Scope::Host,
@@ -203,7 +200,7 @@ impl Desk {
             secrets,
             resources,
         };
-        let mut desk = Self {
+        let mut aggregator = Self {
             options,
             common: Arc::new(common),
             clients,
@@ -213,21 +210,24 @@ impl Desk {
             members: BTreeMap::new(),
             inventories,
             specs: BTreeMap::new(),
-            written: BTreeMap::new(),
+            entries: BTreeMap::new(),
             nodes: BTreeMap::new(),
-            held: Vec::new(),
-            places: BTreeMap::new(),
-            left: of_members.into_iter().map(|(name, objects)| (name, Left { objects, since: started })).collect(),
+            status_objects: Vec::new(),
+            locations: BTreeMap::new(),
+            retained: of_members
+                .into_iter()
+                .map(|(name, objects)| (name, RetainedObjects { objects, since: started }))
+                .collect(),
             has_adopted,
             discovery: if discovered.is_empty() { discovery::Stage::Done } else { discovery::Stage::Listing },
             has_progress: false,
             writers: BTreeMap::new(),
-            foreign: None,
-            judged: BTreeSet::new(),
+            other_writer: None,
+            with_verdict: BTreeSet::new(),
             pending: Pending::default(),
             epoch: 0,
             started,
-            answerable: None,
+            host_ready_at: None,
             first_sent: false,
             inbox,
             messages,
@@ -235,22 +235,22 @@ impl Desk {
             _tasks: tasks,
         };
         let observations = disabled.into_iter().map(|(key, object)| Observation { key, object }).collect();
-        desk.news(&From::default(), News { observations, ..News::default() });
-        desk
+        aggregator.apply_changes(&SenderId::default(), Changes { observations, ..Changes::default() });
+        aggregator
     }
 
-    /// Collects and hands over batches until nobody takes them any more.
+    /// Sends batches until the receiver is dropped.
     pub(super) async fn run<T>(mut self, batches: mpsc::Sender<T>, convert: fn(KubernetesBatch) -> T) {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            self.review_discovery();
+            self.update_discovery_stage();
             let ready = self.is_ready();
             tokio::select! {
                 message = self.messages.recv() => {
                     let Some(message) = message else { return };
-                    self.take(message);
-                    self.take_waiting();
+                    self.handle(message);
+                    self.handle_queued();
                 }
                 permit = batches.reserve(), if ready => {
                     let Ok(permit) = permit else { return };
@@ -258,44 +258,44 @@ impl Desk {
                     let has_observations = !batch.observations.is_empty();
                     permit.send(convert(batch));
                     if has_observations {
-                        // Messages wait for the end of this too: to be woken for each costs more than the message.
-                        tokio::time::sleep(GATHER).await;
-                        self.take_waiting();
+                        // Messages queue up meanwhile, because waking for each costs more than processing it.
+                        tokio::time::sleep(BATCH_PAUSE).await;
+                        self.handle_queued();
                     }
                 }
                 _ = tick.tick() => {
                     if batches.is_closed() {
                         return;
                     }
-                    self.look_at_ages();
-                    self.tell();
+                    self.expire_host_health();
+                    self.publish_report();
                 }
             }
         }
     }
 
-    /// True if there is a batch to hand over.
+    /// Whether a batch should be sent.
     fn is_ready(&self) -> bool {
         if self.first_sent {
             let Pending { observations, standings, verdicts, inventory, since: _ } = &self.pending;
-            let says_nothing = observations.is_empty() && standings.is_empty() && verdicts.is_empty();
-            return !says_nothing || *inventory != InventoryReport::default() || self.has_progress;
+            let is_empty = observations.is_empty() && standings.is_empty() && verdicts.is_empty();
+            return !is_empty || *inventory != InventoryReport::default() || self.has_progress;
         }
-        let waited = self.started.elapsed() >= FIRST;
-        // Names that are not known yet would be denied.
-        let Some(since) = self.answerable else { return waited && self.has_adopted };
+        let waited = self.started.elapsed() >= FIRST_BATCH_TIMEOUT;
+        // An earlier batch would cause NXDOMAIN for names that have not been read.
+        let Some(since) = self.host_ready_at else { return waited && self.has_adopted };
         if self.discovery == discovery::Stage::Listing && !self.has_adopted {
             return false;
         }
         let is_settled = self.host.is_settled() && self.members.values().all(Member::is_settled);
-        is_settled || (waited && since.elapsed() >= FIRST_MEMBERS)
+        is_settled || (waited && since.elapsed() >= MEMBER_GRACE)
     }
 
     fn batch(&mut self) -> KubernetesBatch {
         self.withdraw_verdicts();
-        self.recall();
+        self.seed_from_status();
         let Pending { observations, standings, verdicts, inventory, since } = std::mem::take(&mut self.pending);
-        self.forget_left();
+        self.expire_retained();
         self.has_progress = false;
         let first = !std::mem::replace(&mut self.first_sent, true);
         KubernetesBatch {
@@ -304,42 +304,42 @@ impl Desk {
             verdicts: verdicts.into_iter().collect(),
             inventory,
             progress: self.progress(),
-            // At the start it is the time that servers took.
+            // The age of the first batch would only measure the API servers.
             since: since.filter(|_| !first),
             first,
         }
     }
 
-    /// The member that a message is from; `None` if it is gone, even if another of the same name exists.
-    fn member(&mut self, from: &From) -> Option<(ClusterName, &mut Member)> {
+    /// Returns the member that sent a message; `None` if it was removed or replaced since.
+    fn member(&mut self, from: &SenderId) -> Option<(ClusterName, &mut Member)> {
         let (name, epoch) = from.member.as_ref()?;
         let member = self.members.get_mut(name).filter(|member| member.epoch == *epoch)?;
         Some((Arc::clone(name), member))
     }
 
-    /// Processes messages that have arrived.
-    fn take_waiting(&mut self) {
-        for _ in 0..AT_ONCE {
+    /// Processes queued messages without waiting.
+    fn handle_queued(&mut self) {
+        for _ in 0..MAX_MESSAGES_PER_TURN {
             let Ok(message) = self.messages.try_recv() else { break };
-            self.take(message);
+            self.handle(message);
         }
     }
 
-    fn take(&mut self, message: Message) {
+    fn handle(&mut self, message: Message) {
         match message {
-            Message::News(from, news) => self.news(&from, news),
+            Message::Changes(from, changes) => self.apply_changes(&from, changes),
             Message::Settled(from) => {
                 self.has_progress = true;
                 self.settled(&from);
             }
             Message::Missing(from) => self.missing(&from),
-            Message::Again(from) => self.heard_again(&from),
+            Message::Recovered(from) => self.watch_recovered(&from),
             Message::Secrets(names) => {
                 for name in &names {
                     self.members.values().for_each(|member| member.secret_changed(name));
                 }
             }
-            Message::Reachable(from, why) => {
+            Message::SettingsChecked(from, why) => {
                 let Some((name, member)) = self.member(&from) else { return };
                 if member.misconfigured == why {
                     return;
@@ -352,7 +352,7 @@ impl Desk {
                             error = why,
                             "the connection settings of a member cannot be used"
                         );
-                        self.probed(&name, ProbeOutcome::Misconfigured(why), now());
+                        self.apply_probe(&name, ProbeOutcome::Misconfigured(why), now());
                     }
                     (Some(why), true) => {
                         tracing::warn!(
@@ -367,28 +367,28 @@ impl Desk {
             Message::Identified(from, uid) => {
                 let Some((name, _)) = self.member(&from) else { return };
                 self.inventories.set_uid(&name, uid);
-                self.review_inventories(Vec::new());
+                self.sync_members(Vec::new());
             }
             Message::Probed(from, outcome, at) => {
                 let Some((name, member)) = self.member(&from) else { return };
-                let outcome = member.unasked().cloned().map(ProbeOutcome::Misconfigured).or(outcome);
+                let outcome = member.client_error().cloned().map(ProbeOutcome::Misconfigured).or(outcome);
                 if let Some(outcome) = outcome {
-                    self.probed(&name, outcome, at);
+                    self.apply_probe(&name, outcome, at);
                 }
             }
         }
     }
 
-    fn news(&mut self, from: &From, news: News) {
+    fn apply_changes(&mut self, from: &SenderId, changes: Changes) {
         let member = match (&from.member, self.member(from)) {
             (None, _) => None,
             (Some(_), Some((name, _))) => Some(name),
-            // From a member that is gone.
+            // The sender has been removed.
             (Some(_), None) => return,
         };
-        let News { observations, standings, clusters, status_writers, localities, held } = news;
+        let Changes { observations, standings, clusters, status_writers, localities, status_objects } = changes;
         self.pending.since.get_or_insert_with(Instant::now);
-        self.held.extend(held);
+        self.status_objects.extend(status_objects);
         let moved = observations.iter().any(|one| one.key.kind == ResourceKind::Node);
         for Observation { key, object } in observations {
             match (key.kind, &member) {
@@ -409,7 +409,7 @@ impl Desk {
             }
         }
         if let Some(cluster) = member.filter(|_| moved) {
-            self.judge(&cluster);
+            self.update_verdict(&cluster);
         }
         self.pending.standings.extend(standings.into_iter().map(|change| (change.key, change.standing)));
         for (cluster, writer) in status_writers {
@@ -418,36 +418,36 @@ impl Desk {
                 None => self.writers.remove(&cluster),
             };
         }
-        self.review_inventories(clusters);
+        self.sync_members(clusters);
         for (cluster, place) in localities {
-            if self.places.get(&cluster) != Some(&place) {
-                self.places.insert(Arc::clone(&cluster), place);
-                self.tell_cluster(&cluster);
+            if self.locations.get(&cluster) != Some(&place) {
+                self.locations.insert(Arc::clone(&cluster), place);
+                self.update_cluster(&cluster);
             }
         }
     }
 
-    /// Handles a new or changed inventory entry.
-    fn described(&mut self, name: &ClusterName, spec: &MemberSpec) {
+    /// Starts or updates a member after its inventory entry has changed.
+    fn apply_spec(&mut self, name: &ClusterName, spec: &MemberSpec) {
         if self.options.host_only {
-            self.tell_cluster(name);
+            self.update_cluster(name);
             return;
         }
         if self.members.get(name).is_some_and(|member| !member.reach().is_like(&spec.reach)) {
             self.remove(name);
         }
         self.pending.inventory.unwatched.remove(name);
-        let mut adopted = self.left.remove(name).map(|left| left.objects).unwrap_or_default();
+        let mut adopted = self.retained.remove(name).map(|retained| retained.objects).unwrap_or_default();
         let out_of_reach = adopted.extract_if(.., |key, _| !spec.reach.covers(key));
         self.pending.observations.extend(out_of_reach.map(|(key, _)| (key, None)));
         if let Some(member) = self.members.get(name) {
             member.set_reach(&spec.reach);
         } else if spec.reach.route != Route::None {
             self.epoch += 1;
-            let from = From { member: Some((Arc::clone(name), self.epoch)), index: 0 };
+            let from = SenderId { member: Some((Arc::clone(name), self.epoch)), index: 0 };
             let sender = Sender::new(from, self.inbox.clone());
             let mut member = Member::spawn(&self.common, name, self.epoch, spec, adopted, &sender);
-            if let Some(Written { object, .. }) = self.written.get(name)
+            if let Some(ClusterEntry { object, .. }) = self.entries.get(name)
                 && let Resource::Cluster(fact) = &object.resource
             {
                 member.monitor.resume_from(fact);
@@ -455,14 +455,14 @@ impl Desk {
             self.members.insert(Arc::clone(name), member);
             tracing::info!(cluster = &**name, "a member is observed");
         }
-        self.note_writing(name, spec.probed);
-        self.tell_cluster(name);
+        self.record_probe_time(name, spec.probed);
+        self.update_cluster(name);
     }
 
-    /// Records when the health of a cluster was last written, and by whom. Times from another clock are only compared
-    /// with each other; for our own clock, the moment of seeing the change counts.
-    fn note_writing(&mut self, name: &ClusterName, probed: Option<Timestamp>) {
-        let fresh = self.fresh();
+    /// Records when the health of a cluster was last written, and by whom. The writer's clock may differ from ours, so
+    /// a change is dated by when it was observed.
+    fn record_probe_time(&mut self, name: &ClusterName, probed: Option<Timestamp>) {
+        let fresh = self.health_lifetime();
         let Some(member) = self.members.get_mut(name) else { return };
         let Some(probed) = probed else {
             member.written = None;
@@ -471,32 +471,32 @@ impl Desk {
         let moved = match member.written {
             Some((before, _)) if before == probed => return,
             Some((_, seen)) => {
-                // A host that hangs breaks no watch; that it can be written to again is all that shows its return.
+                // A hanging host breaks no watch, so a new write is the only sign of its recovery.
                 if seen.elapsed() >= fresh {
                     self.pending.inventory.reported.insert(Arc::clone(name));
                 }
                 true
             }
-            // When it is seen for the first time, only its age can tell.
+            // The first observed value can only be judged by its age.
             None => now().0.abs_diff(probed.0) < u64::try_from(fresh.as_millis()).unwrap_or(u64::MAX),
         };
         let long_ago = || Instant::now().checked_sub(fresh).unwrap_or(self.started);
         let seen = if moved { Instant::now() } else { long_ago() };
         member.written = Some((probed, seen));
         if let Some(writer) = self.writers.get(name).filter(|writer| moved && *writer != FIELD_MANAGER) {
-            self.foreign = Some((seen, writer.clone()));
+            self.other_writer = Some((seen, writer.clone()));
         }
     }
 
-    /// How long written health counts.
-    fn fresh(&self) -> Duration {
+    /// How long health conditions in the host stay valid.
+    fn health_lifetime(&self) -> Duration {
         self.options.health.period * FRESH_PERIODS
     }
 
-    /// Who maintains health now, and why.
+    /// Returns the effective health mode and the reason for it.
     fn mode(&self) -> (HealthMode, String) {
-        match (self.options.health.mode, &self.foreign) {
-            (HealthMode::Auto, Some((at, writer))) if at.elapsed() < self.fresh() => {
+        match (self.options.health.mode, &self.other_writer) {
+            (HealthMode::Auto, Some((at, writer))) if at.elapsed() < self.health_lifetime() => {
                 (HealthMode::Observe, format!("{writer} writes the status of KubeFedClusters"))
             }
             (HealthMode::Auto, _) => (HealthMode::Own, "nobody else writes the status of KubeFedClusters".to_owned()),
@@ -504,10 +504,10 @@ impl Desk {
         }
     }
 
-    /// Takes the result of a probe.
-    fn probed(&mut self, name: &ClusterName, outcome: ProbeOutcome, at: Timestamp) {
+    /// Applies the result of a probe.
+    fn apply_probe(&mut self, name: &ClusterName, outcome: ProbeOutcome, at: Timestamp) {
         let Some(member) = self.members.get_mut(name) else { return };
-        // Watches may be on dead connections, or in a long pause after their faults.
+        // After an outage, watches may be on dead connections or in a long backoff.
         let is_back = match member.last_probe.replace(outcome.clone()) {
             Some(ProbeOutcome::NotReachable(_)) => !matches!(outcome, ProbeOutcome::NotReachable(_)),
             Some(ProbeOutcome::Ready) | None => false,
@@ -523,14 +523,14 @@ impl Desk {
             let (reason, message) = (verdict.ready.reason, member.describe_health(verdict.ready));
             tracing::info!(cluster = &**name, reason, detail = message, "the health of a member changed");
         }
-        self.tell_cluster(name);
-        self.judge(name);
+        self.update_cluster(name);
+        self.update_verdict(name);
     }
 
-    /// Reports the cluster with the health that counts, if that has changed.
-    fn tell_cluster(&mut self, name: &ClusterName) {
-        let fresh = self.fresh();
-        let Some(written) = self.written.get_mut(name) else { return };
+    /// Queues the cluster with its effective health, if that has changed.
+    fn update_cluster(&mut self, name: &ClusterName) {
+        let fresh = self.health_lifetime();
+        let Some(written) = self.entries.get_mut(name) else { return };
         let mut object = Arc::clone(&written.object);
         if let Resource::Cluster(fact) = &written.object.resource {
             let mut fact = fact.clone();
@@ -539,40 +539,41 @@ impl Desk {
                 let is_fresh = member.has_fresh_health(fresh);
                 member.written_counts = is_fresh || own.is_none();
                 if let Some((ready, offline)) = own.filter(|_| !is_fresh) {
-                    fact.ready = Some(going_on(ready, fact.ready.as_ref()));
-                    fact.offline = Some(going_on(offline, fact.offline.as_ref()));
+                    fact.ready = Some(with_later_transition(ready, fact.ready.as_ref()));
+                    fact.offline = Some(with_later_transition(offline, fact.offline.as_ref()));
                 }
                 if let Some(unreadable) = &member.unreadable {
                     fact.unreadable.clone_from(unreadable);
                 }
             }
-            if let Some((region, availability_zones)) = self.places.get(name).filter(|_| fact.region.is_none()) {
+            if let Some((region, availability_zones)) = self.locations.get(name).filter(|_| fact.region.is_none()) {
                 fact.region.clone_from(region);
                 fact.availability_zones.clone_from(availability_zones);
             }
             object = Arc::new(written.object.with_resource(Resource::Cluster(fact)));
         }
-        if written.told.as_ref() != Some(&object) {
-            written.told = Some(Arc::clone(&object));
+        if written.emitted.as_ref() != Some(&object) {
+            written.emitted = Some(Arc::clone(&object));
             self.pending.observations.insert(written.key.clone(), Some(object));
         }
     }
 
-    /// Written health expires by itself.
-    fn look_at_ages(&mut self) {
-        let fresh = self.fresh();
+    /// Falls back to local probes for members whose conditions in the host have expired.
+    fn expire_host_health(&mut self) {
+        let fresh = self.health_lifetime();
         let stale = |member: &Member| member.written_counts && !member.has_fresh_health(fresh);
         let names: Vec<ClusterName> =
             self.members.iter().filter(|(_, member)| stale(member)).map(|(name, _)| Arc::clone(name)).collect();
         for name in names {
-            self.tell_cluster(&name);
+            self.update_cluster(&name);
         }
     }
 }
 
-/// A condition as this replica finds it, with the time of the written one if both say the same and that is later: the
-/// grace period must not end sooner because its writer is gone. An earlier one may be from another outage.
-fn going_on(own: Condition, written: Option<&Condition>) -> Condition {
+/// Returns the local condition, with the transition time of the host's condition if that has the same status and is
+/// later. The grace period must not end sooner because a writer has stopped, and an earlier time may belong to another
+/// outage.
+fn with_later_transition(own: Condition, written: Option<&Condition>) -> Condition {
     let since = written.filter(|written| written.status == own.status).and_then(|written| written.since);
     Condition { since: since.max(own.since), ..own }
 }

@@ -1,13 +1,13 @@
-//! From the entries of all inventories to members.
+//! Turns the entries of all inventories into members.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{ClusterFact, Inventory, Object, ObjectKey, Resource};
 
-use super::{Desk, Written};
+use super::{Aggregator, ClusterEntry};
 use crate::kubernetes::member_spec::MemberSpec;
 
-impl Desk {
+impl Aggregator {
     /// Stores or removes an entry.
     pub(super) fn set_entry(&mut self, key: ObjectKey, mut object: Option<Arc<Object>>) {
         // Until the first probe, a cluster of Argo CD has the health that it had before a restart.
@@ -21,8 +21,8 @@ impl Desk {
         self.inventories.set(key, object);
     }
 
-    /// Applies the entries that were set, and these connection settings: starts, changes and ends members.
-    pub(super) fn review_inventories(&mut self, specs: Vec<(ObjectKey, Option<MemberSpec>)>) {
+    /// Applies changed entries and connection settings by starting, updating and stopping members.
+    pub(super) fn sync_members(&mut self, specs: Vec<(ObjectKey, Option<MemberSpec>)>) {
         let mut described = Vec::new();
         for (key, spec) in specs {
             let Some(mut spec) = spec else {
@@ -38,9 +38,9 @@ impl Desk {
         for name in self.inventories.refresh() {
             self.pending.inventory.reported.insert(Arc::clone(&name));
             let key = self.inventories.cluster_key(&name);
-            let told = self.written.remove(&name).and_then(|written| written.told);
+            let emitted = self.entries.remove(&name).and_then(|written| written.emitted);
             if let Some((_, object)) = self.inventories.chosen(&name) {
-                self.written.insert(Arc::clone(&name), Written { key, object: Arc::clone(object), told });
+                self.entries.insert(Arc::clone(&name), ClusterEntry { key, object: Arc::clone(object), emitted });
                 names.insert(name);
             } else {
                 self.pending.observations.insert(key, None);
@@ -50,8 +50,8 @@ impl Desk {
         names.extend(described.iter().filter_map(|key| self.inventories.name_of(key)));
         for name in names {
             match self.inventories.chosen(&name).and_then(|(key, _)| self.specs.get(key)).cloned() {
-                Some(spec) => self.described(&name, &spec),
-                None => self.tell_cluster(&name),
+                Some(spec) => self.apply_spec(&name, &spec),
+                None => self.update_cluster(&name),
             }
         }
     }

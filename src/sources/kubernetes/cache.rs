@@ -1,11 +1,11 @@
-//! The known objects of one resource of one cluster: trimmed, and compared with each event or list.
+//! The cache of one resource in one cluster. Each event and list is compared with it.
 //!
 //! ```text
-//!   apply ──► new or different? ──► Observation, StandingChange, … ──► flush ──► desk
-//!   complete ──► known objects that are not in the list are gone
+//!   apply ──► new or different? ──► Observation, StandingChange, … ──► flush ──► aggregator
+//!   complete ──► cached objects that the list lacks are deleted
 //! ```
 //!
-//! Objects are removed in two ways only: the server reports their deletion, or a complete list lacks them.
+//! An object is removed only if the server reports its deletion, or if a complete list lacks it.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ use mcdns_model::{
 use tokio::sync::mpsc;
 
 use super::{
-    desk::{Message, News, Sender},
+    aggregator::{Changes, Message, Sender},
     fault::Fault,
     host_status, member_spec,
     report::Meter,
@@ -39,14 +39,14 @@ pub(super) trait Sink: Send {
     fn delete(&mut self, text: &str) -> Result<String, Fault>;
     /// The list is complete: what was not in it is gone.
     fn complete(&mut self);
-    /// Hands over what has been collected. False once nobody wants it any more. Dropping the future half-way loses
-    /// nothing: the rest is handed over by the next flush.
+    /// Sends the collected changes. Returns false if the aggregator has stopped. Cancelling it loses nothing: the next
+    /// flush sends the rest.
     fn flush(&mut self) -> impl Future<Output = bool> + Send;
 }
 
-/// Known objects, shared with the desk, which needs them when a member leaves.
+/// The last known objects of a watch. The aggregator takes them when it removes a member.
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct ObjectCache {
     slots: BTreeMap<ObjectKey, Slot>,
     /// Kept apart, because they do not count as objects.
     companions: BTreeMap<ObjectKey, Slot>,
@@ -56,44 +56,44 @@ pub(super) struct Known {
     listed: bool,
 }
 
-/// What is kept of an object.
+/// The cached state of an object.
 #[derive(Debug, Default)]
 struct Slot {
     object: Option<Arc<Object>>,
-    /// True once the object was reported to the desk in this run.
-    told: bool,
+    /// True once the object was reported to the aggregator in this run.
+    emitted: bool,
     /// Digest of the version that was reported to the writer.
     standing: Option<u64>,
     /// The last list that contained it.
     round: u32,
 }
 
-/// A [`Known`] that both sides share.
-pub(super) type SharedKnown = Arc<Mutex<Known>>;
+/// A cache that a watch shares with the aggregator.
+pub(super) type SharedCache = Arc<Mutex<ObjectCache>>;
 
-/// Locks the known objects; no holder of the lock can leave them half changed.
-pub(super) fn lock(known: &SharedKnown) -> MutexGuard<'_, Known> {
-    known.lock().unwrap_or_else(PoisonError::into_inner)
+/// Locks a cache. No panic can leave it inconsistent.
+pub(super) fn lock(cache: &SharedCache) -> MutexGuard<'_, ObjectCache> {
+    cache.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Known {
+impl ObjectCache {
     /// Objects that were known before a restart.
-    pub(super) fn adopted(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedKnown {
+    pub(super) fn adopted(objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) -> SharedCache {
         let slot = |object| Slot { object: Some(object), ..Slot::default() };
         let slots = objects.into_iter().map(|(key, object)| (key, slot(object)));
         let (companions, slots) = slots.partition(|(key, _)| key.kind.is_companion());
         Arc::new(Mutex::new(Self { slots, companions, ..Self::default() }))
     }
 
-    /// Adds an object that another replica knew last, unless more has been read here; true if it was added. It goes if
-    /// the first complete list does not contain it.
-    pub(super) fn recall(&mut self, key: &ObjectKey, object: &Arc<Object>) -> bool {
+    /// Adds an object derived from a record status, unless it is cached or a list has completed. Returns whether it was
+    /// added. The first complete list removes it if it does not exist.
+    pub(super) fn seed_from_status(&mut self, key: &ObjectKey, object: &Arc<Object>) -> bool {
         if self.listed || self.slots_for(key).contains_key(key) {
             return false;
         }
         // It does not belong to the list that may be in progress.
         let round = self.round.wrapping_sub(1);
-        let slot = Slot { object: Some(Arc::clone(object)), told: true, round, ..Slot::default() };
+        let slot = Slot { object: Some(Arc::clone(object)), emitted: true, round, ..Slot::default() };
         self.slots_for(key).insert(key.clone(), slot);
         true
     }
@@ -126,26 +126,35 @@ impl Known {
 /// Turns objects of one resource into observations.
 pub(super) struct ObjectSink {
     pub(super) scope: Scope,
-    pub(super) known: SharedKnown,
+    pub(super) cache: SharedCache,
     pub(super) meter: Arc<Meter>,
     pub(super) sender: Sender,
     /// If true, statuses of records are read as facts.
     pub(super) host_only: bool,
     namespaces: Namespaces,
     resource: &'static ResourceType,
-    news: News,
+    changes: Changes,
 }
 
 impl ObjectSink {
     pub(super) fn new(
         resource: &'static ResourceType,
         scope: Scope,
-        known: SharedKnown,
+        cache: SharedCache,
         meter: Arc<Meter>,
         sender: Sender,
         host_only: bool,
     ) -> Self {
-        Self { scope, known, meter, sender, host_only, namespaces: Namespaces::new(), resource, news: News::default() }
+        Self {
+            scope,
+            cache,
+            meter,
+            sender,
+            host_only,
+            namespaces: Namespaces::new(),
+            resource,
+            changes: Changes::default(),
+        }
     }
 
     fn read(&mut self, text: &str) -> Result<One, Fault> {
@@ -154,23 +163,23 @@ impl ObjectSink {
 
     /// Records the current state of an object.
     fn put(&mut self, key: ObjectKey, object: Option<Arc<Object>>) {
-        let mut known = lock(&self.known);
-        let round = known.round;
-        let slot = known.slots_for(&key).entry(key.clone()).or_default();
+        let mut cache = lock(&self.cache);
+        let round = cache.round;
+        let slot = cache.slots_for(&key).entry(key.clone()).or_default();
         slot.round = round;
-        if slot.object != object || (!slot.told && object.is_some()) {
+        if slot.object != object || (!slot.emitted && object.is_some()) {
             slot.object.clone_from(&object);
-            slot.told = true;
-            self.news.observations.push(Observation { key, object });
+            slot.emitted = true;
+            self.changes.observations.push(Observation { key, object });
         }
     }
 
-    /// Records the current state of an object's companion. One without content takes no room.
+    /// Records the current state of an object's companion. An empty one is not cached.
     fn put_companion(&mut self, one: &One) {
         let Some(companion) = &self.resource.companion else { return };
         if one.companion.is_some() {
             self.put(companion.key(&one.key), one.companion.clone());
-        } else if !lock(&self.known).companions.is_empty() {
+        } else if !lock(&self.cache).companions.is_empty() {
             let key = companion.key(&one.key);
             if !(one.has_wrong_companion && self.keep(&key, one.uid.as_ref())) {
                 self.remove(key);
@@ -181,45 +190,45 @@ impl ObjectSink {
     /// Keeps an object as it was last understood; false if it never was. A policy, a Drain, a companion or a
     /// discovered object is kept only while its UID is the same.
     fn keep(&self, key: &ObjectKey, uid: Option<&Arc<str>>) -> bool {
-        let mut known = lock(&self.known);
-        let round = known.round;
+        let mut cache = lock(&self.cache);
+        let round = cache.round;
         let needs_same_uid = key.kind.is_attached() || key.kind.is_discovered();
         let stays = |object: &Arc<Object>| !needs_same_uid || object.uid.as_ref() == uid;
-        let slot = known.slots_for(key).get_mut(key).filter(|slot| slot.object.as_ref().is_some_and(stays));
+        let slot = cache.slots_for(key).get_mut(key).filter(|slot| slot.object.as_ref().is_some_and(stays));
         let Some(slot) = slot else { return false };
         slot.round = round;
         true
     }
 
     fn remove(&mut self, key: ObjectKey) {
-        let mut known = lock(&self.known);
-        known.findings.remove(&key);
-        let Some(slot) = known.slots_for(&key).remove(&key) else { return };
-        self.news.gone(key, &slot, self.resource.written);
+        let mut cache = lock(&self.cache);
+        cache.findings.remove(&key);
+        let Some(slot) = cache.slots_for(&key).remove(&key) else { return };
+        self.changes.gone(key, &slot, self.resource.written);
     }
 
-    /// Reports the object to the writer; true for a DNSEndpoint that was made for a record.
-    fn stand(&mut self, key: &ObjectKey, version: &str, text: &str) -> bool {
+    /// Reports the current state of an object that mcdns writes. Returns true for a DNSEndpoint made for a record.
+    fn report_standing(&mut self, key: &ObjectKey, version: &str, text: &str) -> bool {
         let Some(kind) = self.resource.written.filter(|kind| !standing::is_foreign(*kind, &key.name)) else {
             return false;
         };
         let Some((standing, made)) = standing::read(text, kind) else { return false };
-        let mut known = lock(&self.known);
-        let round = known.round;
-        let slot = known.slots.entry(key.clone()).or_default();
+        let mut cache = lock(&self.cache);
+        let round = cache.round;
+        let slot = cache.slots.entry(key.clone()).or_default();
         slot.round = round;
         let digest = Some(digest(version));
         if slot.standing != digest {
             slot.standing = digest;
             if kind == StandingKind::ClusterStatus {
-                self.news.status_writers.push((key.name.clone(), standing.manager.as_deref().map(str::to_owned)));
+                self.changes.status_writers.push((key.name.clone(), standing.manager.as_deref().map(str::to_owned)));
             }
-            self.news.standings.push(StandingChange { key: standing::key_of(kind, key), standing: Some(standing) });
+            self.changes.standings.push(StandingChange { key: standing::key_of(kind, key), standing: Some(standing) });
             // A Domain has two parts that are written.
             if kind == StandingKind::DomainAnnotations {
                 let status = StandingKind::DomainStatus;
                 let standing = standing::read(text, status).map(|(standing, _)| standing);
-                self.news.standings.push(StandingChange { key: standing::key_of(status, key), standing });
+                self.changes.standings.push(StandingChange { key: standing::key_of(status, key), standing });
             }
         }
         made
@@ -228,15 +237,15 @@ impl ObjectSink {
 
 impl Sink for ObjectSink {
     fn begin(&mut self) {
-        let mut known = lock(&self.known);
-        known.round = known.round.wrapping_add(1);
+        let mut cache = lock(&self.cache);
+        cache.round = cache.round.wrapping_add(1);
     }
 
     fn apply(&mut self, text: &str) -> Result<String, Fault> {
         let one = self.read(text)?;
         self.put_companion(&one);
         let One { key, mut object, restored, uid, resource_version, wrong, mut findings, .. } = one;
-        if self.stand(&key, &resource_version, text) && matches!(key.kind, ResourceKind::DnsEndpoint(_)) {
+        if self.report_standing(&key, &resource_version, text) && matches!(key.kind, ResourceKind::DnsEndpoint(_)) {
             object = None;
         }
         // Names must not disappear because an object cannot be understood.
@@ -246,27 +255,27 @@ impl Sink for ObjectSink {
                 refusal.finding.message.push_str("; the last valid version stays in force");
             }
         }
-        lock(&self.known).note(&key, findings);
+        lock(&self.cache).note(&key, findings);
         if is_kept {
             return Ok(resource_version);
         }
         let inventory = key.kind.inventory();
         if key.kind == ResourceKind::Cluster || inventory.is_some() {
             let member = object.is_some().then(|| member_spec::read(text, inventory)).flatten();
-            self.news.clusters.push((key.clone(), member));
+            self.changes.clusters.push((key.clone(), member));
         }
         if self.host_only {
             if let Some((status_key, status, localities)) = host_status::read(text, &key) {
-                self.news.localities.extend(localities);
+                self.changes.localities.extend(localities);
                 self.put(status_key, object.is_some().then_some(status));
             }
-        } else if object.is_some() && !lock(&self.known).listed {
-            self.news.held.extend(host_status::held(text, &key));
+        } else if object.is_some() && !lock(&self.cache).listed {
+            self.changes.status_objects.extend(host_status::held(text, &key));
         }
-        let before = self.news.observations.len();
+        let before = self.changes.observations.len();
         self.put(key, object);
-        if self.news.observations.len() > before {
-            self.news.observations.extend(restored);
+        if self.changes.observations.len() > before {
+            self.changes.observations.extend(restored);
         }
         Ok(resource_version)
     }
@@ -284,35 +293,35 @@ impl Sink for ObjectSink {
     }
 
     fn complete(&mut self) {
-        let mut known = lock(&self.known);
-        known.listed = true;
-        let round = known.round;
+        let mut cache = lock(&self.cache);
+        cache.listed = true;
+        let round = cache.round;
         let standing = self.resource.written;
-        let gone: Vec<ObjectKey> = known
+        let gone: Vec<ObjectKey> = cache
             .slots
             .iter()
             .filter(|(key, slot)| slot.round != round && is_answered_by(self.resource, key.kind))
             .map(|(key, _)| key.clone())
             .collect();
         for key in gone {
-            known.findings.remove(&key);
-            if let Some(slot) = known.slots.remove(&key) {
-                self.news.gone(key, &slot, standing);
+            cache.findings.remove(&key);
+            if let Some(slot) = cache.slots.remove(&key) {
+                self.changes.gone(key, &slot, standing);
             }
         }
-        for (key, slot) in known.companions.extract_if(.., |_, slot| slot.round != round) {
-            self.news.gone(key, &slot, None);
+        for (key, slot) in cache.companions.extract_if(.., |_, slot| slot.round != round) {
+            self.changes.gone(key, &slot, None);
         }
     }
 
     async fn flush(&mut self) -> bool {
-        let objects = lock(&self.known).slots.len();
+        let objects = lock(&self.cache).slots.len();
         self.meter.objects(objects);
-        if self.news.is_empty() {
+        if self.changes.is_empty() {
             return !self.sender.is_closed();
         }
-        let Some(room) = self.sender.room().await else { return false };
-        room.send(Message::News(self.sender.from(), std::mem::take(&mut self.news)));
+        let Some(permit) = self.sender.reserve().await else { return false };
+        permit.send(Message::Changes(self.sender.id(), std::mem::take(&mut self.changes)));
         true
     }
 }
@@ -329,7 +338,7 @@ fn is_answered_by(row: &ResourceType, kind: ResourceKind) -> bool {
         )
 }
 
-impl News {
+impl Changes {
     fn gone(&mut self, key: ObjectKey, slot: &Slot, standing: Option<StandingKind>) {
         if let Some(kind) = standing.filter(|_| slot.standing.is_some()) {
             self.standings.push(StandingChange { key: standing::key_of(kind, &key), standing: None });
@@ -423,8 +432,8 @@ impl Sink for SecretSink {
         if self.changed.is_empty() {
             return !self.sender.is_closed();
         }
-        let Ok(room) = self.sender.reserve().await else { return false };
-        room.send(Message::Secrets(std::mem::take(&mut self.changed)));
+        let Ok(permit) = self.sender.reserve().await else { return false };
+        permit.send(Message::Secrets(std::mem::take(&mut self.changed)));
         true
     }
 }
@@ -434,7 +443,7 @@ mod tests {
     use mcdns_model::ClusterName;
 
     use super::*;
-    use crate::kubernetes::{desk::From, resource};
+    use crate::kubernetes::{aggregator::SenderId, resource};
 
     const SERVICE: &str = r#"{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop",
         "resourceVersion": "5"}, "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}"#;
@@ -453,17 +462,17 @@ mod tests {
     async fn what_a_flush_that_was_cut_off_did_not_hand_over_goes_with_the_next_one() {
         let (inbox, mut messages) = mpsc::channel(1);
         let us = Scope::Member(ClusterName::from("us"));
-        let sender = Sender::new(From::default(), inbox.clone());
+        let sender = Sender::new(SenderId::default(), inbox.clone());
         let services = resource::of_member(&crate::objects::managed_selector())[0].0;
         let mut sink =
-            ObjectSink::new(services, us, SharedKnown::default(), Arc::new(Meter::new("Service")), sender, false);
+            ObjectSink::new(services, us, SharedCache::default(), Arc::new(Meter::new("Service")), sender, false);
         sink.apply(SERVICE).expect("a Service");
         inbox.try_send(Message::Secrets(Vec::new())).expect("room");
         cut_off(&mut sink).await;
         messages.recv().await.expect("what filled the inbox");
         assert!(sink.flush().await);
-        let Some(Message::News(_, news)) = messages.recv().await else { panic!("there is news") };
-        assert_eq!(&*news.observations[0].key.name, "web");
+        let Some(Message::Changes(_, changes)) = messages.recv().await else { panic!("there is news") };
+        assert_eq!(&*changes.observations[0].key.name, "web");
         assert!(sink.flush().await && messages.try_recv().is_err(), "it is told once");
     }
 

@@ -1,7 +1,7 @@
-//! The watches of discovery: how long a start waits for them, and what is reported about them.
+//! Start-up and findings of the discovery watches.
 //!
-//! No status of a record stands in for a discovered name. A replica without a state directory therefore waits for the
-//! first lists in all clusters, except for those that are missing, refused or silent.
+//! Record statuses cannot replace discovered names. A replica without a state directory therefore waits for the initial
+//! lists in all clusters, except for those that are missing, forbidden or unresponsive.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -10,31 +10,32 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
 };
 
-use super::Desk;
+use super::Aggregator;
 use crate::{
-    kubernetes::member::{Cluster, Watched},
+    kubernetes::member::{Cluster, WatchState},
     objects::DiscoveryResource,
 };
 
-/// How long a first list has to begin, once its cluster is known. A list that has begun is awaited until it ends or fails.
-const PATIENCE: Duration = Duration::from_secs(15);
+/// How long an initial list may take to start. A started list is awaited until it completes or fails.
+const LIST_START_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How far the first lists are.
+/// Progress of the initial lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     Listing,
-    /// Each was completed or given up. Members that join later do not change this.
+    /// Every list has completed or been abandoned. Members that join later do not change this.
     Done,
 }
 
-impl Desk {
-    /// Notes when no first list is awaited any more.
-    pub(super) fn review_discovery(&mut self) {
-        let Some(since) = self.answerable.filter(|_| self.discovery == Stage::Listing) else { return };
-        // The host has answered, so an earlier failure to reach it says nothing.
+impl Aggregator {
+    /// Ends the listing stage once no initial list is awaited.
+    pub(super) fn update_discovery_stage(&mut self) {
+        let Some(since) = self.host_ready_at.filter(|_| self.discovery == Stage::Listing) else { return };
+        // The host has responded, so earlier connection failures are irrelevant.
         let for_host = self.host.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
         let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
-        let mut members = self.members.values().filter(|member| !member.known_before && member.unasked().is_none());
+        let mut members =
+            self.members.values().filter(|member| !member.known_before && member.client_error().is_none());
         let for_member = members.any(|member| {
             member.cluster.unread_discovery().any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
         });
@@ -44,11 +45,11 @@ impl Desk {
     }
 }
 
-/// Whether the first list of a watch is worth waiting for. It is not after a failure with a `definite` reason.
-fn is_awaited(watched: &Watched, waited: Duration, definite: &[&str]) -> bool {
+/// Whether to keep waiting for the initial list of a watch. A failure with a `definite` reason ends the wait.
+fn is_awaited(watched: &WatchState, waited: Duration, definite: &[&str]) -> bool {
     let report = watched.meter.report();
     let is_listing = report.heard.is_some() && report.errors == 0 && !report.missing;
-    (is_listing || waited < PATIENCE) && !report.error.is_some_and(|error| definite.contains(&error.reason))
+    (is_listing || waited < LIST_START_TIMEOUT) && !report.error.is_some_and(|error| definite.contains(&error.reason))
 }
 
 /// Whether the imports of a member and their slices have been listed.
@@ -61,7 +62,7 @@ pub(super) fn has_listed_imports(cluster: &Cluster) -> bool {
     is_read(ResourceKind::ServiceImport) && is_read(ResourceKind::ImportedSlice)
 }
 
-/// Removes the recovered facts that no enabled source reads, and returns their deletions.
+/// Removes the recovered objects that no enabled source reads, and returns their deletions.
 pub(super) fn take_disabled(
     adopted: &mut BTreeMap<ObjectKey, Arc<Object>>,
     enabled: &[DiscoveryResource],
@@ -75,11 +76,11 @@ pub(super) fn take_disabled(
 
 /// Returns the findings about a cluster's watches of discovery.
 ///
-/// Transient errors are reported only while the cluster `is_well`, because its outage has a finding of its own. `grant`
+/// Transient errors are reported only while the cluster `is_healthy`, because its outage has a finding of its own. `grant`
 /// says how to add a missing permission, and `subject` gets the names of the resources.
 pub(super) fn findings(
     cluster: &Cluster,
-    is_well: bool,
+    is_healthy: bool,
     grant: &str,
     subject: impl Fn(&str) -> ObjectRef,
 ) -> Vec<Diagnostic> {
@@ -94,7 +95,9 @@ pub(super) fn findings(
             let message = format!("the API server no longer serves {resource}; the last known state stays");
             let help = "install the CRD again; if the resource is no longer used, disable its source";
             Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_severity(Severity::Warning)
-        } else if let Some(error) = report.error.filter(|error| error.is_of_the_kind() || (is_well && error.lasts())) {
+        } else if let Some(error) =
+            report.error.filter(|error| error.is_kind_specific() || (is_healthy && error.is_persistent()))
+        {
             // A server that is starting may deny a kind that it has; the watch asks again before it reports it missing.
             if error.reason == "NotFound" {
                 continue;

@@ -8,21 +8,21 @@ use mcdns_model::{
     health::ProbeOutcome,
 };
 
-use super::{Desk, Member, discovery};
+use super::{Aggregator, Member, discovery};
 use crate::kubernetes::{
     ClusterReport, HealthMode, HealthReport, KindReport, Report, WatchError,
-    known::lock,
-    member::{Cluster, Watched},
+    cache::lock,
+    member::{Cluster, WatchState},
     now,
 };
 
-/// How long a watch may fail before that is reported, in milliseconds: API servers restart, load balancers in front of
-/// them cut connections, and of a member that is lost the probes tell.
-const PATIENCE: i64 = 60_000;
+/// How long a watch may fail without a finding, in milliseconds. API servers restart, load balancers cut connections,
+/// and probes already report unreachable members.
+const ERROR_GRACE_MS: i64 = 60_000;
 
-impl Desk {
-    /// Makes the report, and sends it if it has changed.
-    pub(super) fn tell(&mut self) {
+impl Aggregator {
+    /// Builds the report, and publishes it if it has changed.
+    pub(super) fn publish_report(&mut self) {
         let mut findings = Vec::new();
         let mut host = of_cluster(&self.host, &mut findings);
         let of_kubefed = self.host.watches.iter().zip(&host.kinds).filter(|(one, _)| !one.row.is_discovery());
@@ -38,7 +38,7 @@ impl Desk {
         }
         findings.extend_from_slice(self.inventories.findings());
         let mut report = Report { host, ..Report::default() };
-        let is_judged_here = self.mode().0 == HealthMode::Own;
+        let owns_health = self.mode().0 == HealthMode::Own;
         let mut changed = Vec::new();
         for (name, member) in &self.members {
             let Some((object, _)) = self.inventories.chosen(name).cloned() else { continue };
@@ -57,22 +57,24 @@ impl Desk {
                 member.reach().advice().to_owned()
             };
             findings.extend(discovery::findings(&member.cluster, is_ready, &fix, |_| (&object).into()));
-            // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
-            let lost = lost(member).filter(|_| !(is_judged_here && is_kubefed));
-            match member.unasked() {
+            // Another writer of the conditions may reach a member that mcdns cannot, so mcdns reports its own failure.
+            let probe_failure = probe_failure(member).filter(|_| !(owns_health && is_kubefed));
+            match member.client_error() {
                 Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(object)),
-                None => findings.extend(lost.as_ref().map(|lost| about(Reason::MemberProbeFailing, lost))),
+                None => findings.extend(
+                    probe_failure.as_ref().map(|probe_failure| about(Reason::MemberProbeFailing, probe_failure)),
+                ),
             }
-            // Its targets stand still, and nothing else would say so on the records.
-            let all =
-                lost.map(|why| BTreeMap::from([(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)]));
+            // This is the only way for records to show that their targets are stale.
+            let all = probe_failure
+                .map(|why| BTreeMap::from([(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)]));
             if let Some(all) = all.filter(|all| member.unreadable.as_ref() != Some(all)) {
                 changed.push((Arc::clone(name), all));
             }
-            of_member.misconfigured = member.unasked().cloned();
+            of_member.misconfigured = member.client_error().cloned();
             of_member.health = Some(self.health(member));
             report.members.insert(Arc::clone(name), of_member);
-            // Until everything was tried, and while the member as a whole is lost, what is known stays.
+            // The previous conditions stay until every kind has been tried, and while the member is unreachable.
             if is_ready && member.cluster.is_tried() && member.unreadable.as_ref() != Some(&unreadable) {
                 changed.push((Arc::clone(name), unreadable));
             }
@@ -81,7 +83,7 @@ impl Desk {
             if let Some(member) = self.members.get_mut(&name) {
                 member.unreadable = Some(unreadable);
             }
-            self.tell_cluster(&name);
+            self.update_cluster(&name);
         }
         findings.sort_unstable();
         report.findings = findings.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
@@ -96,8 +98,8 @@ impl Desk {
         });
     }
 
-    /// Decides what is to be written about a member, from its probes and its nodes, if mcdns maintains that.
-    pub(super) fn judge(&mut self, name: &ClusterName) {
+    /// Computes the status of a KubeFedCluster from probes and Nodes, if mcdns maintains that status.
+    pub(super) fn update_verdict(&mut self, name: &ClusterName) {
         let has_no_status = self.members.get(name).is_some_and(|member| member.reach().inventory.is_some());
         if self.mode().0 != HealthMode::Own || has_no_status {
             return;
@@ -109,17 +111,17 @@ impl Desk {
         let verdict =
             monitor.and_then(|monitor| monitor.verdict(place.written_region, place.written_availability_zones));
         if verdict.is_some() {
-            self.judged.insert(Arc::clone(name));
+            self.with_verdict.insert(Arc::clone(name));
             self.pending.verdicts.insert(Arc::clone(name), verdict);
         }
     }
 
-    /// Withdraws verdicts once somebody else maintains health, at the latest in the batch that contains what they
-    /// wrote: otherwise it would be taken for something to correct.
+    /// Withdraws all verdicts once another controller maintains health. This must happen no later than the batch with
+    /// its status, or mcdns would overwrite that status.
     pub(super) fn withdraw_verdicts(&mut self) {
         if self.mode().0 != HealthMode::Own {
-            let judged = std::mem::take(&mut self.judged);
-            self.pending.verdicts.extend(judged.into_iter().map(|name| (name, None)));
+            let with_verdict = std::mem::take(&mut self.with_verdict);
+            self.pending.verdicts.extend(with_verdict.into_iter().map(|name| (name, None)));
         }
     }
 
@@ -144,47 +146,47 @@ impl Desk {
 
 fn of_cluster(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterReport {
     let kinds = cluster.watches.iter().map(|watched| {
-        findings.extend(lock(&watched.known).findings());
-        KindReport { needed: watched.wanted.is_some(), ..watched.meter.report() }
+        findings.extend(lock(&watched.cache).findings());
+        KindReport { needed: watched.install_help.is_some(), ..watched.meter.report() }
     });
     let kinds = kinds.collect();
     ClusterReport { kinds, streaming_lists: cluster.streaming.known(), ..ClusterReport::default() }
 }
 
 /// The finding about a watch of the host that needs human attention.
-fn about_host(watched: &Watched, report: &KindReport) -> Option<Diagnostic> {
+fn about_host(watched: &WatchState, report: &KindReport) -> Option<Diagnostic> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
     if let Some(refusal) = watched.meter.refusal() {
-        // An installation that never had the right has nothing to be told.
+        // An installation that never had the permission gets no finding.
         let finding = Diagnostic::new(Reason::ResourceForbidden, format!("{refusal}; the last known state stays"));
         let was_readable = report.synced || report.objects > 0;
         return was_readable.then(|| finding.with_severity(Severity::Warning).with_subject(object));
     }
     if report.missing {
-        let help = watched.wanted?;
+        let help = watched.install_help?;
         let message = "the API server does not have this kind, so none of its objects are known";
         return Some(Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_subject(object));
     }
-    let error = report.error.as_ref().filter(|error| error.is_of_the_kind() || error.lasts())?;
+    let error = report.error.as_ref().filter(|error| error.is_kind_specific() || error.is_persistent())?;
     let waits = if watched.is_known() { "" } else { ", and what depends on it is not written" };
     let message = format!("{}; {}{waits}", error.message, stays(report));
     let finding = Diagnostic::new(error.finding_reason(), message);
     // Not being able to read an optional kind only matters while its objects are unknown.
-    let optional = watched.wanted.is_none() && watched.is_known();
+    let optional = watched.install_help.is_none() && watched.is_known();
     let severity = if optional { Severity::Info } else { finding.severity };
     Some(finding.with_severity(severity).with_subject(object))
 }
 
 /// The finding about the watch of Secrets, without which they are read one by one.
 fn about_secrets(report: &KindReport) -> Option<Diagnostic> {
-    let error = report.error.as_ref().filter(|error| error.is_of_the_kind())?;
+    let error = report.error.as_ref().filter(|error| error.is_kind_specific())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
     let finding = Diagnostic::new(error.finding_reason(), message);
     Some(finding.with_severity(Severity::Warning).with_subject(ObjectRef::HostResource(report.name.as_str().into())))
 }
 
-/// Why nothing can be read of a member, by our own probes; none while it is well.
-fn lost(member: &Member) -> Option<Unreadable> {
+/// Returns why the probes of a member fail, if they do.
+fn probe_failure(member: &Member) -> Option<Unreadable> {
     member.monitor.outcome().filter(|outcome| **outcome != ProbeOutcome::Ready)?;
     let ready = member.monitor.verdict(None, Vec::new())?.ready;
     let reason = ready.reason.into();
@@ -192,7 +194,7 @@ fn lost(member: &Member) -> Option<Unreadable> {
     Some(Unreadable { reason, message: message.into() })
 }
 
-/// What cannot be read in a member and needs human attention.
+/// Returns the persistent read errors of a member by kind.
 fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind, (Reason, Unreadable)> {
     let answers = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let kinds = member.cluster.watches.iter().zip(reports).filter_map(|(watched, report)| {
@@ -201,7 +203,7 @@ fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind,
         let error = report.error.as_ref().filter(|_| !report.missing && !watched.row.is_discovery())?;
         let message = format!("{} objects cannot be read: {}; {}", report.name, error.message, stays(report));
         let unreadable = Unreadable { reason: error.reason.into(), message: message.into() };
-        (error.is_of_the_kind() || (answers && error.lasts()))
+        (error.is_kind_specific() || (answers && error.is_persistent()))
             .then_some((watched.kind, (error.finding_reason(), unreadable)))
     });
     // Without a client, the condition Ready says why.
@@ -223,14 +225,14 @@ impl WatchError {
         }
     }
 
-    /// True if it concerns the kind and will not pass by itself.
-    pub(super) fn is_of_the_kind(&self) -> bool {
+    /// Whether the error is specific to the kind and needs an operator.
+    pub(super) fn is_kind_specific(&self) -> bool {
         matches!(self.reason, "Forbidden" | "NotFound" | "Refused" | "Garbage" | "TooLarge")
     }
 
-    /// True once it has lasted for longer than a server takes to start again.
-    pub(super) fn lasts(&self) -> bool {
-        self.reason != "Gone" && now().0 - self.since.0 >= PATIENCE
+    /// Whether the error has lasted longer than a restart of an API server.
+    pub(super) fn is_persistent(&self) -> bool {
+        self.reason != "Gone" && now().0 - self.since.0 >= ERROR_GRACE_MS
     }
 }
 
