@@ -2,27 +2,27 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
+use mcdns_model::{
+    ClusterFact, ClusterName, Inventory, Locality, MemberFacts, ObjectRef, ResourceKind, Unreadable,
+    check::{Diagnostic, Reason, Severity},
     health::ProbeOutcome,
-    model::{ClusterFact, ClusterName, Kind, Locality, MemberFacts, ObjectRef, Unreadable},
 };
 
-use super::{Desk, Member, discovery};
+use super::{Aggregator, Member, discovery};
 use crate::kubernetes::{
     ClusterReport, HealthMode, HealthReport, KindReport, Report, WatchError,
-    known::lock,
-    member::{Cluster, Watched},
+    cache::lock,
+    member::{Cluster, WatchState},
     now,
 };
 
-/// How long a watch may fail before that is reported, in milliseconds: API servers restart, load balancers in front of
-/// them cut connections, and of a member that is lost the probes tell.
-const PATIENCE: i64 = 60_000;
+/// How long a watch may fail without a finding, in milliseconds. API servers restart, load balancers cut connections,
+/// and probes already report unreachable members.
+const ERROR_GRACE_MS: i64 = 60_000;
 
-impl Desk {
-    /// Makes the report, and sends it if it has changed.
-    pub(super) fn tell(&mut self) {
+impl Aggregator {
+    /// Builds the report, and publishes it if it has changed.
+    pub(super) fn publish_report(&mut self) {
         let mut findings = Vec::new();
         let mut host = of_cluster(&self.host, &mut findings);
         let of_kubefed = self.host.watches.iter().zip(&host.kinds).filter(|(one, _)| !one.row.is_discovery());
@@ -38,17 +38,18 @@ impl Desk {
         }
         findings.extend_from_slice(self.inventories.findings());
         let mut report = Report { host, ..Report::default() };
-        let is_judged_here = self.mode().0 == HealthMode::Own;
+        let owns_health = self.mode().0 == HealthMode::Own;
         let mut changed = Vec::new();
         for (name, member) in &self.members {
             let Some((object, _)) = self.inventories.chosen(name).cloned() else { continue };
             let is_kubefed = member.reach().inventory.is_none();
             let mut of_member = of_cluster(&member.cluster, &mut findings);
-            let unreadable = unreadable(member, &of_member.kinds);
-            let about = |unreadable: &Unreadable| {
-                Finding::new(FindingCode::Unreadable, &*unreadable.message).with_subject(&object)
+            let problems = unreadable(member, &of_member.kinds);
+            let about = |reason: Reason, unreadable: &Unreadable| {
+                Diagnostic::new(reason, &*unreadable.message).with_subject(&object)
             };
-            findings.extend(unreadable.values().map(about));
+            findings.extend(problems.values().map(|(reason, unreadable)| about(*reason, unreadable)));
+            let unreadable = problems.into_iter().map(|(kind, (_, unreadable))| (kind, unreadable)).collect();
             let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
             let fix = if is_kubefed {
                 format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
@@ -56,21 +57,24 @@ impl Desk {
                 member.reach().advice().to_owned()
             };
             findings.extend(discovery::findings(&member.cluster, is_ready, &fix, |_| (&object).into()));
-            // Whoever else writes the conditions may reach a member that mcdns does not, and has fewer reasons to give.
-            let lost = lost(member).filter(|_| !(is_judged_here && is_kubefed));
-            match member.unasked() {
-                Some(why) => findings.push(Finding::new(FindingCode::Unreadable, why).with_subject(object)),
-                None => findings.extend(lost.as_ref().map(about)),
+            // Another writer of the conditions may reach a member that mcdns cannot, so mcdns reports its own failure.
+            let probe_failure = probe_failure(member).filter(|_| !(owns_health && is_kubefed));
+            match member.client_error() {
+                Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(object)),
+                None => findings.extend(
+                    probe_failure.as_ref().map(|probe_failure| about(Reason::MemberProbeFailing, probe_failure)),
+                ),
             }
-            // Its targets stand still, and nothing else would say so on the records.
-            let all = lost.map(|why| BTreeMap::from([(Kind::Service, why.clone()), (Kind::Ingress, why)]));
+            // This is the only way for records to show that their targets are stale.
+            let all = probe_failure
+                .map(|why| BTreeMap::from([(ResourceKind::Service, why.clone()), (ResourceKind::Ingress, why)]));
             if let Some(all) = all.filter(|all| member.unreadable.as_ref() != Some(all)) {
                 changed.push((Arc::clone(name), all));
             }
-            of_member.misconfigured = member.unasked().cloned();
+            of_member.misconfigured = member.client_error().cloned();
             of_member.health = Some(self.health(member));
             report.members.insert(Arc::clone(name), of_member);
-            // Until everything was tried, and while the member as a whole is lost, what is known stays.
+            // The previous conditions stay until every kind has been tried, and while the member is unreachable.
             if is_ready && member.cluster.is_tried() && member.unreadable.as_ref() != Some(&unreadable) {
                 changed.push((Arc::clone(name), unreadable));
             }
@@ -79,7 +83,7 @@ impl Desk {
             if let Some(member) = self.members.get_mut(&name) {
                 member.unreadable = Some(unreadable);
             }
-            self.tell_cluster(&name);
+            self.update_cluster(&name);
         }
         findings.sort_unstable();
         report.findings = findings.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
@@ -94,35 +98,42 @@ impl Desk {
         });
     }
 
-    /// Decides what is to be written about a member, from its probes and its nodes, if mcdns maintains that.
-    pub(super) fn judge(&mut self, name: &ClusterName) {
+    /// Computes the status of a KubeFedCluster from probes and Nodes, if mcdns maintains that status.
+    pub(super) fn update_verdict(&mut self, name: &ClusterName) {
         let has_no_status = self.members.get(name).is_some_and(|member| member.reach().inventory.is_some());
         if self.mode().0 != HealthMode::Own || has_no_status {
             return;
         }
         let nodes = self.nodes.get(name).cloned().unwrap_or_default();
         let facts = MemberFacts { observed: true, origin: None, nodes };
-        let place = Locality::of(&ClusterFact::default(), Some(&facts));
+        let place = Locality::of_cluster(&ClusterFact::default(), Some(&facts));
         let monitor = self.members.get(name).map(|member| &member.monitor);
         let verdict =
             monitor.and_then(|monitor| monitor.verdict(place.written_region, place.written_availability_zones));
         if verdict.is_some() {
-            self.judged.insert(Arc::clone(name));
+            self.with_verdict.insert(Arc::clone(name));
             self.pending.verdicts.insert(Arc::clone(name), verdict);
         }
     }
 
-    /// Withdraws verdicts once somebody else maintains health, at the latest in the batch that contains what they
-    /// wrote: otherwise it would be taken for something to correct.
+    /// Withdraws all verdicts once another controller maintains health. This must happen no later than the batch with
+    /// its status, or mcdns would overwrite that status.
     pub(super) fn withdraw_verdicts(&mut self) {
         if self.mode().0 != HealthMode::Own {
-            let judged = std::mem::take(&mut self.judged);
-            self.pending.verdicts.extend(judged.into_iter().map(|name| (name, None)));
+            let with_verdict = std::mem::take(&mut self.with_verdict);
+            self.pending.verdicts.extend(with_verdict.into_iter().map(|name| (name, None)));
         }
     }
 
     fn health(&self, member: &Member) -> HealthReport {
         let (mode, why) = self.mode();
+        let why = match member.reach().inventory {
+            None => why,
+            Some(Inventory::Karmada) => "Karmada maintains the status of its Clusters".to_owned(),
+            Some(Inventory::ArgoCd | Inventory::Flomesh) => {
+                "its inventory has no status that mcdns could write".to_owned()
+            }
+        };
         HealthReport {
             mode,
             why,
@@ -135,64 +146,56 @@ impl Desk {
 
 fn of_cluster(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterReport {
     let kinds = cluster.watches.iter().map(|watched| {
-        findings.extend(lock(&watched.known).findings());
-        KindReport { needed: watched.wanted.is_some(), ..watched.meter.report() }
+        findings.extend(lock(&watched.cache).findings());
+        KindReport { needed: watched.install_help.is_some(), ..watched.meter.report() }
     });
     let kinds = kinds.collect();
     ClusterReport { kinds, streaming_lists: cluster.streaming.known(), ..ClusterReport::default() }
 }
 
 /// The finding about a watch of the host that needs human attention.
-fn about_host(watched: &Watched, report: &KindReport) -> Option<Diagnostic> {
+fn about_host(watched: &WatchState, report: &KindReport) -> Option<Diagnostic> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
     if let Some(refusal) = watched.meter.refusal() {
-        // An installation that never had the right has nothing to be told.
-        let finding = Finding::new(FindingCode::Unreadable, format!("{refusal}; the last known state stays"));
+        // An installation that never had the permission gets no finding.
+        let finding = Diagnostic::new(Reason::ResourceForbidden, format!("{refusal}; the last known state stays"));
         let was_readable = report.synced || report.objects > 0;
-        return was_readable.then(|| Finding { severity: Severity::Warning, ..finding }.with_subject(object));
+        return was_readable.then(|| finding.with_severity(Severity::Warning).with_subject(object));
     }
     if report.missing {
-        let help = watched.wanted?;
+        let help = watched.install_help?;
         let message = "the API server does not have this kind, so none of its objects are known";
-        return Some(Finding::new(FindingCode::Unreadable, message).help(help).with_subject(object));
+        return Some(Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_subject(object));
     }
-    let error = report.error.as_ref().filter(|error| error.is_of_the_kind() || error.lasts())?;
+    let error = report.error.as_ref().filter(|error| error.is_kind_specific() || error.is_persistent())?;
     let waits = if watched.is_known() { "" } else { ", and what depends on it is not written" };
     let message = format!("{}; {}{waits}", error.message, stays(report));
-    let finding = Finding::new(FindingCode::Unreadable, message);
+    let finding = Diagnostic::new(error.finding_reason(), message);
     // Not being able to read an optional kind only matters while its objects are unknown.
-    let optional = watched.wanted.is_none() && watched.is_known();
+    let optional = watched.install_help.is_none() && watched.is_known();
     let severity = if optional { Severity::Info } else { finding.severity };
-    Some(Finding { severity, ..finding }.with_subject(object))
+    Some(finding.with_severity(severity).with_subject(object))
 }
 
 /// The finding about the watch of Secrets, without which they are read one by one.
 fn about_secrets(report: &KindReport) -> Option<Diagnostic> {
-    let error = report.error.as_ref().filter(|error| error.is_of_the_kind())?;
+    let error = report.error.as_ref().filter(|error| error.is_kind_specific())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
-    let finding = Finding::new(FindingCode::Unreadable, message);
-    Some(
-        Finding { severity: Severity::Warning, ..finding }
-            .with_subject(ObjectRef::HostResource(report.name.as_str().into())),
-    )
+    let finding = Diagnostic::new(error.finding_reason(), message);
+    Some(finding.with_severity(Severity::Warning).with_subject(ObjectRef::HostResource(report.name.as_str().into())))
 }
 
-/// Why nothing can be read of a member, by our own probes; none while it is well.
-fn lost(member: &Member) -> Option<Unreadable> {
+/// Returns why the probes of a member fail, if they do.
+fn probe_failure(member: &Member) -> Option<Unreadable> {
     member.monitor.outcome().filter(|outcome| **outcome != ProbeOutcome::Ready)?;
     let ready = member.monitor.verdict(None, Vec::new())?.ready;
-    let reach = member.reach();
-    let message = match ready.message.rsplit_once("; ") {
-        // The advice at the end is for a KubeFedCluster.
-        Some((why, _)) if reach.inventory.is_some() => format!("{why}; {}", reach.advice()),
-        _ => ready.message,
-    };
-    let message = format!("mcdns cannot read this cluster: {message}");
-    Some(Unreadable { reason: ready.reason.into(), message: message.into() })
+    let reason = ready.reason.into();
+    let message = format!("mcdns cannot read this cluster: {}", member.describe_health(ready));
+    Some(Unreadable { reason, message: message.into() })
 }
 
-/// What cannot be read in a member and needs human attention.
-fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<Kind, Unreadable> {
+/// Returns the persistent read errors of a member by kind.
+fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<ResourceKind, (Reason, Unreadable)> {
     let answers = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let kinds = member.cluster.watches.iter().zip(reports).filter_map(|(watched, report)| {
         // Transient errors, and those that the condition Ready reports for the whole member, are not repeated for each
@@ -200,25 +203,36 @@ fn unreadable(member: &Member, reports: &[KindReport]) -> BTreeMap<Kind, Unreada
         let error = report.error.as_ref().filter(|_| !report.missing && !watched.row.is_discovery())?;
         let message = format!("{} objects cannot be read: {}; {}", report.name, error.message, stays(report));
         let unreadable = Unreadable { reason: error.reason.into(), message: message.into() };
-        (error.is_of_the_kind() || (answers && error.lasts())).then_some((watched.kind, unreadable))
+        (error.is_kind_specific() || (answers && error.is_persistent()))
+            .then_some((watched.kind, (error.finding_reason(), unreadable)))
     });
     // Without a client, the condition Ready says why.
     let settings = member.misconfigured.as_ref().filter(|_| member.has_client()).map(|why| {
         let message = format!("{why}; until then the connection from before is used");
-        (Kind::Cluster, Unreadable { reason: "Misconfigured".into(), message: message.into() })
+        let unreadable = Unreadable { reason: "Misconfigured".into(), message: message.into() };
+        (ResourceKind::Cluster, (Reason::MemberMisconfigured, unreadable))
     });
     kinds.chain(settings).collect()
 }
 
 impl WatchError {
-    /// True if it concerns the kind and will not pass by itself.
-    pub(super) fn is_of_the_kind(&self) -> bool {
+    /// The reason of a finding about this error.
+    pub(super) fn finding_reason(&self) -> Reason {
+        match self.reason {
+            "Forbidden" => Reason::ResourceForbidden,
+            "NotFound" => Reason::ResourceNotServed,
+            _ => Reason::WatchFailing,
+        }
+    }
+
+    /// Whether the error is specific to the kind and needs an operator.
+    pub(super) fn is_kind_specific(&self) -> bool {
         matches!(self.reason, "Forbidden" | "NotFound" | "Refused" | "Garbage" | "TooLarge")
     }
 
-    /// True once it has lasted for longer than a server takes to start again.
-    pub(super) fn lasts(&self) -> bool {
-        self.reason != "Gone" && now().0 - self.since.0 >= PATIENCE
+    /// Whether the error has lasted longer than a restart of an API server.
+    pub(super) fn is_persistent(&self) -> bool {
+        self.reason != "Gone" && now().0 - self.since.0 >= ERROR_GRACE_MS
     }
 }
 

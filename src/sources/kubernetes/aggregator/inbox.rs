@@ -1,0 +1,103 @@
+//! The messages to the aggregator, and their senders.
+
+use mcdns_api::StandingChange;
+use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
+use tokio::sync::mpsc;
+
+use crate::kubernetes::{
+    host_status::{ClusterLocation, StatusObject},
+    member_spec::MemberSpec,
+};
+
+/// Identifies the sender of a message.
+#[derive(Debug, Clone, Default)]
+pub(in crate::kubernetes) struct SenderId {
+    /// `None` for the host; otherwise the member and its epoch.
+    pub(super) member: Option<(ClusterName, u64)>,
+    /// Index of the watch.
+    pub(super) index: usize,
+}
+
+/// A message to the aggregator.
+pub(in crate::kubernetes) enum Message {
+    /// Objects were added, changed or removed.
+    Changes(SenderId, Changes),
+    /// A watch has completed its list, or has failed in a way that is not worth waiting for.
+    Settled(SenderId),
+    /// The API server does not serve the kind. This message can repeat.
+    Missing(SenderId),
+    /// A watch has recovered from a failure, and has already sent what it read since.
+    Recovered(SenderId),
+    /// Secrets with these names have changed.
+    Secrets(Vec<String>),
+    /// Whether the connection settings of a member can be used, and if not, why.
+    SettingsChecked(SenderId, Option<String>),
+    /// The UID of the namespace `kube-system` in a member.
+    Identified(SenderId, String),
+    /// A probe ended; without an outcome if there is no client.
+    Probed(SenderId, Option<ProbeOutcome>, Timestamp),
+}
+
+/// The changes that a watch has read.
+#[derive(Debug, Default)]
+pub(in crate::kubernetes) struct Changes {
+    pub(in crate::kubernetes) observations: Vec<Observation>,
+    pub(in crate::kubernetes) standings: Vec<StandingChange>,
+    /// The connection settings of inventory entries; `None` for those that are gone.
+    pub(in crate::kubernetes) clusters: Vec<(ObjectKey, Option<MemberSpec>)>,
+    /// The field manager that last wrote the status of each KubeFedCluster.
+    pub(in crate::kubernetes) status_writers: Vec<(ClusterName, Option<String>)>,
+    /// Cluster locations from record statuses.
+    pub(in crate::kubernetes) localities: Vec<(ClusterName, ClusterLocation)>,
+    /// Member objects derived from the initial list of record statuses.
+    pub(in crate::kubernetes) status_objects: Vec<StatusObject>,
+}
+
+impl Changes {
+    pub(in crate::kubernetes) fn is_empty(&self) -> bool {
+        self.observations.is_empty()
+            && self.standings.is_empty()
+            && self.clusters.is_empty()
+            && self.status_writers.is_empty()
+            && self.localities.is_empty()
+            && self.status_objects.is_empty()
+    }
+}
+
+/// Sends messages to the aggregator.
+#[derive(Clone)]
+pub(in crate::kubernetes) struct Sender {
+    pub(super) from: SenderId,
+    pub(super) inbox: mpsc::Sender<Message>,
+}
+
+impl Sender {
+    /// Creates a sender with this identity.
+    pub(in crate::kubernetes) fn new(from: SenderId, inbox: mpsc::Sender<Message>) -> Self {
+        Self { from, inbox }
+    }
+
+    /// Returns the sender for the watch with this index.
+    pub(in crate::kubernetes) fn at(&self, index: usize) -> Self {
+        Self { from: SenderId { index, ..self.from.clone() }, inbox: self.inbox.clone() }
+    }
+
+    pub(in crate::kubernetes) fn id(&self) -> SenderId {
+        self.from.clone()
+    }
+
+    pub(in crate::kubernetes) fn is_closed(&self) -> bool {
+        self.inbox.is_closed()
+    }
+
+    /// Sends a message. Returns false if the aggregator has stopped.
+    pub(in crate::kubernetes) async fn message(&self, message: Message) -> bool {
+        self.inbox.send(message).await.is_ok()
+    }
+
+    /// Reserves capacity for one message; `None` if the aggregator has stopped. A caller that can be cancelled must
+    /// reserve before it takes data out of its state, or the data would be lost.
+    pub(in crate::kubernetes) async fn reserve(&self) -> Option<mpsc::Permit<'_, Message>> {
+        self.inbox.reserve().await.ok()
+    }
+}
