@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -67,8 +67,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -150,8 +150,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -163,8 +163,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 rules:
 - apiGroups:
@@ -268,8 +268,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -288,8 +288,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -385,8 +385,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -409,8 +409,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -451,8 +451,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -475,8 +475,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -496,15 +496,15 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.0"
-        helm.sh/chart: mcdns-0.1.0
+        app.kubernetes.io/version: "0.1.1"
+        helm.sh/chart: mcdns-0.1.1
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
-        image: mcdns:0.1.0
+        image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -95,8 +95,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -108,8 +108,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 rules:
 - apiGroups:
@@ -213,8 +213,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -233,8 +233,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -330,8 +330,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -351,8 +351,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -380,8 +380,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -404,8 +404,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -427,15 +427,15 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.0"
-        helm.sh/chart: mcdns-0.1.0
+        app.kubernetes.io/version: "0.1.1"
+        helm.sh/chart: mcdns-0.1.1
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
-        image: mcdns:0.1.0
+        image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -63,8 +63,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -108,8 +108,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -121,8 +121,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 rules:
 - apiGroups:
@@ -226,8 +226,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -246,8 +246,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -343,8 +343,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -364,8 +364,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -392,8 +392,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -416,8 +416,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -437,15 +437,15 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.0"
-        helm.sh/chart: mcdns-0.1.0
+        app.kubernetes.io/version: "0.1.1"
+        helm.sh/chart: mcdns-0.1.1
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
-        image: mcdns:0.1.0
+        image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

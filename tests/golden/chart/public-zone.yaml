@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -111,8 +111,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -124,8 +124,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 rules:
 - apiGroups:
@@ -229,8 +229,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -249,8 +249,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -372,8 +372,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -393,8 +393,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -422,8 +422,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -446,8 +446,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -467,15 +467,15 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.0"
-        helm.sh/chart: mcdns-0.1.0
+        app.kubernetes.io/version: "0.1.1"
+        helm.sh/chart: mcdns-0.1.1
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
-        image: mcdns:0.1.0
+        image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

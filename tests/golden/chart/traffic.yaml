@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -42,8 +42,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -63,8 +63,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -120,8 +120,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -133,8 +133,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 rules:
 - apiGroups:
@@ -238,8 +238,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -258,8 +258,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -355,8 +355,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -376,8 +376,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -405,8 +405,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -430,8 +430,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns-peers
   namespace: kube-federation-system
 spec:
@@ -456,8 +456,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
-    helm.sh/chart: mcdns-0.1.0
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -479,15 +479,15 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.0"
-        helm.sh/chart: mcdns-0.1.0
+        app.kubernetes.io/version: "0.1.1"
+        helm.sh/chart: mcdns-0.1.1
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
-        image: mcdns:0.1.0
+        image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

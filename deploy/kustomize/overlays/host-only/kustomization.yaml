@@ -74,7 +74,7 @@ patches:
               "--settings=/etc/mcdns/settings.yaml",
               "--host-only"
             ],
-            "image": "mcdns:0.1.0",
+            "image": "mcdns:0.1.1",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
               "preStop": {

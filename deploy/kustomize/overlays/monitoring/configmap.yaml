@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     grafana_dashboard: "1"
   name: mcdns-dashboard
   namespace: kube-federation-system

@@ -76,7 +76,7 @@ patches:
               "run",
               "--settings=/etc/mcdns/settings.yaml"
             ],
-            "image": "mcdns:0.1.0",
+            "image": "mcdns:0.1.1",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
               "preStop": {
