@@ -13,7 +13,7 @@ use mcdns_model::{
     units::TimeSpan,
 };
 use mcdns_runtime::{internal::Input, now};
-use mcdns_sources::objects::validate_drain;
+use mcdns_sources::internal::validate_drain;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -301,7 +301,7 @@ fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
     });
     let written = serde_json::from_value(written).map_err(|_| ApiError::internal())?;
     let (message, finding) = match validate_drain(&written) {
-        Err(finding) => (format!("{}: {}", finding.field.as_deref().unwrap_or_default(), finding.message), *finding),
+        Err(error) => (format!("{}: {}", error.field.as_deref().unwrap_or_default(), error.message), error.finding),
         Ok(_) => match engine.diagnose_drain(spec).into_iter().next() {
             Some((_, diagnostic)) => (diagnostic.message.clone(), diagnostic.finding),
             None => return Ok(()),

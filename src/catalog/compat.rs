@@ -1,5 +1,7 @@
 //! The released methods that have successors.
 
+#![allow(deprecated, reason = "this module implements the released interface")]
+
 use std::{mem::take, sync::Arc};
 
 use mcdns_answer::PatchError;

@@ -11,6 +11,7 @@ use mcdns_config::Settings;
 use mcdns_engine::Engine;
 use mcdns_model::{
     NamespacedName, RecordId, RecordKey, Timestamp,
+    check::{self, FindingCode},
     compat::{Diagnostic, convert},
 };
 use mcdns_runtime::{Source, SourceEvent, internal};
@@ -116,7 +117,9 @@ impl Controller {
 impl Notice {
     /// Like [`Notice::from_diagnostic`].
     pub fn of(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
-        Self::from_diagnostic(&diagnostic.into(), lease)
+        // The released type has the kind that cannot be read only in its message.
+        let kind = diagnostic.message.split_whitespace().next().filter(|_| diagnostic.code == FindingCode::Unreadable);
+        Self::from_diagnostic(&kind.into_iter().fold(diagnostic.into(), check::Diagnostic::with_watched), lease)
     }
 }
 

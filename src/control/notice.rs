@@ -56,10 +56,11 @@ fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
 
 /// Distinguishes diagnostics with the same code and subject: by field, or by the kind that cannot be read.
 fn topic(diagnostic: &Diagnostic) -> &str {
-    match (&diagnostic.field, diagnostic.code) {
+    match (&diagnostic.field, &diagnostic.watched) {
         (Some(field), _) => field,
-        (None, FindingCode::Unreadable) => diagnostic.message.split_whitespace().next().unwrap_or_default(),
-        (None, _) => "",
+        (None, Some(kind)) => kind,
+        (None, None) if diagnostic.code == FindingCode::Unreadable => diagnostic.reason.as_str(),
+        (None, None) => "",
     }
 }
 

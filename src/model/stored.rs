@@ -1,6 +1,6 @@
 //! Version 1 of the stored form of keys and objects, which is their released form.
 //!
-//! The state directory and the ConfigMap of holds use it. Replicas of different releases share that ConfigMap, and a
+//! The state directory and the `ConfigMap` of holds use it. Replicas of different releases share that `ConfigMap`, and a
 //! rollback reads both, so the format does not follow the types of the program.
 
 #![allow(deprecated, reason = "the stored format consists of the released types")]

@@ -1,5 +1,7 @@
 //! The released methods that have successors.
 
+#![allow(deprecated, reason = "this module implements the released interface")]
+
 use mcdns_engine::{Engine, compat::Update};
 use mcdns_model::compat::Diagnostic;
 

@@ -8,7 +8,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
-    check::{Diagnostic, Finding, FindingCode},
+    check::{Diagnostic, FindingCode},
 };
 
 /// A part of a TrafficPolicy that one output cannot express.

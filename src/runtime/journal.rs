@@ -6,7 +6,7 @@ use mcdns_config::Settings;
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Timestamp,
-    check::{Diagnostic, Finding, FindingCode, Reason},
+    check::{Diagnostic, Reason},
 };
 use mcdns_state::{Change, History, HistoryLimits, StateDirectory, StateError, StateWarning, internal::Recovered};
 use serde_json::{Value, json};

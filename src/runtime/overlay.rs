@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_model::{
     Object, ObjectKey, Observation,
-    check::{Diagnostic, Finding, FindingCode, Reason, Severity},
+    check::{Diagnostic, Reason},
 };
 
 use crate::SourceId;

@@ -13,8 +13,8 @@ use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine};
 use mcdns_model::{
-    DomainFact, ObjectRef, Resource, ResourceKind,
-    check::{Diagnostic, Finding, FindingCode},
+    ObjectRef, Resource, ResourceKind,
+    check::{Diagnostic, FindingCode},
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{

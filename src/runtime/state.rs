@@ -16,7 +16,7 @@ use mcdns_engine::{
 };
 use mcdns_model::{
     ClusterName, InventoryReport, Observation, RecordId, ResourceKind, Timestamp,
-    check::{Diagnostic, Finding, FindingCode},
+    check::{Diagnostic, FindingCode},
     discovery::DiscoveryOptions,
     traffic::{Confirmation, Drain},
 };

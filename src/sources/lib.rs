@@ -42,7 +42,10 @@ pub mod internal {
         directory::{batch::FileBatch, strays::unused_hosts_file},
         inputs::geoip::read_geoip,
         kubernetes::{batch::KubernetesBatch, host_status::member_objects, listing::add_inventories},
-        objects::{one::read_listed, traffic::validate_drain},
+        objects::{
+            one::{read_listed, read_objects},
+            traffic::validate_drain,
+        },
     };
 
     /// Objects from the state directory. A source keeps them until it has read that they are gone.

@@ -1,5 +1,7 @@
 //! The released items that have successors.
 
+#![allow(deprecated, reason = "this module implements the released interface")]
+
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use mcdns_dns::OwnerName;

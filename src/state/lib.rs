@@ -54,7 +54,6 @@ mod zones;
 mod tests;
 
 use std::{
-    collections::BTreeMap,
     fmt,
     fs::File,
     io,
@@ -66,7 +65,7 @@ use std::{
 
 use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, Serial};
-use mcdns_model::{Object, ObjectKey, Observation};
+use mcdns_model::Observation;
 use observations::ObservationFiles;
 use segments::Segments;
 use status::StatusBoard;

@@ -9,7 +9,8 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NodeFact, Resource, ResourceKind, Scope,
+    ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NodeFact, Object, ObjectKey, Resource,
+    ResourceKind, Scope,
 };
 use proptest::prelude::*;
 

@@ -4,6 +4,8 @@
 //! Nothing here comes from chance: equal arguments give equal bytes on every machine, so that two measurements, or a
 //! failure and its replay, are about the same thing.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
+
 pub mod api_server;
 pub mod external_dns;
 pub mod federation;

@@ -1,5 +1,7 @@
 //! A restart while resolvers do not answer, over the publisher in memory and a whole engine.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
+
 use std::sync::{Arc, Mutex};
 
 use mcdns_core::{

@@ -1,5 +1,7 @@
 //! The Route 53 publisher against an in-process Route 53.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
+
 mod battery;
 mod calls;
 mod common;

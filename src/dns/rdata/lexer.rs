@@ -76,6 +76,7 @@ impl<'a> Word<'a> {
     }
 
     /// `@` in the place of this word.
+    #[must_use]
     pub fn as_origin(&self) -> Self {
         Self { text: "@", ..*self }
     }

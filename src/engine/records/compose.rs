@@ -47,7 +47,7 @@ pub(crate) enum Holder<'a> {
 
 impl Holder<'_> {
     /// The reason of a finding about a name that this holds.
-    pub(crate) fn reason(&self) -> Reason {
+    pub(crate) fn reason(self) -> Reason {
         if matches!(self, Self::Zone) { Reason::NameReserved } else { Reason::NameClaimed }
     }
 }

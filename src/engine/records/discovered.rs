@@ -5,6 +5,7 @@ use mcdns_model::{
     ObjectRef, RecordId, Requester, WorkloadRef,
     check::Diagnostic,
     discovery::{PUBLISH_LABEL, SourceKind},
+    stored,
 };
 
 use super::engine::Engine;
@@ -48,7 +49,8 @@ impl Engine {
                 || has_levels && subject == Some((&namespace, &service))
                 || winner.as_ref().is_some_and(|key| subject == Some((&key.name.namespace, &key.name.name)))
         };
-        let findings: Vec<Diagnostic> = self.discovery.findings().filter(is_related).collect();
+        let mut findings: Vec<Diagnostic> = self.discovery.findings().filter(is_related).collect();
+        findings.sort_by_cached_key(|finding| finding.key().map(stored::order));
         let show = |one: &Diagnostic| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
         let mut hints: Vec<String> = findings.iter().map(show).take(MAX_HINTS).collect();
         if winner.is_some() || self.published().is_reserved(name) || self.endpoints_at(name).is_some() {

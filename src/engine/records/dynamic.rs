@@ -162,6 +162,6 @@ impl Engine {
         let help = "delete it with another update, or remove what hides it";
         reports
             .filter(|(is_served, _)| !is_served)
-            .map(move |(_, text)| Diagnostic::new(FindingCode::DynamicHidden, text).help(help).into())
+            .map(move |(_, text)| Diagnostic::new(FindingCode::DynamicHidden, text).help(help))
     }
 }

@@ -259,7 +259,10 @@ impl Engine {
                     ),
                 };
                 let message = format!("target in {}: {problem}", contribution.cluster);
-                findings.push(about(reason, message).help(help));
+                let (TargetProblem::Unresolved(target)
+                | TargetProblem::Unreachable(target)
+                | TargetProblem::Unreadable(target)) = problem;
+                findings.push(about(reason, message).help(help).with_dns_name(target));
             }
         }
         if computed.chosen.all_down && computed.in_force() {

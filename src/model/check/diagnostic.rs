@@ -23,6 +23,19 @@ pub struct Diagnostic {
     pub reason: Reason,
     /// The DNS name concerned, as written, if it is about one.
     pub dns_name: Option<Arc<str>>,
+    /// The kind of objects concerned, if its subject is the cluster that holds them.
+    pub watched: Option<Arc<str>>,
+}
+
+/// What stays in effect although input is invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Retained {
+    /// The object, as it was last read from its file.
+    Object,
+    /// The objects that a file no longer has.
+    MissingObjects,
+    /// The last valid version of an object in a cluster.
+    LastValidVersion,
 }
 
 impl Finding {
@@ -65,6 +78,21 @@ impl Diagnostic {
     #[must_use]
     pub fn with_dns_name(self, name: impl fmt::Display) -> Self {
         Self { dns_name: Some(name.to_string().into()), ..self }
+    }
+
+    /// Adds the kind of objects that it is about.
+    #[must_use]
+    pub fn with_watched(self, kind: impl Into<Arc<str>>) -> Self {
+        Self { watched: Some(kind.into()), ..self }
+    }
+
+    /// Says what stays in effect. Only the source knows that, and not the parser that found the mistake.
+    pub fn note_retained(&mut self, retained: Retained) {
+        self.finding.message += match retained {
+            Retained::Object => "; the object stays as it was",
+            Retained::MissingObjects => "; what the file does not hold any more stays until this is right",
+            Retained::LastValidVersion => "; the last valid version stays in force",
+        };
     }
 
     /// Names something that it is about, and that no [`ObjectRef`] identifies.
@@ -131,7 +159,7 @@ impl Diagnostic {
 
 impl From<Finding> for Diagnostic {
     fn from(finding: Finding) -> Self {
-        Self { reason: finding.code.into(), finding, subject: None, dns_name: None }
+        Self { reason: finding.code.into(), finding, subject: None, dns_name: None, watched: None }
     }
 }
 
@@ -218,7 +246,7 @@ mod tests {
             wrong().with_severity(Severity::Warning).with_subject(&key),
             Diagnostic::new(FindingCode::LocalityMissing, "").with_subject(&key),
             wrong().with_subject(ObjectKey::member(&"c1".into(), ResourceKind::Service, "shop", "web")),
-            wrong().about(&key).into(),
+            wrong().about(&key),
         ] {
             assert_eq!(other.refused_record(), None, "{other:?}");
         }
@@ -230,7 +258,7 @@ mod tests {
         let wrong = || Diagnostic::new(FindingCode::WrongObject, "is missing").at(&file, 8, 0);
         let key = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "web");
         let findings = [
-            Diagnostic::new(FindingCode::Syntax, "expected value").at(&file, 3, 1).into(),
+            Diagnostic::new(FindingCode::Syntax, "expected value").at(&file, 3, 1),
             wrong().with_subject(&key).field("spec.domainRef").help("add `domainRef: galactic`"),
             wrong().with_severity(Severity::Warning).with_subject(&key),
             wrong().with_subject(ObjectKey::member(&"ohio-1".into(), ResourceKind::Service, "shop", "cart")),

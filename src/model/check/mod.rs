@@ -9,7 +9,7 @@ mod words;
 pub mod delegation;
 pub mod mistakes;
 
-pub use diagnostic::{Diagnostic, hints};
+pub use diagnostic::{Diagnostic, Retained, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
 pub use limit::LimitedFindings;
 pub use reason::Reason;

@@ -237,7 +237,7 @@ reasons! {
         GatewayWithoutAddress = "gateway-without-address",
         /// A ServiceExport is invalid, is refused or has no Service.
         InvalidExport = "invalid-export",
-        /// A ServiceImport has no ClusterSetIP.
+        /// A ServiceImport has no `ClusterSetIP`.
         ImportWithoutAddress = "import-without-address",
         /// Nacos reports no instance of a service.
         NoInstances = "no-instances",

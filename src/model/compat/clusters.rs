@@ -39,6 +39,7 @@ impl Inventories {
     }
 
     /// Notes an object that the engine knew before a restart, and returns the key that its source reads it under.
+    #[allow(clippy::needless_pass_by_value, reason = "the released signature")]
     pub fn recover(&mut self, key: ObjectKey, object: &Arc<Object>) -> ObjectKey {
         let successor = (&key).into();
         let object = object.successor(&successor);

@@ -1,6 +1,8 @@
 //! The released types that have successors, with their conversions. Only [`stored`](crate::stored) and the `compat`
 //! modules of other crates use them.
 
+#![allow(deprecated, reason = "this module implements the released interface")]
+
 mod clusters;
 mod convert;
 mod extension;

@@ -1,5 +1,7 @@
 //! The released items that have successors.
 
+#![allow(deprecated, reason = "this module implements the released interface")]
+
 mod input;
 mod methods;
 mod output;

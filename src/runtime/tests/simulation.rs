@@ -1,6 +1,7 @@
 //! Drives [`State::step`] with random changes of all sources, policies and drains, and with source failures, leader
 //! changes, handovers and restarts.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
 #[path = "../../core/tests/records/generators.rs"]

@@ -1,5 +1,7 @@
 //! The views of the zone of a cluster set, by the source address of a query.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
+
 use std::{net::SocketAddr, sync::Arc};
 
 use mcdns_core::{

@@ -11,7 +11,7 @@ use std::{
 
 use mcdns_model::{
     Object, ObjectKey, Observation,
-    check::{Diagnostic, FindingCode, Severity},
+    check::{Diagnostic, FindingCode, Retained, Severity},
 };
 
 use super::walk::{Stamp, is_at_or_below};
@@ -119,7 +119,7 @@ impl Table {
             self.release(&key, &path);
         }
         for diagnostic in diagnostics.iter_mut().filter(|one| one.key().is_some_and(|key| frozen.contains(key))) {
-            diagnostic.finding.message.push_str("; the object stays as it was");
+            diagnostic.note_retained(Retained::Object);
         }
         if !stay.is_empty() {
             tell_staying(&stay, &content.wrong, &mut diagnostics);
@@ -339,11 +339,11 @@ fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, 
     let wrong: BTreeMap<&ObjectKey, bool> =
         wrong.iter().map(|key| (key, stay.binary_search_by(|(stays, _)| stays.cmp(key)).is_ok())).collect();
     let errors = findings.iter_mut().filter(|finding| finding.severity == Severity::Error);
-    for Diagnostic { finding, subject, .. } in errors {
-        match subject.as_ref().and_then(|subject| wrong.get(subject.key()?)) {
-            Some(true) => finding.message.push_str("; the object stays as it was"),
-            None if has_others && finding.code == FindingCode::WrongObject => {
-                finding.message.push_str("; what the file does not hold any more stays until this is right");
+    for diagnostic in errors {
+        match diagnostic.key().and_then(|key| wrong.get(key)) {
+            Some(true) => diagnostic.note_retained(Retained::Object),
+            None if has_others && diagnostic.code == FindingCode::WrongObject => {
+                diagnostic.note_retained(Retained::MissingObjects);
             }
             Some(false) | None => {}
         }

@@ -16,7 +16,7 @@ use std::{
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_model::{
     Object, ObjectKey, Observation, ResourceKind, Scope,
-    check::{Diagnostic, Severity},
+    check::{Diagnostic, Retained, Severity},
 };
 use tokio::sync::mpsc;
 
@@ -252,7 +252,7 @@ impl Sink for ObjectSink {
         let is_kept = wrong && self.keep(&key, uid.as_ref());
         if is_kept && (self.resource.is_traffic() || self.resource.is_discovery()) {
             for refusal in findings.iter_mut().filter(|finding| finding.severity == Severity::Error) {
-                refusal.finding.message.push_str("; the last valid version stays in force");
+                refusal.note_retained(Retained::LastValidVersion);
             }
         }
         lock(&self.cache).note(&key, findings);

@@ -13,14 +13,15 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{
-    ResourceType,
+    Context, FileContent, Format, ResourceType, SyntaxError,
     companion::Reading,
     facts,
     field::{FieldError, Node},
-    is_leaving, part,
+    is_leaving, part, read_file,
     traffic::status,
     wire,
 };
+use crate::internal::RecoveredObjects;
 
 /// Namespaces are few and repeated in every object, so they are shared.
 pub(crate) type Namespaces = HashSet<Arc<str>>;
@@ -106,6 +107,18 @@ pub(crate) fn read_one(
     });
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
     Ok(One { key, object, companion, has_wrong_companion, restored, uid, resource_version, wrong, findings })
+}
+
+/// Reads the objects of a text, sorted by key, with the findings about those that are invalid.
+pub fn read_objects(
+    text: &[u8],
+    format: Format,
+    context: &Context<'_>,
+) -> Result<(RecoveredObjects, Vec<Diagnostic>), SyntaxError> {
+    match read_file(text, format, context, &[]).map_err(|refusal| refusal.error)? {
+        FileContent::Objects(file, diagnostics) => Ok((file.objects, diagnostics)),
+        FileContent::Blank | FileContent::NoDocuments => Ok(Default::default()),
+    }
 }
 
 /// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.

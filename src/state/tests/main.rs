@@ -1,4 +1,6 @@
 //! Tests of the public API of the state directory.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
+
 mod damage;
 mod fuzz;

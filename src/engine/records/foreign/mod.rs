@@ -133,7 +133,7 @@ impl Foreign {
             indexed.findings.extend(findings.into_iter().map(located));
         }
         // Within one object, other types win against a CNAME.
-        admitted.sort_by_key(|(_, (_, entry))| slot_of(&entry) == Slot::Name);
+        admitted.sort_by_key(|(_, (_, entry))| slot_of(entry) == Slot::Name);
         indexed.names =
             admitted.iter().map(|(_, (name, _))| name).collect::<BTreeSet<_>>().into_iter().cloned().collect();
         for (index, (name, entry)) in admitted {

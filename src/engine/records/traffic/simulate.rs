@@ -340,7 +340,7 @@ impl Simulator {
         names.sort_by_cached_key(|one| (one.record.clone(), one.name.label_count()));
         let unresolved = all.into_iter().filter(|(key, _)| is_covered(key)).flat_map(|(_, record)| record.unresolved);
         let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
-        let unread = self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(&workload, None)));
+        let unread = self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(workload, None)));
         let unread_workloads = unread.map(|workload| workload.to_string()).collect();
         Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
     }

@@ -384,7 +384,7 @@ fn presigned_zone(set: &ZoneOptions, has_domain: bool, options: &Options, findin
     if has_domain || !set.name_servers.is_empty() || set.soa != SoaOptions::default() {
         let message = format!("the master file of {apex} is signed, so its Domain, nameServers and soa are ignored");
         let help = "use the unsigned file with dnssec.enabled, which signs generated names too";
-        findings.push(Diagnostic::new(FindingCode::ZoneSigned, message).help(help).into());
+        findings.push(Diagnostic::new(FindingCode::ZoneSigned, message).help(help));
     }
     let file = ZoneOptions { static_zone: set.static_zone.clone(), ..ZoneOptions::new(apex.clone()) };
     ZoneInfo { is_presigned: true, ..zone(apex, Vec::new(), Some(&file), options) }
@@ -515,7 +515,7 @@ fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &
     let message = format!("Domain {} also uses {}; both create names in the same zone", first.name, other.apex);
     let finding = match model.domains.get(&key) {
         Some(object) => about(FindingCode::DomainShared, &key, object, &message),
-        None => Diagnostic::new(FindingCode::DomainShared, message).into(),
+        None => Diagnostic::new(FindingCode::DomainShared, message),
     };
     finding.field("domain").help(format!(
         "the older one, {}, sets the name servers; give one of them another domain if that is not intended",

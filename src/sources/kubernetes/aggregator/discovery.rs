@@ -121,5 +121,8 @@ pub(super) fn findings(
             .help("to use them here, install their CRDs; mcdns notices that without a restart");
         findings.insert(resources, finding.with_severity(Severity::Info));
     }
-    findings.into_iter().map(|(resources, finding)| finding.with_subject(subject(&resources))).collect()
+    findings
+        .into_iter()
+        .map(|(resources, finding)| finding.with_subject(subject(&resources)).with_watched(resources))
+        .collect()
 }

@@ -48,7 +48,8 @@ impl Aggregator {
             let about = |reason: Reason, unreadable: &Unreadable| {
                 Diagnostic::new(reason, &*unreadable.message).with_subject(&object)
             };
-            findings.extend(problems.values().map(|(reason, unreadable)| about(*reason, unreadable)));
+            findings
+                .extend(problems.iter().map(|(kind, (reason, why))| about(*reason, why).with_watched(kind.as_str())));
             let unreadable = problems.into_iter().map(|(kind, (_, unreadable))| (kind, unreadable)).collect();
             let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
             let fix = if is_kubefed {
