@@ -15,7 +15,7 @@ use clap::{
     builder::styling::{AnsiColor, Styles},
 };
 use clap_complete::Shell;
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_serve::LineFormat;
 
 use crate::{
@@ -433,7 +433,7 @@ fn owner_name(text: &str) -> Result<OwnerName, String> {
 }
 
 fn record_type(text: &str) -> Result<RecordType, String> {
-    text.parse().map_err(|error: mcdns_core::dns::RecordTypeError| error.to_string())
+    text.parse().map_err(|error: mcdns_dns::RecordTypeError| error.to_string())
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is what `map_err` hands over")]

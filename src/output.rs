@@ -11,7 +11,7 @@ use std::{
 
 use comfy_table::{ContentArrangement, presets};
 use indicatif::{ProgressBar, ProgressStyle};
-use mcdns_core::check::{Finding, OneLine, Severity};
+use mcdns_model::check::{Finding, OneLine, Severity};
 pub use mcdns_runtime::plural;
 
 /// When to use colours; the help of `--color` shows these lines.

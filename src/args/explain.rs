@@ -3,7 +3,7 @@
 use std::{net::IpAddr, path::PathBuf};
 
 use clap::{Args, ValueHint};
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_dns::{OwnerName, RecordType};
 
 use super::{
     Host, Output, address,

@@ -8,7 +8,7 @@ use http_body_util::BodyExt as _;
 use hyper_util::rt::TokioIo;
 use mcdns_admin::ApiError;
 use mcdns_control::replicas::{self, Replica};
-use mcdns_core::{bounded, check::OneLine};
+use mcdns_model::{bounded, check::OneLine};
 use mcdns_sources::listener::{Stream, Tokens};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::{

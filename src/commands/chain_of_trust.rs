@@ -13,10 +13,8 @@ use hickory_proto::{
     rr::{DNSClass, Name, Record, RecordData, RecordType},
 };
 use mcdns_admin::answer::mnemonic;
-use mcdns_core::{
-    check::{Finding, FindingCode, Severity},
-    dns::OwnerName,
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Finding, FindingCode, Severity};
 
 use super::ask;
 

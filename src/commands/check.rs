@@ -3,10 +3,8 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use mcdns_core::{
-    check::{Finding, FindingCode, OneLine, delegation::ZoneSays},
-    dns::OwnerName,
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Finding, FindingCode, OneLine, delegation::ZoneSays};
 use mcdns_serve::{CertificateFiles, Service};
 use mcdns_sources::master_file;
 
@@ -36,9 +34,10 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
                  path to ask its servers"
             );
         }
-        findings.extend(small_runtime()?.block_on(delegation::check(arguments, apex, ours, output))?);
+        let delegated = small_runtime()?.block_on(delegation::check(arguments, apex, ours, output))?;
+        findings.extend(delegated.into_iter().map(Diagnostic::from));
     }
-    let outcome = Outcome::of(&findings);
+    let outcome = Outcome::of(findings.iter().map(|one| &one.finding));
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&findings)? + "\n"))?,
         args::Output::Text => print(output, &findings, apex, all_published)?,
@@ -48,7 +47,7 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
 
 /// The result for one path.
 struct Checked {
-    findings: Vec<Finding>,
+    findings: Vec<Diagnostic>,
     /// What the path says of the zone whose delegation is checked.
     zone: Option<ZoneSays>,
     /// True if a name that is wanted but not published would have a finding.
@@ -56,8 +55,8 @@ struct Checked {
 }
 
 impl Checked {
-    fn partly(findings: Vec<Finding>, zone: Option<ZoneSays>) -> Self {
-        Self { findings, zone, covers_everything: false }
+    fn partly(findings: Vec<impl Into<Diagnostic>>, zone: Option<ZoneSays>) -> Self {
+        Self { findings: findings.into_iter().map(Into::into).collect(), zone, covers_everything: false }
     }
 }
 
@@ -72,14 +71,14 @@ fn check_path(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output
     }
     let zone = apex.and_then(|apex| delegation::in_file(apex, path));
     let reading = master_file::read(path, None);
-    if let Some(guess) = reading.guessed_apex {
+    if let Some(guess) = &reading.guessed_apex {
         let file = path.display().to_string();
         output.say(&format!(
             "{}: the apex {guess} is taken from the file name; begin the file with `$ORIGIN {guess}.` to state it",
             OneLine(&file)
         ));
     }
-    Ok(Checked::partly(reading.findings, zone))
+    Ok(Checked::partly(reading.diagnostics(), zone))
 }
 
 fn check_directory(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output: Output) -> Result<Checked> {
@@ -91,7 +90,7 @@ fn check_directory(path: &Path, apex: Option<&OwnerName>, settings: &Settings, o
         output.say("publishers are not contacted; `mcdns plan` shows what they would skip");
     }
     let zone = apex.and_then(|apex| delegation::in_snapshot(apex, loaded.engine.snapshot()));
-    Ok(Checked { findings: loaded.findings, zone, covers_everything: loaded.ignored.is_empty() && !has_publishers })
+    Ok(Checked { findings: loaded.diagnostics, zone, covers_everything: loaded.ignored.is_empty() && !has_publishers })
 }
 
 fn check_settings(path: &Path, apex: Option<&OwnerName>, output: Output) -> Result<Checked> {
@@ -109,8 +108,8 @@ fn check_settings(path: &Path, apex: Option<&OwnerName>, output: Output) -> Resu
         ),
         Err(refused) => return Ok(Checked::partly(refused.findings, None)),
     };
-    let mut findings = settings.warnings.clone();
-    findings.extend(certificates(&settings));
+    let of_settings = settings.warnings.iter().cloned().chain(certificates(&settings));
+    let mut findings: Vec<Diagnostic> = of_settings.map(Into::into).collect();
     let Some(directory) = &settings.directory.value else {
         findings.extend(core_options(&settings).1);
         let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
@@ -122,7 +121,7 @@ fn check_settings(path: &Path, apex: Option<&OwnerName>, output: Output) -> Resu
         Ok(checked) => Ok(Checked { findings: [findings, checked.findings].concat(), ..checked }),
         Err(error) => {
             findings.extend(core_options(&settings).1);
-            let finding = Finding::new(FindingCode::RefusedSetting, format!("{error:#}"));
+            let finding = Diagnostic::new(FindingCode::RefusedSetting, format!("{error:#}"));
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
             Ok(Checked::partly(findings, None))
         }
@@ -146,7 +145,7 @@ fn certificates(settings: &Settings) -> Vec<Finding> {
 }
 
 /// Findings are what this command is for, so they go to standard output.
-fn print(output: Output, findings: &[Finding], delegation: Option<&OwnerName>, all_published: bool) -> Result<()> {
+fn print(output: Output, findings: &[Diagnostic], delegation: Option<&OwnerName>, all_published: bool) -> Result<()> {
     let mut text = String::new();
     for finding in findings {
         text.push_str(&output.finding(finding));

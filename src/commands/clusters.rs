@@ -5,12 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use mcdns_admin::drain::DrainSummary;
 use mcdns_api::KubeFedCluster;
-use mcdns_core::{
-    discovery::Inventory,
-    health::Health,
-    model::{ClusterName, LoadBalancerItem, Timestamp},
-    records::{CORDON_ANNOTATION, ClusterState, Engine},
-};
+use mcdns_engine::{CORDON_ANNOTATION, ClusterState, Engine};
+use mcdns_model::{ClusterName, Inventory, LoadBalancerItem, Timestamp, health::Health};
 use mcdns_runtime::now;
 use serde::Serialize;
 
@@ -86,8 +82,8 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
 
 fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
     let mut held: BTreeMap<ClusterName, (usize, BTreeSet<LoadBalancerItem>)> = BTreeMap::new();
-    for key in engine.record_keys() {
-        for entry in engine.record_status(key).into_iter().flat_map(|status| status.clusters) {
+    for key in engine.record_ids() {
+        for entry in engine.status_of(key).into_iter().flat_map(|status| status.clusters) {
             if !entry.items.is_empty() {
                 let (records, targets) = held.entry(entry.cluster).or_default();
                 *records += 1;
@@ -101,7 +97,7 @@ fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
         let drains = drains.iter().filter(|drain| drain.cluster == *name).cloned().collect();
         Row { drains, ..row(name, state, live.get(&**name), *records, targets.len()) }
     };
-    engine.clusters().map(row).collect()
+    engine.cluster_states().map(row).collect()
 }
 
 fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records: usize, targets: usize) -> Row {
@@ -116,17 +112,17 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         (reason, message) = (Some(condition), Some(why.message.to_string()));
     }
     // Argo CD keeps no health, and the results of probes are not written anywhere.
-    let is_probed = fact.inventory() == Some(Inventory::ArgoCd) && state.object.origin.is_none();
+    let is_probed = fact.inventory == Some(Inventory::ArgoCd) && state.object.origin.is_none();
     if is_probed {
         (reason, message) = (Some("ProbedByReplicas"), Some("see /findings on the admin port of a replica".to_owned()));
     }
-    if fact.is_under_traffic_control() {
+    if fact.is_under_traffic_control {
         (reason, message) = (Some("TrafficControl"), None);
     }
     let annotation = live.and_then(|cluster| cluster.metadata.annotations.get(CORDON_ANNOTATION));
     Row {
         name: name.to_owned(),
-        inventory: fact.inventory().map(Inventory::as_str),
+        inventory: fact.inventory.map(Inventory::as_str),
         health: match state.health {
             Health::Ready if !is_probed => "Ready",
             Health::NotReady => "NotReady",

@@ -4,7 +4,7 @@ use anyhow::Result;
 use http::Method;
 use mcdns_admin::cordon::CordonResponse;
 use mcdns_control::cordon;
-use mcdns_core::check::OneLine;
+use mcdns_model::check::OneLine;
 
 use super::{
     Outcome,

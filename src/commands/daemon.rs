@@ -9,8 +9,11 @@ use std::{
 use anyhow::{Result, bail};
 use mcdns_admin::{Access, Admin, authority_metrics::collect_authority};
 use mcdns_authority::Authority;
-use mcdns_core::check::Finding;
-use mcdns_runtime::{Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, SourceId, State, open_state};
+use mcdns_model::check::Finding;
+use mcdns_runtime::{
+    Inbox, Runtime, RuntimeHandle, Sockets, SourceId, State,
+    internal::{Components, Setup, open_state},
+};
 
 use crate::{
     settings::{Origin, Settings},
@@ -52,11 +55,11 @@ impl Builder {
     /// Starts to answer, and returns the address of the admin port too.
     pub(super) async fn start(mut self, settings: &Settings) -> Result<(Runtime, Option<SocketAddr>)> {
         let (authority, tasks) =
-            Authority::open(settings, self.host.as_ref(), &self.runtime, &mut self.components.setup)?;
+            Authority::add_to(settings, self.host.as_ref(), &self.runtime, &mut self.components.setup)?;
         self.admin.authority = Arc::new(authority);
         let (authority, store) = (self.admin.authority.clone(), self.runtime.store().clone());
         self.admin.metrics.add(move |families| collect_authority(&authority, &store.load(), families));
-        let mut runtime = Runtime::start(settings, self.sockets, self.components, self.inbox, telemetry::set_level)?;
+        let mut runtime = Runtime::launch(settings, self.sockets, self.components, self.inbox, telemetry::set_level)?;
         for task in tasks {
             tokio::spawn(task);
         }
@@ -64,7 +67,7 @@ impl Builder {
             return Ok((runtime, None));
         };
         let address = listener.local_addr()?;
-        runtime.subscribe(self.admin.serve(listener, runtime.server().server())?);
+        runtime.add_subscriber(self.admin.serve(listener, runtime.server().server())?);
         Ok((runtime, Some(address)))
     }
 }
@@ -72,7 +75,7 @@ impl Builder {
 /// The findings for the start-up summary. Those about the settings are printed earlier.
 pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Finding> {
     // The initial review has just computed the findings of the engine.
-    let all = state.source_findings().chain(state.findings_of(SourceId::ENGINE));
+    let all = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
     let mut findings: Vec<Finding> = all.cloned().map(Finding::from).collect();
     findings.sort();
     findings.retain(|finding| !settings.warnings.contains(finding));

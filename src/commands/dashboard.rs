@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use mcdns_control::replicas::Replica;
-use mcdns_core::check::OneLine;
+use mcdns_model::check::OneLine;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},

@@ -1,5 +1,5 @@
 //! `mcdns check --delegation`: queries the servers of the parent zone and our own, for
-//! [`mcdns_core::check::delegation`] to compare.
+//! [`mcdns_model::check::delegation`] to compare.
 //!
 //! The parent's servers are found with a resolver, or named; each is queried directly, without recursion, because a
 //! resolver would return the zone's own records and not those of the parent.
@@ -16,13 +16,11 @@ use hickory_proto::{
     rr::{Name, RData, RecordType, rdata::NS},
 };
 use mcdns_admin::answer::mnemonic;
-use mcdns_core::{
-    answer::{Entry, Snapshot},
-    check::{
-        Finding,
-        delegation::{self, NameServers, ParentSays, ServerSays, SoaAnswer, ZoneSays},
-    },
-    dns::{self, OwnerName, Rrset, rdata_target},
+use mcdns_answer::{Entry, Snapshot};
+use mcdns_dns::{self, OwnerName, Rrset, rdata_target};
+use mcdns_model::check::{
+    Finding,
+    delegation::{self, NameServers, ParentSays, ServerSays, SoaAnswer, ZoneSays},
 };
 use tokio::task::JoinSet;
 
@@ -128,17 +126,17 @@ fn says(apex: &OwnerName, entry: impl Fn(&OwnerName) -> Option<Entry>) -> ZoneSa
     };
     let addresses = |name: &OwnerName| {
         let mut found = BTreeSet::new();
-        for data in rrset(name, dns::RecordType::A).iter().flat_map(Rrset::data) {
+        for data in rrset(name, mcdns_dns::RecordType::A).iter().flat_map(Rrset::data) {
             found.extend(<[u8; 4]>::try_from(&data[..]).map(std::net::IpAddr::from));
         }
-        for data in rrset(name, dns::RecordType::AAAA).iter().flat_map(Rrset::data) {
+        for data in rrset(name, mcdns_dns::RecordType::AAAA).iter().flat_map(Rrset::data) {
             found.extend(<[u8; 16]>::try_from(&data[..]).map(std::net::IpAddr::from));
         }
         found
     };
-    let name_servers = rrset(apex, dns::RecordType::NS);
+    let name_servers = rrset(apex, mcdns_dns::RecordType::NS);
     let targets = name_servers.iter().flat_map(Rrset::data);
-    let targets = targets.filter_map(|data| rdata_target(dns::RecordType::NS, data));
+    let targets = targets.filter_map(|data| rdata_target(mcdns_dns::RecordType::NS, data));
     // Whether it is signed is seen at its servers.
     ZoneSays { name_servers: targets.map(|name| (name.clone(), addresses(&name))).collect(), signed: false }
 }

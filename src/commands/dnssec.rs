@@ -3,7 +3,8 @@
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
 use mcdns_authority::DnssecStatus;
-use mcdns_core::{check::OneLine, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::check::OneLine;
 
 use super::{
     Outcome,

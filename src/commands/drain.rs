@@ -10,7 +10,8 @@ use http::Method;
 use kube::Client;
 use mcdns_admin::drain::{DrainChange, DrainRequest, DrainResponse, DrainSource, DrainSummary, UndrainResponse};
 use mcdns_control::drain as objects;
-use mcdns_core::{check::OneLine, records::Simulation, units::TimeSpan};
+use mcdns_engine::Simulation;
+use mcdns_model::{check::OneLine, units::TimeSpan};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::runtime::Runtime;
 

@@ -4,15 +4,13 @@ use std::{net::IpAddr, sync::Arc};
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::explain::{Changed, Explained, Question, RrsetText, explained};
-use mcdns_core::{
-    check::OneLine,
-    clients::ClientMap,
-    model::Timestamp,
-    records::{AddressExplanation, ClusterExplanation, Engine, PoolExplanation, RecordExplanation, TrafficExplanation},
-    traffic::AddressVerdict,
+use mcdns_admin::explain::{Changed, Explained, Question, RrsetText, with_answers};
+use mcdns_answer::clients::ClientMap;
+use mcdns_engine::{
+    AddressExplanation, ClusterExplanation, Engine, PoolExplanation, RecordExplanation, TrafficExplanation,
 };
-use mcdns_sources::inputs::read_geoip;
+use mcdns_model::{Timestamp, check::OneLine, traffic::AddressVerdict};
+use mcdns_sources::internal::read_geoip;
 
 use super::{
     Outcome,
@@ -33,7 +31,7 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
     let computed = |loaded: &load::Loaded, knows_zones, explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
-        explained(question, &loaded.engine, &clients, knows_zones, explanation, &loaded.diagnostics)
+        with_answers(question, &loaded.engine, &clients, knows_zones, explanation, &loaded.diagnostics)
     };
     let query = [
         ("name", Some(arguments.name.to_string())),
@@ -66,7 +64,7 @@ pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Ou
 /// Locates clients as a server with these settings would. The database is read only if there is a client to locate.
 fn client_map(engine: &Engine, settings: &Settings, client: Option<IpAddr>, output: Output) -> ClientMap {
     let file = settings.clients.geoip_database.value.as_deref().filter(|_| client.is_some());
-    let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[*finding])).ok());
+    let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[finding.finding])).ok());
     engine.client_map(&settings.client_options(), geoip.map(Arc::new))
 }
 

@@ -11,11 +11,12 @@ use mcdns_control::{
     tokens::{self, SecretRef},
     writer::KeptEndpoints,
 };
-use mcdns_core::model::ClusterName;
+use mcdns_model::ClusterName;
 use mcdns_publish::Leadership;
 use mcdns_sources::{
-    inputs::{EndpointStore, KubernetesSource, RecoveredObjects, WebhookStorage},
-    kubernetes::{self, Batch, Handle, Report, host_client},
+    inputs::{EndpointStore, KubernetesSource, WebhookStorage},
+    internal::{KubernetesBatch, RecoveredObjects},
+    kubernetes::{self, Handle, Report, host_client},
 };
 use tokio::sync::mpsc;
 
@@ -33,9 +34,10 @@ pub(super) async fn add(
     builder.host = Some(client.clone());
     let karmada = kube_clients::karmada(settings).await?;
     let (sender, events) = mpsc::unbounded_channel();
-    let (source, first) = KubernetesSource::open(client.clone(), karmada, settings, recovered, move |batch, report| {
-        drop(sender.send(host_event(batch, report)));
-    });
+    let (source, first) =
+        KubernetesSource::launch(client.clone(), karmada, settings, recovered, move |batch, report| {
+            drop(sender.send(host_event(batch, report)));
+        });
     let reports = source.handle().reports();
     builder.admin.metrics.add(move |families| collect_sources(&reports.borrow(), mcdns_runtime::now().0, families));
 
@@ -55,12 +57,12 @@ pub(super) async fn add(
     }
     let leadership = controller.leadership();
     builder.components.setup.replicated = true;
-    builder.components.add_source((controller.share_holds(client, settings, source), first));
+    builder.components.add_source((controller.with_shared_holds(client, settings, source), first));
     builder.components.subscribers.push(Box::new(controller));
     Ok((leadership, storage))
 }
 
-fn host_event(batch: Option<Batch>, report: &Report) -> HostEvent {
+fn host_event(batch: Option<KubernetesBatch>, report: &Report) -> HostEvent {
     let Some(batch) = batch else {
         return HostEvent::Health { lost: report.host.is_lost(), refused: report.host.is_refused() };
     };

@@ -16,21 +16,17 @@ use http::Request;
 use kube::Client;
 use mcdns_api::KubeFedCluster;
 use mcdns_control::{holds, join::Failure};
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode, OneLine, Severity},
-    dns::OwnerName,
-    health::Health,
-    model::{
-        ClusterFact, ClusterName, Endpoint, EndpointsFact, Fact, HostAddressesFact, Kind, LoadBalancerItem,
-        NamespacedName, Object, ObjectKey, Observation, RecordKey, RecordKind, Scope,
-    },
-    records::{Engine, Explanation, Options, SharedHolds},
-    steering::Choice,
+use mcdns_dns::OwnerName;
+use mcdns_engine::{Engine, Explanation, Options, SharedHolds, WrittenConditions};
+use mcdns_model::{
+    ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
+    Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
+    check::{Diagnostic, Finding, FindingCode, OneLine, Reason, Severity},
     traffic::Drain,
 };
 use mcdns_runtime::now;
 use mcdns_sources::{
-    kubernetes::{add_inventories, member_objects},
+    internal::{self, add_inventories, member_objects},
     objects::{self, ResourceType},
 };
 use serde_json::Value;
@@ -72,8 +68,8 @@ struct Read {
     diagnostics: Vec<Diagnostic>,
     /// The KubeFedClusters as written.
     clusters: BTreeMap<String, KubeFedCluster>,
-    /// Conditions in the statuses of records, each as `RecordCondition` is displayed, by [`RecordKey`].
-    conditions: BTreeMap<String, Vec<String>>,
+    /// Conditions in the statuses of records, each as `RecordCondition` is displayed, by [`RecordId`].
+    conditions: WrittenConditions,
     /// Deleted objects that the replicas still serve.
     holds: SharedHolds,
 }
@@ -89,25 +85,9 @@ pub(super) fn explain(
     output: Output,
 ) -> Result<(Loaded, Explanation)> {
     let mut read = read(host, settings, None, output)?;
-    let mut conditions = std::mem::take(&mut read.conditions);
+    let conditions = std::mem::take(&mut read.conditions);
     let loaded = compute(read, host, settings)?;
-    let mut explanation = loaded.engine.explain(name);
-    if let Some(record) = &mut explanation.record {
-        if let Some(written) = conditions.remove(&record.record) {
-            record.conditions.retain(|condition| condition.starts_with("Held="));
-            record.conditions.splice(0..0, written);
-        }
-        let absent = Choice::Absent.to_string();
-        for cluster in record.clusters.iter_mut().filter(|cluster| cluster.reason.starts_with(&absent)) {
-            let state = loaded.engine.clusters().find(|(name, _)| ***name == *cluster.cluster).map(|(_, state)| state);
-            let why = match state {
-                Some(state) if state.cordoned => Choice::Cordoned.to_string(),
-                Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
-                _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
-            };
-            cluster.reason = cluster.reason.replacen(&absent, &why, 1);
-        }
-    }
+    let mut explanation = loaded.engine.explain_from_statuses(name, &conditions);
     if explanation.record.is_none() && discovers(&loaded.engine, settings) {
         explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
     }
@@ -123,13 +103,13 @@ fn discovers(engine: &Engine, settings: &Settings) -> bool {
 pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Settings, output: Output) {
     let has_inventories =
         discovers(engine, settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
-    if has_inventories && !engine.drain_problems(&Drain::new(name.into())).is_empty() {
+    if has_inventories && !engine.diagnose_drain(&Drain::new(name.into())).is_empty() {
         output.say(&format!(
             "warning: there is no KubeFedCluster {}; the drain starts only if Karmada, Argo CD or another source has it",
             OneLine(name)
         ));
-        let key = ObjectKey::host(Kind::Cluster, &engine.options().system_namespace, name);
-        engine.observe(&[observed(key, Fact::Cluster(ClusterFact::default()))], Some(now()));
+        let key = ObjectKey::host(ResourceKind::Cluster, &engine.options().system_namespace, name);
+        engine.load(&[observed(key, Resource::Cluster(Box::default()))], Some(now()));
     }
 }
 
@@ -141,32 +121,32 @@ pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<L
 fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
     let Read { observations, mut diagnostics, holds, .. } = read;
     let (options, more) = options(host, settings);
-    diagnostics.extend(more.into_iter().map(Diagnostic::from));
+    diagnostics.extend(more);
     let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
-    engine.observe(&observations, Some(now()));
+    engine.load(&observations, Some(now()));
     adopt(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
-    engine.observe(&resolved, Some(now()));
+    engine.load(&resolved, Some(now()));
     if discovers(&engine, settings) {
-        let note = Finding::new(FindingCode::ClusterUnobserved, UNREAD_MEMBERS).help(ASK_REPLICA);
-        diagnostics.push(Finding { severity: Severity::Info, ..note }.into());
+        let note = Diagnostic::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ASK_REPLICA);
+        diagnostics.push(note.with_severity(Severity::Info));
     }
     // A host cluster may not have a federation yet.
-    diagnostics.extend(engine.diagnostics().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
+    diagnostics.extend(engine.diagnose().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
     Ok(Loaded::new(engine, diagnostics, BTreeMap::new()))
 }
 
 /// Adds the held objects, with the targets that the statuses of held records would have.
 fn adopt(engine: &mut Engine, holds: SharedHolds) {
     let mut observations = Vec::new();
-    for Observation { key, object } in engine.adopt_holds(holds.for_server(true), Some(now())).accepted {
-        let Some(Fact::ServiceStatus(entries)) = object.as_ref().map(|object| &object.fact) else { continue };
+    for Observation { key, object } in engine.adopt_shared_holds(holds.for_server(true), Some(now())).accepted {
+        let Some(Resource::ServiceStatus(entries)) = object.as_ref().map(|object| &object.resource) else { continue };
         for (cluster, items) in entries {
-            let is_ingress = key.kind == Kind::IngressStatus;
+            let is_ingress = key.kind == ResourceKind::IngressStatus;
             observations.extend(backends(is_ingress, cluster, &key.namespace, &key.name, items.clone()));
         }
     }
-    engine.observe(&observations, Some(now()));
+    engine.load(&observations, Some(now()));
 }
 
 /// The names that a cordon of this cluster would leave without addresses.
@@ -182,18 +162,18 @@ pub(super) fn emptied_by_cordon(
     progress.finish_and_clear();
     let read = read.context("listing the records took too long")??;
     let mut engine = Engine::new(options(host, settings).0).with_traffic_options(settings.traffic_options());
-    engine.observe(&read.observations, Some(now()));
+    engine.load(&read.observations, Some(now()));
     adopt(&mut engine, read.holds);
     // Load balancers may not resolve on this machine, and it only matters that each has some address.
-    let resolved = Fact::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
+    let resolved = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
     let resolved: Vec<_> =
         engine.host_names().map(|name| observed(ObjectKey::host_addresses(name), resolved.clone())).collect();
-    engine.observe(&resolved, Some(now()));
+    engine.load(&resolved, Some(now()));
     if discovers(&engine, settings) {
         output.say("warning: discovered names are not checked, because this command does not read members");
     }
-    let update = engine.ask_cordon(&cluster.into(), true, Some(now()));
-    Ok(engine.emptied_names(&update).into_iter().cloned().collect())
+    let update = engine.request_cordon(&cluster.into(), true, Some(now()));
+    Ok(engine.names_emptied_by(&update).into_iter().cloned().collect())
 }
 
 /// Reads a host and computes what follows, without resolving host names. Also returns the KubeFedClusters as written.
@@ -205,7 +185,7 @@ pub(super) fn clusters(
     let Read { observations, diagnostics, clusters, .. } = read(host, settings, None, output)?;
     let (options, _) = options(host, settings);
     let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
-    engine.observe(&observations, Some(now()));
+    engine.load(&observations, Some(now()));
     let findings: Vec<Finding> = diagnostics.into_iter().map(Finding::from).collect();
     output.findings(&findings);
     Ok((engine, clusters))
@@ -218,7 +198,7 @@ pub(super) fn name_servers(
     settings: &Settings,
     output: Output,
 ) -> Result<Vec<SocketAddr>> {
-    let observations = read(host, settings, Some(Kind::Domain), output)?.observations;
+    let observations = read(host, settings, Some(ResourceKind::Domain), output)?.observations;
     let Some(server) = name_server(&observations, name) else { return Ok(Vec::new()) };
     let found = (server.trim_end_matches('.'), 53).to_socket_addrs();
     Ok(found.with_context(|| format!("the name server {server} of the Domain has no address"))?.collect())
@@ -226,8 +206,8 @@ pub(super) fn name_servers(
 
 /// The `nameServer` of the closest Domain that `name` is in.
 fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<&'o str> {
-    let domains = observations.iter().filter_map(|one| match one.object.as_deref().map(|object| &object.fact) {
-        Some(Fact::Domain(domain)) => Some(domain),
+    let domains = observations.iter().filter_map(|one| match one.object.as_deref().map(|object| &object.resource) {
+        Some(Resource::Domain(domain)) => Some(domain),
         _ => None,
     });
     let above = domains.filter_map(|domain| Some((domain.domain.parse::<OwnerName>().ok()?, domain)));
@@ -236,13 +216,13 @@ fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<
 }
 
 /// The options of the settings, with the namespace of the flags if one is given.
-fn options(host: &Host, settings: &Settings) -> (Options, Vec<Finding>) {
+fn options(host: &Host, settings: &Settings) -> (Options, Vec<Diagnostic>) {
     let (options, findings) = core_options(settings);
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     (Options { system_namespace: namespace.as_str().into(), ..options }, findings)
 }
 
-fn read(host: &Host, settings: &Settings, only: Option<Kind>, output: Output) -> Result<Read> {
+fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Output) -> Result<Read> {
     let progress = output.progress("reading the host cluster");
     let read = small_runtime()?.block_on(read_host(host, settings, only));
     progress.finish_and_clear();
@@ -253,7 +233,7 @@ fn read(host: &Host, settings: &Settings, only: Option<Kind>, output: Output) ->
 }
 
 /// Lists the host objects of all kinds, or of `only` one.
-async fn read_host(host: &Host, settings: &Settings, only: Option<Kind>) -> Result<Read> {
+async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>) -> Result<Read> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, "; or name a federation directory (DIR), which needs none").await?;
     let mut read = list_resources(&client, &namespace, only).await?;
@@ -270,11 +250,11 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<Kind>) -> Resu
     Ok(read)
 }
 
-async fn list_resources(client: &Client, namespace: &str, only: Option<Kind>) -> Result<Read> {
+async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceKind>) -> Result<Read> {
     let mut resources: Vec<_> =
-        objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.kind == kind)).collect();
+        objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.resource_kind == kind)).collect();
     // Clusters come first, so that an access error names them.
-    resources.sort_by_key(|row| row.kind != Kind::Cluster);
+    resources.sort_by_key(|row| row.resource_kind != ResourceKind::Cluster);
     let mut objects = Vec::new();
     let (mut observations, mut diagnostics) = (Vec::new(), Vec::new());
     let mut known = 0;
@@ -286,7 +266,7 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<Kind>) ->
             if resource.is_traffic() {
                 // Unlike a file, the host has a current status and may have the fields of a newer release.
                 let (more, findings) =
-                    objects::read_listed(&object.to_string(), resource).map_err(anyhow::Error::msg)?;
+                    internal::read_listed(&object.to_string(), resource).map_err(anyhow::Error::msg)?;
                 observations.extend(more);
                 diagnostics.extend(findings);
             } else {
@@ -316,29 +296,27 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     let selector = objects::managed_selector();
     let context = objects::Context { file: &file, scope: &Scope::Host, selector: &selector };
     let text = serde_json::to_vec(&serde_json::json!({"apiVersion": "v1", "kind": "List", "items": objects}))?;
-    let (content, mut diagnostics) = objects::read_with_diagnostics(&text, objects::Format::Json, &context)?;
+    let (parsed, mut diagnostics) = internal::read_objects(&text, objects::Format::Json, &context)?;
     // The text exists only here, so its line numbers are of no use.
     let without_origin = |object: Arc<Object>| Arc::new(Object { origin: None, ..(*object).clone() });
-    let mut observations: Vec<Observation> = content
-        .objects
-        .into_iter()
-        .map(|(key, object)| Observation { key, object: Some(without_origin(object)) })
-        .collect();
+    let mut observations: Vec<Observation> =
+        parsed.into_iter().map(|(key, object)| Observation { key, object: Some(without_origin(object)) }).collect();
     let of_kind = |kind: &'static str| objects.iter().filter(move |object| object["kind"] == kind);
     let mut clusters = BTreeMap::new();
     for object in of_kind("KubeFedCluster") {
         let cluster: KubeFedCluster =
             serde_json::from_value(object.clone()).context("a KubeFedCluster cannot be read")?;
-        observations.push(observed(ObjectKey::observed_member(&cluster.metadata.name.as_str().into()), Fact::Member));
+        observations
+            .push(observed(ObjectKey::observed_member(&cluster.metadata.name.as_str().into()), Resource::Member));
         clusters.insert(cluster.metadata.name.clone(), cluster);
     }
     let mut conditions = BTreeMap::new();
     for (kind, name) in [(RecordKind::Service, "ServiceDNSRecord"), (RecordKind::Ingress, "IngressDNSRecord")] {
         for record in of_kind(name) {
             let text = |field: &str| record["metadata"][field].as_str().unwrap_or_default();
-            let key = RecordKey { kind, name: NamespacedName::new(text("namespace"), text("name")) };
-            observations.extend(member_objects(&record.to_string(), &key.object_key()));
-            conditions.extend(written_conditions(record).map(|written| (key.to_string(), written)));
+            let id = RecordId::object(kind, NamespacedName::new(text("namespace"), text("name")));
+            observations.extend(id.object_key().iter().flat_map(|key| member_objects(&record.to_string(), key)));
+            conditions.extend(written_conditions(record).map(|written| (id, written)));
         }
     }
     for diagnostic in &mut diagnostics {
@@ -364,8 +342,9 @@ async fn list(
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
             Err(kube::Error::Api(status)) if status.code == 403 && resource.is_traffic() => {
                 let message = format!("the host does not let you list {kind} objects, so any that exist are left out");
-                let note = Finding::new(FindingCode::Unreadable, message).help("bind a ClusterRole that may list them");
-                notes.push(Finding { severity: Severity::Info, ..note }.into());
+                let note =
+                    Diagnostic::new(Reason::ResourceForbidden, message).help("bind a ClusterRole that may list them");
+                notes.push(note.with_severity(Severity::Info));
                 return Ok(None);
             }
             Err(kube::Error::Api(status)) if status.code == 403 => bail!(
@@ -417,15 +396,18 @@ fn backends(
 ) -> Vec<Observation> {
     let object = |kind, fact| observed(ObjectKey::member(cluster, kind, namespace, name), fact);
     if is_ingress {
-        return vec![object(Kind::Ingress, Fact::LoadBalancer(items))];
+        return vec![object(ResourceKind::Ingress, Resource::LoadBalancer(items))];
     }
     // A target in a status has a ready backend; its address does not matter here.
     let backend = Endpoint { address: Some(IpAddr::from([0, 0, 0, 0])), ready: true };
     let endpoints = EndpointsFact { service: name.clone(), endpoints: Box::new([backend]) };
-    vec![object(Kind::Service, Fact::LoadBalancer(items)), object(Kind::Endpoints, Fact::Endpoints(endpoints))]
+    vec![
+        object(ResourceKind::Service, Resource::LoadBalancer(items)),
+        object(ResourceKind::Endpoints, Resource::Endpoints(endpoints)),
+    ]
 }
 
-fn observed(key: ObjectKey, fact: Fact) -> Observation {
+fn observed(key: ObjectKey, fact: Resource) -> Observation {
     Observation { key, object: Some(Arc::new(Object::new(fact))) }
 }
 
@@ -462,8 +444,8 @@ mod tests {
         let [note] = &read.diagnostics[..] else { panic!("{:?}", read.diagnostics) };
         assert!(note.severity == Severity::Info && note.message.contains("list Drain objects"), "{note:?}");
         let mut engine = Engine::new(options);
-        engine.observe(&read.observations, None);
-        let report = engine.policy_report(&NamespacedName::new("a", "web")).expect("a policy");
+        engine.load(&read.observations, None);
+        let report = engine.report_policy(&NamespacedName::new("a", "web")).expect("a policy");
         let view = &report.status.records[0].view;
         assert_eq!((view.addresses.len(), &view.active_pools), (2, &["us".into()].into()));
     }

@@ -3,15 +3,16 @@
 use std::{collections::BTreeMap, path::Path};
 
 use anyhow::{Context, Result};
-use mcdns_core::{
+use mcdns_engine::Engine;
+use mcdns_model::{
+    Observation,
     check::{Diagnostic, Finding},
-    model::Observation,
-    records::Engine,
 };
 use mcdns_sources::{
-    directory::{Directory, unused_hosts_file},
+    directory::Directory,
     hosts::HostsFile,
     inputs::{directory_options, hosts_file},
+    internal::unused_hosts_file,
     resolver::Resolver,
 };
 
@@ -44,8 +45,8 @@ impl Loaded {
 pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<Loaded> {
     let progress = output.progress("reading the federation directory");
     let mut directory = Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
-    let batch = directory.scan().context("the federation directory cannot be opened")?;
-    let mut diagnostics = directory.diagnostics();
+    let batch = directory.load().context("the federation directory cannot be opened")?;
+    let mut diagnostics = batch.findings;
     let (options, mut findings) = core_options(settings);
     let mut engine = Engine::new(options)
         .with_traffic_options(settings.traffic_options())
@@ -53,21 +54,22 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
     let mut observations = batch.observations;
     progress.set_message("computing names");
     if let Some(hosts) = hosts_file(settings, Some(path)) {
-        let (_, batch) =
-            HostsFile::open(&hosts).with_context(|| format!("the hosts file {} cannot be read", hosts.display()))?;
+        let batch = HostsFile::new(&hosts)
+            .load()
+            .with_context(|| format!("the hosts file {} cannot be read", hosts.display()))?;
         observations.extend(batch.observations);
         findings.extend(batch.findings);
-        engine.observe(&observations, None);
+        engine.load(&observations, None);
     } else {
         findings.extend(unused_hosts_file(path));
-        engine.observe(&observations, None);
+        engine.load(&observations, None);
         progress.set_message("resolving host names");
         let resolved = resolve_once(&engine)?;
-        engine.observe(&resolved, None);
+        engine.load(&resolved, None);
     }
     progress.finish_and_clear();
     say_unread_updates(settings, output);
-    diagnostics.extend(findings.into_iter().map(Diagnostic::from).chain(engine.diagnostics()));
+    diagnostics.extend(findings.into_iter().chain(engine.diagnose()));
     Ok(Loaded::new(engine, diagnostics, batch.ignored))
 }
 
@@ -88,5 +90,5 @@ pub(super) fn resolve_once(engine: &Engine) -> Result<Vec<Observation>> {
         // Without resolvers nothing resolves, and each record says so.
         return Ok(Vec::new());
     };
-    Ok(small_runtime()?.block_on(resolver.resolve_once(&wanted)))
+    Ok(small_runtime()?.block_on(resolver.resolve(&wanted)))
 }

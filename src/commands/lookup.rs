@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 use futures::future::try_join_all;
 use hickory_proto::rr::{self, Name, RData};
 use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
-use mcdns_core::dns::{OwnerName, RecordType};
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_serve::Service;
 
 use super::{Outcome, ask, live, small_runtime};

@@ -31,10 +31,7 @@ mod status;
 use std::{collections::BTreeMap, io, process::ExitCode};
 
 use anyhow::Result;
-use mcdns_core::{
-    check::{Finding, OneLine, Severity},
-    records as core_records,
-};
+use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
 use mcdns_runtime::faults;
 use mcdns_serve::LineFormat;
 use mcdns_sources::inputs::StaticRecords;
@@ -58,8 +55,12 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    fn of(findings: &[Finding]) -> Self {
-        if findings.iter().any(|finding| finding.severity == Severity::Error) { Self::Findings } else { Self::Fine }
+    fn of<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> Self {
+        if findings.into_iter().any(|finding| finding.severity == Severity::Error) {
+            Self::Findings
+        } else {
+            Self::Fine
+        }
     }
 }
 
@@ -176,9 +177,9 @@ fn with_settings(arguments: &Arguments, settings: &Settings, output: Output) -> 
 }
 
 /// The settings as options of the engine, with findings about the zones' master files, which are read here.
-fn core_options(settings: &Settings) -> (core_records::Options, Vec<Finding>) {
-    let (files, _) = StaticRecords::open(settings, None);
-    (files.options(), files.findings())
+fn core_options(settings: &Settings) -> (mcdns_engine::Options, Vec<Diagnostic>) {
+    let (files, _) = StaticRecords::launch(settings, None);
+    (files.options(), files.diagnostics())
 }
 
 /// Reports how many objects were ignored, by kind.

@@ -4,9 +4,10 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use anyhow::{Result, bail};
 use http::Method;
-use mcdns_admin::plan::{PlanAnswer, PlanFormat, rendered};
-use mcdns_core::{check::Finding, model::Timestamp, plan::GuardOptions};
-use mcdns_publish::{EngineSource, PublishedZone, WithEngine};
+use mcdns_admin::plan::{PlanAnswer, PlanFormat, render};
+use mcdns_model::Timestamp;
+use mcdns_plan::GuardOptions;
+use mcdns_publish::{EngineSource, Limitation, PublishedZone, WithEngine};
 use tokio::sync::watch;
 
 use super::{
@@ -47,7 +48,7 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
     }
     let engine = Arc::new(loaded.engine);
     let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
-    let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.findings);
+    let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.diagnostics);
     let mut limitations = BTreeSet::new();
     small_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
@@ -67,13 +68,13 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
             }
         }
     });
-    findings.extend(limitations.iter().map(|limitation| Finding::from(limitation.finding())));
+    findings.extend(limitations.iter().map(Limitation::diagnostic));
     let format = match arguments.output {
         PlanOutput::Text => PlanFormat::Text,
         PlanOutput::Json => PlanFormat::Json,
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
-    Ok(rendered(&plans, failed, findings, format))
+    Ok(render(&plans, failed, findings, format))
 }
 
 fn ask(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {

@@ -2,13 +2,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_core::{
-    check::{Finding, FindingCode},
-    dns::OwnerName,
-    plan::ManagerId,
-    records::EmptyLevels,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::EmptyLevels;
 use mcdns_memory::{Memory, Store};
+use mcdns_model::check::{Finding, FindingCode};
+use mcdns_plan::ManagerId;
 use mcdns_publish::{Destination, Neighbour, Overlap, Publisher};
 
 use crate::settings::{DestinationSettings, ProviderSection, PublishSettings, Settings};

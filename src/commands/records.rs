@@ -1,8 +1,9 @@
 //! `mcdns records`: computes once and prints zones or objects.
 
 use anyhow::{Result, bail};
-use mcdns_core::dns::{OwnerName, Rrset, master};
-use mcdns_core::records::Engine;
+use mcdns_answer::master;
+use mcdns_dns::{OwnerName, Rrset};
+use mcdns_engine::Engine;
 
 use super::{Outcome, live, load, say_ignored};
 use crate::{

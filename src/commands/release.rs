@@ -3,7 +3,7 @@
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::release::{Hold, ReleaseResponse};
-use mcdns_core::check::OneLine;
+use mcdns_model::check::OneLine;
 
 use super::{
     Outcome,

@@ -4,13 +4,17 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use anyhow::{Result, ensure};
 use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhook};
-use mcdns_core::{model::Kind, records::DeletionGuard};
+use mcdns_engine::DeletionGuard;
+use mcdns_model::ResourceKind;
 use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership};
 use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
-use mcdns_sources::inputs::{
-    ClientSource, DirectorySource, HostsSource, NacosSource, RecoveredObjects, ResolverSource, SkyDnsSource,
-    StaticRecords, WebhookSource, WebhookStorage, hosts_file,
+use mcdns_sources::{
+    inputs::{
+        ClientSource, DirectorySource, HostsSource, NacosSource, ResolverSource, SkyDnsSource, StaticRecords,
+        WebhookSource, WebhookStorage, hosts_file,
+    },
+    internal::RecoveredObjects,
 };
 
 use super::{
@@ -55,7 +59,7 @@ pub(super) fn run(
             zones.sort();
             let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
             let mut facts =
-                vec![("serving", format!("{zones}: {}", plural(state.engine().record_keys().count(), "record")))];
+                vec![("serving", format!("{zones}: {}", plural(state.engine().record_ids().count(), "record")))];
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
             facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
             let scheme = if settings.admin_access.tls().is_some() { "https" } else { "http" };
@@ -87,15 +91,15 @@ async fn add_sources(
     // Each source gets only its own recovered objects, because it reports any other as deleted.
     let state = builder.components.setup.state.as_ref();
     let recovered = state.iter().flat_map(|(_, recovered)| recovered.objects.iter().cloned());
-    let recovered = recovered.filter(|(key, _)| !(settings.webhook.is_on() && WebhookSource::owns(key)));
+    let recovered = recovered.filter(|(key, _)| !(settings.webhook.is_on() && WebhookSource::is_source_of(key)));
     let (addresses, objects): (RecoveredObjects, RecoveredObjects) =
-        recovered.partition(|(key, _)| key.kind == Kind::HostAddresses);
+        recovered.partition(|(key, _)| key.kind == ResourceKind::HostAddresses);
     let (of_nacos, objects): (RecoveredObjects, RecoveredObjects) =
-        objects.into_iter().partition(|(key, _)| NacosSource::owns(key));
+        objects.into_iter().partition(|(key, _)| NacosSource::is_source_of(key));
     let (of_files, of_host): (RecoveredObjects, RecoveredObjects) =
         objects.into_iter().partition(|(_, object)| directory.is_some() && (!kubernetes || object.origin.is_some()));
 
-    let records = StaticRecords::open(settings, state);
+    let records = StaticRecords::launch(settings, state);
     let components = &mut builder.components;
     components.setup.options = Some(records.0.options());
     components.setup.traffic = settings.traffic_options();
@@ -108,19 +112,19 @@ async fn add_sources(
         window: guard.window.value,
     };
     components.add_source(records);
-    components.add_source(ClientSource::open(settings));
-    if let Some(keys) = SkyDnsSource::open(&settings.skydns)? {
+    components.add_source(ClientSource::launch(settings));
+    if let Some(keys) = SkyDnsSource::launch(&settings.skydns)? {
         builder.admin.releases = Some(keys.0.releases());
         components.add_source(keys);
     }
-    if let Some(nacos) = NacosSource::open(settings, of_nacos) {
+    if let Some(nacos) = NacosSource::launch(settings, of_nacos) {
         components.add_source(nacos);
     }
     let (mut hosts, mut ignored) = (hosts_file(settings, directory), BTreeMap::new());
     if let Some(path) = directory {
         components.setup.expects_objects = !kubernetes;
-        components.setup.overlay = kubernetes.then(|| Overlay::new(DirectorySource::ID, &of_files, &of_host));
-        let (source, first) = DirectorySource::open(path, settings, of_files)?;
+        components.setup.overlay = kubernetes.then(|| Overlay::between(DirectorySource::ID, &of_files, &of_host));
+        let (source, first) = DirectorySource::launch(path, settings, of_files)?;
         // An unreadable directory still has the hosts file that it had before the restart.
         let file = path.join("hosts");
         let mut origins = addresses.iter().filter_map(|(_, object)| object.origin.as_ref());
@@ -133,9 +137,9 @@ async fn add_sources(
         components.add_source((source, first));
     }
     if let Some(file) = hosts {
-        components.add_source(HostsSource::open(&file, addresses)?);
+        components.add_source(HostsSource::launch(&file, addresses)?);
     } else {
-        let (resolver, host_names) = ResolverSource::start(addresses);
+        let (resolver, host_names) = ResolverSource::launch(addresses);
         components.sources.push(Box::new(resolver));
         components.subscribers.push(Box::new(host_names));
     }
@@ -166,7 +170,8 @@ fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
 /// True if there is a default way to a host cluster, or if the state directory has a federation.
 fn has_host(builder: &Builder) -> bool {
     let mut recovered = builder.components.setup.state.iter().flat_map(|(_, recovered)| &recovered.objects);
-    kube_clients::has_default_host() || recovered.any(|(key, _)| matches!(key.kind, Kind::Domain | Kind::Cluster))
+    kube_clients::has_default_host()
+        || recovered.any(|(key, _)| matches!(key.kind, ResourceKind::Domain | ResourceKind::Cluster))
 }
 
 fn describe(destination: &Destination) -> String {

@@ -23,7 +23,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
     }
     let mut builder = Builder::new(settings)?;
     let progress = output.progress("reading master files");
-    let (files, first) = ZoneSource::open(paths, builder.components.setup.state.as_ref())?;
+    let (files, first) = ZoneSource::launch(paths, builder.components.setup.state.as_ref())?;
     progress.finish_and_clear();
     for zone in settings.zones.iter().filter(|zone| zone.shapes_records()) {
         output.say(&format!(
@@ -33,7 +33,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
     }
     let zones: Vec<String> = files.apexes().map(ToString::to_string).collect();
     if zones.is_empty() {
-        output.findings(&files.findings());
+        output.findings(&files.diagnostics().into_iter().map(Into::into).collect::<Vec<_>>());
         bail!("no file contains a zone that can be served");
     }
     builder.admin.has_federation = false;

@@ -4,11 +4,8 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use http::Method;
-use mcdns_core::{
-    check::OneLine,
-    model::ClusterName,
-    records::{SimulatedName, SimulatedOutcome, Simulation},
-};
+use mcdns_engine::{SimulatedName, SimulatedOutcome, Simulation};
+use mcdns_model::{ClusterName, check::OneLine};
 
 use super::{
     Outcome,

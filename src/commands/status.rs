@@ -3,7 +3,7 @@
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::overview::{ClusterStatus, ClusterSummary, Overview};
-use mcdns_core::check::{OneLine, Severity};
+use mcdns_model::check::{OneLine, Severity};
 
 use super::{
     Outcome,

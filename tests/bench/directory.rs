@@ -71,6 +71,7 @@ pub(crate) fn run_arguments(directory: &Path, address: SocketAddr, state: &Path)
 }
 
 #[cfg(test)]
+#[allow(deprecated, reason = "the generated federation consists of the released types")]
 mod tests {
     use std::{collections::BTreeMap, sync::Arc};
 

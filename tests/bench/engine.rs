@@ -4,9 +4,9 @@ use anyhow::Context;
 use mcdns_core::{
     answer::Entry,
     dns::{OwnerName, RecordType},
-    model::Observation,
-    records::{Engine, Options},
 };
+use mcdns_engine::{Engine, Options};
+use mcdns_model::Observation;
 
 /// A computation as `mcdns run` does it, without anything around it.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ impl Computation {
 
     /// Takes observations in; true if answers changed. Afterwards the snapshot is the one that would be served.
     pub(crate) fn observe(&mut self, observations: &[Observation]) -> anyhow::Result<bool> {
-        let update = self.0.observe(observations, None);
+        let update = self.0.load(observations, None);
         if let Some(error) = update.refused.into_iter().next() {
             return Err(error).context("the snapshot refuses what was computed");
         }

@@ -190,6 +190,7 @@ fn simulate_agrees_with_clusters_that_are_unready() {
 }
 
 #[test]
+#[allow(deprecated, reason = "the test covers the released interface too")]
 fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
     let scratch = Scratch::new();
     let vms = "externalTargets: [{name: vm-1, addresses: [192.0.2.90]}, {name: vm-2, addresses: [192.0.2.91]}]";

@@ -48,6 +48,7 @@ pub(super) fn publisher(etcd: &Etcd) -> anyhow::Result<Arc<dyn Publisher>> {
 }
 
 /// From an endpoint that the engine is told of to the answer of CoreDNS.
+#[allow(deprecated, reason = "the generated federation consists of the released types")]
 pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let etcd = Etcd::start().await;
     let coredns = CoreDns::start(&etcd, &[APEX]);
