@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use crate::program::{Program, finish, mcdns, repository, until_equal};
+use crate::program::{Program, Scratch, finish, mcdns, repository, until_equal};
 
 /// Needs a server, so it lists no answers.
 const NOT_SERVED: &str = "nacos";
@@ -46,4 +46,19 @@ fn every_demo_gives_its_answers() {
         }
         program.stop().expect_code(0);
     }
+}
+
+#[test]
+fn findings_use_the_terms_of_the_sources_in_use() {
+    let scratch = Scratch::new();
+    let demo = scratch.copy_of("deploy/demo/sources/argo-cd");
+    fs::rename(demo.join("members/ohio"), demo.join("members/Ohio")).unwrap();
+    let policy = "apiVersion: mcdns.io/v1alpha1\nkind: TrafficPolicy\nmetadata: {name: web, namespace: shop}\n\
+                  spec: {targetRefs: [{kind: ServiceDNSRecord, name: web}]}\n";
+    fs::write(demo.join("host/policy.yaml"), policy).unwrap();
+
+    let findings = finish(mcdns(&["check", "settings.yaml"]).current_dir(&demo)).expect_code(1).stdout;
+    assert!(findings.contains("if this is the cluster `ohio`, rename its folder"), "{findings}");
+    assert!(findings.contains("to cover the discovered Service shop/web, write `kind: Service`"), "{findings}");
+    assert!(!findings.contains("KubeFed"), "{findings}");
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Reason},
+    check::{Diagnostic, FindingCode, Reason, nearest},
+    discovery::SourceKind,
     health::Health,
 };
 
@@ -42,14 +43,27 @@ impl Engine {
         }
         for (name, member) in &self.model.members {
             if member.observed && !self.clusters.states.contains_key(name) {
-                let message = "the host has no KubeFedCluster of this name, so the member is ignored";
-                let finding = Diagnostic::new(FindingCode::MemberWithoutCluster, message)
-                    .with_subject(ObjectKey::observed_member(name))
-                    .help(format!("add a KubeFedCluster {name} in {namespace}"));
-                findings.push(finding.at_origin(member.origin.as_ref()));
+                findings.push(self.unlisted_member(name).at_origin(member.origin.as_ref()));
             }
         }
         findings
+    }
+
+    fn unlisted_member(&self, name: &ClusterName) -> Diagnostic {
+        let options = &self.discovery.options;
+        let (message, help) = if options.has(SourceKind::Karmada) || options.inventories.argocd_namespace.is_some() {
+            let help = match nearest(name, self.clusters.states.keys().map(|name| &**name)) {
+                Some(listed) => format!("if this is the cluster `{listed}`, rename its folder"),
+                None => "add the cluster to an inventory, or remove its folder".to_owned(),
+            };
+            ("no inventory lists a cluster of this name, so the member is ignored", help)
+        } else {
+            let help = format!("add a KubeFedCluster {name} in {}", self.options.system_namespace);
+            ("the host has no KubeFedCluster of this name, so the member is ignored", help)
+        };
+        Diagnostic::new(FindingCode::MemberWithoutCluster, message)
+            .with_subject(ObjectKey::observed_member(name))
+            .help(help)
     }
 
     /// Returns `None` if a member is read, or the host reports on all its records. Otherwise returns how many records

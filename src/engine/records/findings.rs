@@ -38,7 +38,7 @@ impl Engine {
         findings.extend(self.holds.findings(&self.options.system_namespace, &self.model));
         if self.model.clusters.is_empty() && self.records.is_empty() && self.zones.list.is_empty() {
             findings.push(
-                Diagnostic::new(FindingCode::EmptyFederation, "there is no KubeFedCluster, no Domain and no record")
+                Diagnostic::new(FindingCode::EmptyFederation, "there is no cluster, no Domain and no record")
                     .help("put host objects under host/ and the objects of each member under members/<cluster>/"),
             );
         }

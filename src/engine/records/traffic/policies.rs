@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
     check::{Diagnostic, Reason, Severity, suggestion},
     traffic::{HealthView, Policy, PolicyStatus, RecordHealth, TrafficPolicy, Weights},
 };
@@ -231,9 +231,15 @@ impl Engine {
         {
             let (message, help) = if key.workload().is_some() {
                 let help = "the policy must be in the workload's namespace, and the workload selected by a source";
-                (format!("no enabled source has found {key}"), help)
+                (format!("no enabled source has found {key}"), help.to_owned())
             } else {
-                (format!("there is no {key}"), "name a record in the policy's own namespace")
+                let workload = WorkloadRef { kind: key.workload_kind(), name: key.name.clone() };
+                let help = if self.records_of_target(&RecordId::of_workload(&workload, None)).is_empty() {
+                    "name a record in the policy's own namespace".to_owned()
+                } else {
+                    format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str())
+                };
+                (format!("there is no {key}"), help)
             };
             findings.push(("TargetNotFound", warning(Reason::PolicyTargetMissing, message).field(field).help(help)));
         }

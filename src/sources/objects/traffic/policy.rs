@@ -52,7 +52,7 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
 fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, FieldError> {
     let field = "spec.targetRefs";
     if spec.is_empty() {
-        let help = "name a record, for example `targetRefs: [{kind: ServiceDNSRecord, name: web}]`";
+        let help = "name a workload or a record object, for example `targetRefs: [{kind: Service, name: web}]`";
         return Err(FieldError::new(Reason::MissingField, field, "is missing or empty").help(help));
     }
     let targets = each(field, spec, |field, target| {
