@@ -120,7 +120,7 @@ pub const CRANE: Tool = Tool {
     conda: Some(("crane", "0.21.6")),
 };
 /// The last release of mcdns, for upgrade tests.
-pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "976648e", recipe: Recipe::Commit, conda: None };
+pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "16a173d", recipe: Recipe::Commit, conda: None };
 
 /// An external program at a pinned version.
 #[derive(Debug)]
