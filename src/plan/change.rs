@@ -1,10 +1,13 @@
 //! A plan and what it is made of.
 
+use std::fmt::Write as _;
+
 use mcdns_dns::OwnerName;
 use mcdns_model::check::FindingCode;
 use serde::{Serialize, Serializer, ser::SerializeStruct};
+use sha2::{Digest, Sha256};
 
-use super::{Group, Ownership, Standing};
+use super::{Group, Ownership, Standing, group::describe};
 
 /// One step of a plan: one name, as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,7 +175,7 @@ impl Plan {
             (creates(a), a.owner()).cmp(&(creates(b), b.owner()))
         });
         skipped.sort_by(|a, b| a.owner.cmp(&b.owner));
-        let checksum = super::render::checksum(publisher, &zone, &changes);
+        let checksum = checksum(publisher, &zone, &changes);
         Self { publisher: publisher.to_owned(), zone, changes, skipped, held: Vec::new(), checksum }
     }
 
@@ -202,6 +205,38 @@ impl Plan {
         let count = |verb| self.changes.iter().filter(|change| change.verb() == verb).count();
         (count("create"), count("replace"), count("delete"))
     }
+}
+
+/// SHA-256 over everything that the changes would do, shortened to 16 octets: without reasons and revisions.
+fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) -> String {
+    let mut hash = Sha256::new();
+    let mut add = |part: &str| {
+        hash.update((part.len() as u64).to_be_bytes());
+        hash.update(part.as_bytes());
+    };
+    add(publisher);
+    add(&zone.fqdn());
+    for change in changes {
+        add(change.verb());
+        add(&change.owner().fqdn());
+        let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
+        let after = change.after().map(Group::sets).unwrap_or_default();
+        for (side, sets) in [("before", before), ("after", after)] {
+            add(side);
+            for set in sets {
+                add(&describe(set));
+                for (name, value) in &set.properties {
+                    add(name);
+                    add(value);
+                }
+            }
+        }
+    }
+    let digest = hash.finalize();
+    digest[..16].iter().fold(String::with_capacity(32), |mut text, octet| {
+        let _ = write!(text, "{octet:02x}");
+        text
+    })
 }
 
 impl SkipReason {

@@ -12,7 +12,6 @@ use mcdns_dns::{OwnerName, RecordType};
 use serde::{Deserialize, Serialize};
 
 use self::name::NamePlanner;
-pub use self::name::type_family;
 use super::{Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
 
 /// What one name should hold, in the publisher's form.

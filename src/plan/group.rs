@@ -39,11 +39,25 @@ pub enum Content {
     Alias(OwnerName),
 }
 
+pub(super) const ADDRESS_TYPES: [RecordType; 3] = [RecordType::A, RecordType::AAAA, RecordType::CNAME];
+
+/// Returns the first type of a type's family.
+pub fn type_family(record_type: RecordType) -> RecordType {
+    if ADDRESS_TYPES.contains(&record_type) { RecordType::A } else { record_type }
+}
+
+/// `60 A 192.0.2.1 192.0.2.2`, with the identifier if there is one.
+pub(super) fn describe(set: &RecordSet) -> String {
+    let ttl = set.ttl.map_or("-".to_owned(), |ttl| ttl.to_string());
+    let identifier = set.identifier.as_ref().map_or(String::new(), |identifier| format!(" [{identifier}]"));
+    format!("{ttl} {}{identifier} {}", set.record_type, set.values().join(" "))
+}
+
 impl Content {
     /// The stand-in for existing records that cannot be parsed, so that they block no other type. None if they may hold
     /// addresses or ownership records, which makes the whole name unreadable.
     pub fn unparsed(record_type: RecordType) -> Option<Self> {
-        let is_needed = super::type_family(record_type) == RecordType::A || record_type == RecordType::TXT;
+        let is_needed = type_family(record_type) == RecordType::A || record_type == RecordType::TXT;
         (!is_needed).then(|| Self::Data(BTreeSet::new()))
     }
 }

@@ -31,8 +31,8 @@ mod takeover;
 mod wanted;
 
 pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
-pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_names, plan_with_omissions, type_family};
-pub use group::{Content, Group, RecordSet};
+pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_names, plan_with_omissions};
+pub use group::{Content, Group, RecordSet, type_family};
 pub use guard::{Guard, GuardOptions, World};
 
 pub use render::{PlanReport, to_json, to_markdown, to_text};

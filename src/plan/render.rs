@@ -1,13 +1,11 @@
 //! A plan as text, as JSON and as Markdown, and its checksum.
 
-use std::{collections::BTreeSet, fmt::Write as _};
+use std::collections::BTreeSet;
 
-use mcdns_dns::OwnerName;
 use mcdns_model::check::{Finding, OneLine};
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 
-use super::{Change, Group, Plan, RecordSet};
+use super::{Change, Group, Plan, RecordSet, group::describe};
 
 /// Plans, and everything that is missing from them. Its JSON form extends that of [`to_json`].
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -112,45 +110,6 @@ pub fn to_markdown(plans: &[Plan]) -> String {
         out.push('\n');
     }
     out
-}
-
-/// SHA-256 over everything that the changes would do, shortened to 16 octets: without reasons and revisions.
-pub(super) fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) -> String {
-    let mut hash = Sha256::new();
-    let mut add = |part: &str| {
-        hash.update((part.len() as u64).to_be_bytes());
-        hash.update(part.as_bytes());
-    };
-    add(publisher);
-    add(&zone.fqdn());
-    for change in changes {
-        add(change.verb());
-        add(&change.owner().fqdn());
-        let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
-        let after = change.after().map(Group::sets).unwrap_or_default();
-        for (side, sets) in [("before", before), ("after", after)] {
-            add(side);
-            for set in sets {
-                add(&describe(set));
-                for (name, value) in &set.properties {
-                    add(name);
-                    add(value);
-                }
-            }
-        }
-    }
-    let digest = hash.finalize();
-    digest[..16].iter().fold(String::with_capacity(32), |mut text, octet| {
-        let _ = write!(text, "{octet:02x}");
-        text
-    })
-}
-
-/// `60 A 192.0.2.1 192.0.2.2`, with the identifier if there is one.
-fn describe(set: &RecordSet) -> String {
-    let ttl = set.ttl.map_or("-".to_owned(), |ttl| ttl.to_string());
-    let identifier = set.identifier.as_ref().map_or(String::new(), |identifier| format!(" [{identifier}]"));
-    format!("{ttl} {}{identifier} {}", set.record_type, set.values().join(" "))
 }
 
 /// Like [`describe`], with the routing properties of a set that has an identifier.

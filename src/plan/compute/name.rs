@@ -8,16 +8,9 @@ use std::collections::BTreeSet;
 use mcdns_dns::RecordType;
 
 use crate::{
-    Beside, Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, Standing, render::difference,
-    takeover::discarded,
+    Beside, Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipReason, Standing, group::ADDRESS_TYPES,
+    render::difference, takeover::discarded, type_family,
 };
-
-const ADDRESS_TYPES: [RecordType; 3] = [RecordType::A, RecordType::AAAA, RecordType::CNAME];
-
-/// Returns the first type of a type's family.
-pub fn type_family(record_type: RecordType) -> RecordType {
-    if ADDRESS_TYPES.contains(&record_type) { RecordType::A } else { record_type }
-}
 
 /// The inputs for one name, and what has been skipped so far.
 #[derive(Clone)]
