@@ -1,6 +1,8 @@
 //! What a third party makes of our requests: moto, which was not written by us. It refuses little, so that this is
 //! about being understood and not about being strict; `DELETE` and `CREATE` of what stood there before are beyond it.
 
+#![allow(deprecated, reason = "the tests cover the released interface too")]
+
 mod common;
 
 use aws_sdk_route53::{
