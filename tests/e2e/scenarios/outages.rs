@@ -8,6 +8,7 @@ use std::{thread, time::Duration};
 use e2e::{
     Asker, Mcdns,
     api::kinds,
+    dns,
     mcdns::Wanted,
     objects::{SYSTEM, service_record},
     programs, wait_for,
@@ -175,6 +176,8 @@ fn mcdns_that_starts_while_the_host_is_down_answers_from_what_it_knew() {
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     mcdns.until_data(SECOND, &[TWO]);
+    // Until the first serial is published, which transfers wait for, the serial comes from the clock at each start.
+    wait_for("a serial is published", || dns::transfer(mcdns.server, "example.com"));
     // The leader can raise the serial for as long as it reaches the host.
     world.host_server().kill();
     mcdns.until_log_has("NotReachable");
