@@ -1,7 +1,6 @@
 //! What mcdns publishes to etcd is answered by CoreDNS as mcdns answers it itself.
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
-
 #![allow(clippy::panic, reason = "helpers of tests fail so")]
 
 use std::{
