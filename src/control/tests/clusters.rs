@@ -145,7 +145,9 @@ async fn what_others_act_on_does_not_wait_for_a_change_of_all_records() {
     assert_eq!(cluster(&stage)["conditions"][0]["reason"], "Unauthorized");
     let annotations = &stage.server.get(DOMAIN).expect("it")["metadata"]["annotations"];
     assert_eq!(annotations["mcdns.io/published"], "{\"digest\":\"a\",\"serial\":7}");
-    assert!(stage.server.get(&endpoint_path("r0999")).is_none(), "the records are being written still");
+    // Records are written in no particular order.
+    let unwritten = (0..1000).filter(|number| stage.server.get(&endpoint_path(&format!("r{number:04}"))).is_none());
+    assert!(unwritten.count() > 500, "the records are being written still");
 }
 
 #[tokio::test(start_paused = true)]
