@@ -1,4 +1,4 @@
-//! Policies, probes and drains in the engine. The rules themselves are in [`traffic`](crate::traffic).
+//! Policies, probes and drains in the engine. The rules themselves are in [`mcdns_model::traffic`].
 //!
 //! | File | Job |
 //! |---|---|
