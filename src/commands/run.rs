@@ -169,9 +169,8 @@ fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
 
 /// True if there is a default way to a host cluster, or if the state directory has a federation.
 fn has_host(builder: &Builder) -> bool {
-    let mut recovered = builder.components.setup.state.iter().flat_map(|(_, recovered)| &recovered.objects);
-    kube_clients::has_default_host()
-        || recovered.any(|(key, _)| matches!(key.kind, ResourceKind::Domain | ResourceKind::Cluster))
+    let state = builder.components.setup.state.as_ref();
+    kube_clients::has_default_host() || state.is_some_and(|(_, recovered)| recovered.has_federation())
 }
 
 fn describe(destination: &Destination) -> String {

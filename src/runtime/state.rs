@@ -154,9 +154,10 @@ impl State {
             expects_objects,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
-        let mut recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
-        let defers =
-            syncs && !recovered.any(|(key, _)| matches!(key.kind, ResourceKind::Domain | ResourceKind::Cluster));
+        let defers = syncs && !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
+        let recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
+        let clusters: BTreeMap<_, _> =
+            recovered.filter(|(key, _)| key.kind == ResourceKind::Cluster).cloned().collect();
         let (computes, options) = (options.is_some(), options.unwrap_or_default());
         let mut this = Self {
             deferred_options: defers.then(|| options.clone()),
@@ -199,7 +200,14 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if computes {
-            this.compute(now, &mut commit, |engine| engine.load(&first, Some(now)));
+            // Reading an unchanged cluster again at the start is no report, which would end its local cordon.
+            let mut report = InventoryReport::of(&first);
+            for Observation { key, object } in &first {
+                if clusters.get(key).zip(object.as_ref()).is_some_and(|(old, new)| old.resource == new.resource) {
+                    report.reported.remove(&key.name);
+                }
+            }
+            this.compute(now, &mut commit, |engine| engine.apply(&first, &report, Some(now)));
         }
         this.advance(now, &mut commit);
         this.collect_traffic(now, &mut commit);

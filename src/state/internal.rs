@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{Object, ObjectKey};
+use mcdns_model::{Object, ObjectKey, ResourceKind};
 
 use crate::{Chain, History, Serials};
 
@@ -20,4 +20,11 @@ pub struct Recovered {
     pub history: Arc<History>,
     /// What was published of every zone; see [`record_difference`](crate::StateDirectory::record_difference).
     pub differences: BTreeMap<OwnerName, Chain>,
+}
+
+impl Recovered {
+    /// True if there was a Domain or a cluster.
+    pub fn has_federation(&self) -> bool {
+        self.objects.iter().any(|(key, _)| matches!(key.kind, ResourceKind::Domain | ResourceKind::Cluster))
+    }
 }

@@ -214,6 +214,10 @@ fn a_replica_that_was_asked_keeps_the_cordon_over_a_restart_until_the_host_speak
     assert!(refused.starts_with("HTTP/1.1 403 "), "{refused}");
     assert_eq!(addresses(&program), without);
 
+    program.stop();
+    let program = Program::run_with_state(&federation, &state);
+    assert_eq!(addresses(&program), without, "an unchanged directory does not end the cordon");
+
     // The host is away when it starts again.
     program.stop();
     let away = scratch.path("away");
@@ -231,7 +235,9 @@ fn a_replica_that_was_asked_keeps_the_cordon_over_a_restart_until_the_host_speak
     assert_eq!(addresses(&program), without);
     edit(&clusters_file(&federation), "labels: {provider: eks}", "labels: {provider: eks, tier: edge}");
     until_equal("the host speaks of it again", &everything, || addresses(&program));
+    run(&["cordon", "ohio-1", "--admin", &program.admin.to_string()]).expect_code(0);
     program.stop();
+    edit(&clusters_file(&federation), "tier: edge", "tier: core");
     let program = Program::run_with_state(&federation, &state);
     assert_eq!(addresses(&program), everything);
 }
