@@ -112,14 +112,14 @@ async fn a_second_writer_ends_our_writing_of_that_object_alone_until_it_is_quiet
             record["metadata"]["managedFields"] = json!([{"manager": "hyperfed", "fieldsV1": {"f:status": {}}}]);
         })
     };
-    for number in 0..2 {
+    for number in 0..10 {
         foreign(number);
         stage.until_written("web", "192.0.2.1").await;
         stage.idle(Duration::from_secs(5)).await;
     }
     let event = stage.until_event("ForeignWriter").await;
     assert!(event["note"].as_str().expect("a note").contains("hyperfed"), "{event}");
-    foreign(2);
+    foreign(10);
     let before = stage.server.writes("servicednsrecords/web").len();
     stage.idle(Duration::from_mins(9)).await;
     assert_eq!(stage.server.writes("servicednsrecords/web").len(), before, "it is left to the other");
@@ -133,7 +133,7 @@ async fn a_second_writer_ends_our_writing_of_that_object_alone_until_it_is_quiet
     stage.idle(Duration::from_secs(2)).await;
     assert!(stage.writer.report().borrow().stopped.is_empty());
     // With the record, the matter is at an end.
-    for number in 3..5 {
+    for number in 11..21 {
         foreign(number);
         stage.until_written("web", "192.0.2.1").await;
         stage.idle(Duration::from_secs(5)).await;

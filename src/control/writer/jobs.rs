@@ -409,7 +409,7 @@ impl Shared {
                     "no longer written, because another client keeps changing it"
                 );
                 let note = format!(
-                    "{who}, the second such write within a minute; mcdns stops writing it until it has been left alone \
+                    "{who}, the tenth such write in a row; mcdns stops writing it until it has been left alone \
                      for ten minutes. Answers are not affected. Turn off the other writer (KubeFed's DNS controllers, \
                      for instance)"
                 );

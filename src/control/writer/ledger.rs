@@ -29,8 +29,10 @@ use tokio::time::Instant;
 
 use crate::MANAGER;
 
-/// Two foreign writes within this long stop our writing of the object.
+/// Foreign writes that are less than this apart form a series.
 const FIGHT: Duration = Duration::from_mins(1);
+/// A series of this many stops our writing of the object. A person who edits it by hand makes fewer.
+const FIGHT_WRITES: u8 = 10;
 /// Time after our own write for which a watch is assumed to be behind it.
 const BEHIND: Duration = Duration::from_mins(1);
 /// Writing resumes after this time without a foreign write.
@@ -55,6 +57,8 @@ struct Entry {
     /// The last reported object, if it is older than our own recent write.
     behind: Option<Box<Standing>>,
     last_foreign: Option<Instant>,
+    /// The foreign writes in the series that ends at `last_foreign`.
+    foreign_writes: u8,
     stopped: bool,
 }
 
@@ -76,7 +80,7 @@ pub(super) enum Effect {
     Changed,
     /// It undid a foreign write.
     Healed,
-    /// It undid a second foreign write within a minute: writing of this object stops.
+    /// It undid the last write of a long series: writing of this object stops.
     Stopped,
 }
 
@@ -213,7 +217,7 @@ impl Ledger {
             Effect::None
         } else if !was_taken_away {
             Effect::Changed
-        } else if entry.last_foreign.is_some_and(|last| now.duration_since(last) < FIGHT) {
+        } else if entry.count_foreign_write(now) >= FIGHT_WRITES {
             entry.stopped = true;
             self.stopped.insert(key.clone());
             Effect::Stopped
@@ -302,6 +306,13 @@ impl Ledger {
 }
 
 impl Entry {
+    /// Returns the length of the series that a foreign write at `now` belongs to.
+    fn count_foreign_write(&mut self, now: Instant) -> u8 {
+        let continues = self.last_foreign.is_some_and(|last| now.duration_since(last) < FIGHT);
+        self.foreign_writes = if continues { self.foreign_writes.saturating_add(1) } else { 1 };
+        self.foreign_writes
+    }
+
     fn stopped_for(&self, now: Instant) -> Option<Duration> {
         let last = self.last_foreign.filter(|_| self.stopped)?;
         QUIET.checked_sub(now.duration_since(last)).filter(|left| !left.is_zero())
@@ -449,24 +460,26 @@ mod tests {
         assert!(ledger.observe(seen(11, 2, "kubectl"), now));
         assert_eq!(ledger.need(&key(), 1, now), Need::Write);
         assert_eq!(ledger.wrote(&key(), 1, None, standing(12, 1, MANAGER), now), Effect::Healed);
-        let much_later = now + FIGHT * 2;
-        assert!(ledger.observe(StandingChange { key: key(), standing: None }, much_later));
-        assert_eq!(ledger.need(&key(), 1, much_later), Need::Write);
-        assert_eq!(ledger.wrote(&key(), 1, None, standing(14, 1, MANAGER), much_later), Effect::Healed);
+        assert!(ledger.observe(StandingChange { key: key(), standing: None }, now));
+        assert_eq!(ledger.need(&key(), 1, now), Need::Write);
+        assert_eq!(ledger.wrote(&key(), 1, None, standing(14, 1, MANAGER), now), Effect::Healed);
+        assert_eq!(ledger.need(&key(), 2, now), Need::Write, "a failover is still written");
     }
 
     #[test]
-    fn two_foreign_writes_within_a_minute_stop_ours_until_it_was_quiet_for_ten() {
+    fn only_a_long_series_of_foreign_writes_stops_ours_until_it_was_quiet_for_ten_minutes() {
         let mut now = Instant::now();
         let mut ledger = written(now);
-        assert!(ledger.observe(seen(11, 2, "hyperfed"), now));
-        assert_eq!(ledger.wrote(&key(), 1, None, standing(12, 1, MANAGER), now), Effect::Healed);
-        now += Duration::from_secs(59);
-        assert!(ledger.observe(seen(13, 2, "hyperfed"), now));
-        assert_eq!(ledger.wrote(&key(), 1, None, standing(14, 1, MANAGER), now), Effect::Stopped);
+        // The pause before the tenth write starts a new series.
+        for number in 1..20 {
+            now += if number == 10 { FIGHT } else { Duration::from_secs(59) };
+            assert!(ledger.observe(seen(10 + 2 * number, 2, "hyperfed"), now));
+            let effect = ledger.wrote(&key(), 1, None, standing(11 + 2 * number, 1, MANAGER), now);
+            assert_eq!(effect, if number == 19 { Effect::Stopped } else { Effect::Healed });
+        }
         assert_eq!(ledger.stopped().iter().collect::<Vec<_>>(), [&key()]);
         now += Duration::from_mins(5);
-        assert!(ledger.observe(seen(15, 2, "hyperfed"), now));
+        assert!(ledger.observe(seen(50, 2, "hyperfed"), now));
         assert_eq!(ledger.need(&key(), 1, now), Need::Wait(QUIET));
         assert!(!ledger.resume(&key(), now + QUIET / 2));
         assert!(ledger.resume(&key(), now + QUIET));

@@ -25,7 +25,7 @@
 //!   watch, and a request for the record itself. DNSEndpoints in an API group that is no longer wanted are deleted once
 //!   they exist in the wanted groups (`left.rs`). Those of discovered workloads have no record to ask for
 //!   (`discovered.rs`).
-//! * After two foreign writes to an object within a minute, we stop writing it until there has been none for ten
+//! * After ten foreign writes to an object in quick succession, we stop writing it until there has been none for ten
 //!   minutes.
 //!
 //! Endpoints received by webhook are written separately, at once (`kept.rs`), because external-dns waits for it.
