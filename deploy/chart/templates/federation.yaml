@@ -29,6 +29,8 @@ metadata:
   annotations:
     # mcdns reads this member with its client of the host.
     mcdns.io/in-cluster: "true"
+    # Otherwise the pods would withdraw its addresses while the release is uninstalled.
+    helm.sh/resource-policy: keep
 spec:
   apiEndpoint: https://kubernetes.default.svc
   # The CRD requires a name. No such Secret exists.

@@ -8,7 +8,7 @@ use e2e::{
     manifests::{self, Manifests},
     mcdns::command,
     objects::{SYSTEM, service},
-    programs, until_equal,
+    programs,
 };
 use serde_json::{Value, json};
 
@@ -65,13 +65,13 @@ fn three_commands_give_a_first_name() {
         assert_eq!(may_list_routes(), expected, "{sources}");
     }
 
-    // The zone outlives the release, and the next release adopts it.
+    // The zone and the host as a member outlive the release, and the next release adopts them.
     drop(mcdns);
     let domain =
         || host.read(kinds::DOMAIN, &format!("{SYSTEM}/galactic")).expect("the Domain")["metadata"]["uid"].clone();
     let before = domain();
     shell.run(&format!("helm uninstall mcdns --namespace {SYSTEM}"));
-    until_equal("the members", &1, || host.list(kinds::CLUSTER).expect("clusters").len());
+    assert_eq!(host.list(kinds::CLUSTER).expect("clusters").len(), 2);
     shell.run(install);
     assert_eq!(domain(), before);
 }

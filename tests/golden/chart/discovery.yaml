@@ -631,6 +631,7 @@ apiVersion: core.kubefed.io/v1beta1
 kind: KubeFedCluster
 metadata:
   annotations:
+    helm.sh/resource-policy: keep
     mcdns.io/in-cluster: "true"
   labels:
     app.kubernetes.io/instance: mcdns
