@@ -13,6 +13,7 @@ pub mod crd;
 pub mod dns;
 pub mod federation;
 pub mod meta;
+pub mod report;
 pub mod standing;
 pub mod token;
 pub mod traffic;

@@ -61,6 +61,7 @@ pub struct Catalog {
     recovered: BTreeMap<OwnerName, Chain>,
     replication: replicated::Replication,
     is_incomplete: bool,
+    has_unknown_names: bool,
     clients: Arc<ClientMap>,
     rotates_addresses: bool,
 }
@@ -82,6 +83,7 @@ impl Catalog {
             recovered: BTreeMap::new(),
             replication: replicated::Replication::new(replicated),
             is_incomplete: replicated,
+            has_unknown_names: false,
             clients: Arc::default(),
             rotates_addresses: true,
         }
@@ -188,6 +190,11 @@ impl Catalog {
         self.serve(engine);
     }
 
+    /// From the next [`Catalog::serve`] on, makes queries for unknown names fail, or stops doing so.
+    pub fn set_has_unknown_names(&mut self, has_unknown_names: bool) {
+        self.has_unknown_names = has_unknown_names;
+    }
+
     /// True while there may be names that have not been read.
     pub fn is_incomplete(&self) -> bool {
         self.is_incomplete
@@ -206,7 +213,7 @@ impl Catalog {
             .into_iter()
             .chain(self.external.iter().cloned())
             .fold(self.master.with(&self.computed).with_signers(&self.signers), Snapshot::with_other);
-        self.publish(unread::guard(snapshot, self.is_incomplete, &engine.waiting_names()));
+        self.publish(unread::guard(snapshot, self.is_incomplete || self.has_unknown_names, &engine.waiting_names()));
     }
 
     fn publish(&self, snapshot: Snapshot) {

@@ -124,7 +124,7 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
 
 fn preview(simulation: &Simulation, target: &DrainTarget, output: Output) -> Result<Outcome> {
     simulate::print(simulation, "dry run of draining", target.output, output)?;
-    Ok(Outcome::Fine)
+    Ok(if simulation.unread_workloads.is_empty() { Outcome::Fine } else { Outcome::Findings })
 }
 
 /// Follows a drain until it is complete, removed or late. An outage of the server or the host does not end the wait.

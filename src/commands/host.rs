@@ -8,11 +8,13 @@ use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer}
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
     delegate::Delegate,
+    report::{ReportChanges, ReportWriter},
     tokens::{self, SecretRef},
     writer::KeptEndpoints,
 };
 use mcdns_model::ClusterName;
 use mcdns_publish::Leadership;
+use mcdns_runtime::internal::saved_report;
 use mcdns_sources::{
     inputs::{EndpointStore, KubernetesSource, WebhookStorage},
     internal::{KubernetesBatch, RecoveredObjects},
@@ -34,8 +36,13 @@ pub(super) async fn add(
     builder.host = Some(client.clone());
     let karmada = kube_clients::karmada(settings).await?;
     let (sender, events) = mpsc::unbounded_channel();
+    let (saved, report_changes) = (saved_report(builder.components.setup.state.as_ref()), ReportChanges::default());
+    let changes = report_changes.clone();
     let (source, first) =
-        KubernetesSource::launch(client.clone(), karmada, settings, recovered, move |batch, report| {
+        KubernetesSource::launch(client.clone(), karmada, settings, recovered, Some(&saved), move |batch, report| {
+            if batch.as_ref().is_some_and(|batch| batch.is_report_unusable) {
+                changes.note_unusable();
+            }
             drop(sender.send(host_event(batch, report)));
         });
     let reports = source.handle().reports();
@@ -54,6 +61,9 @@ pub(super) async fn add(
         builder.admin.metrics.add(move |families| collect_tokens(&handle.member_tokens(), families));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
         storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
+        let (runtime, leadership) = (builder.runtime.clone(), controller.leadership());
+        let writer = ReportWriter::start(client.clone(), settings, runtime, leadership, report_changes);
+        builder.components.subscribers.push(Box::new(writer));
     }
     let leadership = controller.leadership();
     builder.components.setup.replicated = true;

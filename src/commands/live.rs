@@ -2,7 +2,8 @@
 //!
 //! The operator's kubeconfig reaches the host, but perhaps no member. So the objects of members are taken from the
 //! statuses of the records, which the holder of the Lease writes; a cluster without a target in a status appears to
-//! have no such object. Discovered names have no status: their DNSEndpoints stand in for them.
+//! have no such object. Discovered names come from the site's report. Only in a host without one do their DNSEndpoints
+//! stand in for them.
 
 use std::{
     collections::BTreeMap,
@@ -22,6 +23,7 @@ use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
     Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
     check::{Diagnostic, Finding, FindingCode, OneLine, Reason, Severity},
+    report::SiteReport,
     traffic::Drain,
 };
 use mcdns_runtime::now;
@@ -46,8 +48,8 @@ use crate::{
 const PAGE: usize = 500;
 /// How long a cordon may be delayed to find out what it does.
 const CORDON_TIMEOUT: Duration = Duration::from_secs(5);
-const UNREAD_MEMBERS: &str =
-    "this command does not read members, and knows discovered names only from their DNSEndpoints";
+const UNREAD_MEMBERS: &str = "this command does not read members and has no SiteReport, so it knows discovered \
+                              names only from their DNSEndpoints";
 const ASK_REPLICA: &str = "ask a replica with `mcdns explain NAME --admin ADDR:PORT`";
 
 /// True if the arguments ask for a live host, where they could mean something else.
@@ -72,6 +74,25 @@ struct Read {
     conditions: WrittenConditions,
     /// Deleted objects that the replicas still serve.
     holds: SharedHolds,
+    /// What the leader has read in the members.
+    report: Option<Arc<SiteReport>>,
+}
+
+impl Read {
+    /// Returns an engine with the objects and the report, and the findings about its options.
+    fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Vec<Diagnostic>) {
+        let (options, findings) = options(host, settings);
+        let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
+        engine.load(&self.observations, Some(now()));
+        if let Some(report) = &self.report {
+            engine.substitute_all(Arc::clone(report));
+            // The statuses of records stand in for the objects of these members too.
+            let members =
+                report.clusters().map(|(name, _)| observed(ObjectKey::observed_member(name), Resource::Member));
+            engine.load(&members.collect::<Vec<_>>(), Some(now()));
+        }
+        (engine, findings)
+    }
 }
 
 /// Explains a name from a live host; also returns what it was computed from.
@@ -88,21 +109,22 @@ pub(super) fn explain(
     let conditions = std::mem::take(&mut read.conditions);
     let loaded = compute(read, host, settings)?;
     let mut explanation = loaded.engine.explain_from_statuses(name, &conditions);
-    if explanation.record.is_none() && discovers(&loaded.engine, settings) {
+    if explanation.record.is_none() && lacks_report(&loaded.engine, settings) {
         explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
     }
     Ok((loaded, explanation))
 }
 
-/// Whether names may be discovered in members.
-fn discovers(engine: &Engine, settings: &Settings) -> bool {
-    engine.unread_workloads().next().is_some() || !settings.discovery_options().sources.is_empty()
+/// Whether names may be discovered in members, and no report says which.
+fn lacks_report(engine: &Engine, settings: &Settings) -> bool {
+    engine.unread_workloads().next().is_some()
+        || !settings.discovery_options().sources.is_empty() && !engine.has_report()
 }
 
 /// Adds a cluster that may be in an inventory which this command does not read. The leader checks the name instead.
 pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Settings, output: Output) {
     let has_inventories =
-        discovers(engine, settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
+        lacks_report(engine, settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
     if has_inventories && !engine.diagnose_drain(&Drain::new(name.into())).is_empty() {
         output.say(&format!(
             "warning: there is no KubeFedCluster {}; the drain starts only if Karmada, Argo CD or another source has it",
@@ -119,15 +141,13 @@ pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<L
 }
 
 fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
-    let Read { observations, mut diagnostics, holds, .. } = read;
-    let (options, more) = options(host, settings);
+    let (mut engine, more) = read.engine(host, settings);
+    let Read { mut diagnostics, holds, .. } = read;
     diagnostics.extend(more);
-    let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
-    engine.load(&observations, Some(now()));
     adopt(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
     engine.load(&resolved, Some(now()));
-    if discovers(&engine, settings) {
+    if lacks_report(&engine, settings) {
         let note = Diagnostic::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ASK_REPLICA);
         diagnostics.push(note.with_severity(Severity::Info));
     }
@@ -161,15 +181,14 @@ pub(super) fn emptied_by_cordon(
     let read = small_runtime()?.block_on(read);
     progress.finish_and_clear();
     let read = read.context("listing the records took too long")??;
-    let mut engine = Engine::new(options(host, settings).0).with_traffic_options(settings.traffic_options());
-    engine.load(&read.observations, Some(now()));
+    let (mut engine, _) = read.engine(host, settings);
     adopt(&mut engine, read.holds);
     // Load balancers may not resolve on this machine, and it only matters that each has some address.
     let resolved = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
     let resolved: Vec<_> =
         engine.host_names().map(|name| observed(ObjectKey::host_addresses(name), resolved.clone())).collect();
     engine.load(&resolved, Some(now()));
-    if discovers(&engine, settings) {
+    if lacks_report(&engine, settings) {
         output.say("warning: discovered names are not checked, because this command does not read members");
     }
     let update = engine.request_cordon(&cluster.into(), true, Some(now()));
@@ -182,10 +201,12 @@ pub(super) fn clusters(
     settings: &Settings,
     output: Output,
 ) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
-    let Read { observations, diagnostics, clusters, .. } = read(host, settings, None, output)?;
-    let (options, _) = options(host, settings);
-    let mut engine = Engine::new(options).with_traffic_options(settings.traffic_options());
-    engine.load(&observations, Some(now()));
+    let read = read(host, settings, None, output)?;
+    let (engine, _) = read.engine(host, settings);
+    let Read { diagnostics, clusters, .. } = read;
+    if lacks_report(&engine, settings) {
+        output.say(&format!("warning: discovered names are not counted: {UNREAD_MEMBERS}"));
+    }
     let findings: Vec<Finding> = diagnostics.into_iter().map(Finding::from).collect();
     output.findings(&findings);
     Ok((engine, clusters))
@@ -242,6 +263,15 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>)
         options.inventories.system_namespace = namespace.as_str().into();
         let karmada = kube_clients::karmada(settings).await?.unwrap_or_else(|| client.clone());
         read.diagnostics.extend(add_inventories(&client, &karmada, &options, &mut read.observations).await);
+        match internal::read_report(&client, &namespace, &settings.kubernetes.lease_name.value).await {
+            Ok(report) => read.report = report,
+            Err(finding) => read.diagnostics.push(finding.with_severity(Severity::Info)),
+        }
+        if read.report.is_none() {
+            for Observation { key, .. } in read.observations.iter_mut().filter(|one| *one.key.namespace == *namespace) {
+                *key = key.as_stand_in().unwrap_or_else(|| key.clone());
+            }
+        }
         match holds::read(client, &namespace, settings).await {
             Ok(holds) => read.holds = holds,
             Err(error) => tracing::info!(%error, "held deletions cannot be read, and are left out"),
@@ -281,11 +311,6 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
         );
     }
     let mut read = read_objects(&objects)?;
-    for Observation { key, .. } in read.observations.iter_mut().filter(|one| *one.key.namespace == *namespace) {
-        if let Some(stand_in) = key.as_stand_in() {
-            *key = stand_in;
-        }
-    }
     read.observations.extend(observations);
     read.diagnostics.extend(diagnostics);
     Ok(read)
@@ -322,7 +347,7 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     for diagnostic in &mut diagnostics {
         diagnostic.finding.place = None;
     }
-    Ok(Read { observations, diagnostics, clusters, conditions, holds: SharedHolds::default() })
+    Ok(Read { observations, diagnostics, clusters, conditions, holds: SharedHolds::default(), report: None })
 }
 
 /// All objects of a kind, page by page; none if the host does not know it. Policies and drains that may not be listed are

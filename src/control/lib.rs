@@ -15,6 +15,7 @@
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
 //! * [`events`] writes Kubernetes Events.
 //! * [`holds`] shares held deletions between replicas.
+//! * [`report`] writes what the site has observed, for servers that cannot read it themselves.
 //! * [`delegate`] checks the callers of the admin API and writes their actions; [`replicas`] leads commands to it.
 //! * [`tokens`] renews the credentials for members.
 //!
@@ -49,6 +50,8 @@ pub mod lease;
 pub mod named;
 mod notice;
 pub mod replicas;
+#[doc(hidden)]
+pub mod report;
 mod time;
 pub mod tokens;
 pub mod traffic;

@@ -39,7 +39,7 @@ pub struct Outside {
 }
 
 /// How another system routes the clients of one cluster to a workload.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientPolicy {
     /// Describes the object that it comes from.
     pub source: String,

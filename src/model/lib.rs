@@ -17,6 +17,7 @@ mod inventories;
 mod objects;
 pub mod proxy;
 pub mod redact;
+pub mod report;
 mod resource;
 pub mod steering;
 pub mod stored;

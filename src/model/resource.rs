@@ -81,6 +81,8 @@ pub enum Resource {
     Flomesh(Arc<FlomeshFact>),
     /// For [`ResourceKind::NacosService`].
     Nacos(Arc<NacosFact>),
+    /// An object that is known only by its entry in the report. It is never observed or stored.
+    Reported,
     /// Stored contents that a later release wrote. They have no effect, and are stored again unchanged.
     Unknown(Vec<crate::ForeignRrset>),
 }

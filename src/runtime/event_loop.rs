@@ -186,7 +186,9 @@ impl Runtime {
         if let Input::Source(event) = &mut input {
             (read_at, on_applied) = (event.read_at.unwrap_or(started), event.on_applied.take());
             has_copies = event.changes.iter().any(|change| matches!(change, Change::Zones(_) | Change::Backup(..)));
-            if let Some(Change::Objects(objects, _)) = event.changes.first() {
+            if let Some(Change::Objects(objects, _)) =
+                event.changes.iter().find(|one| matches!(one, Change::Objects(..)))
+            {
                 span = tracing::debug_span!("observe", observations = objects.len(), names = Empty, reason = Empty);
             }
         }

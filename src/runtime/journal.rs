@@ -28,6 +28,11 @@ pub(crate) const CORDONS_NOTE: &str = "cordons";
 /// Key of the note with [`Engine::traffic_memory`].
 pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 
+/// Key of the note that dates the saved lists of discovery.
+pub(crate) const LISTS_NOTE: &str = "lists";
+/// Starts the key of the note with a copy of each SiteReport.
+const REPORT_NOTES: &str = "report/";
+
 /// A locked state directory with its contents.
 pub type OpenState = (Arc<StateDirectory>, Recovered);
 
@@ -37,6 +42,15 @@ pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> 
     let (state, recovered, warnings) = StateDirectory::recover(path, settings.history.value)?;
     warnings.iter().for_each(mcdns_catalog::log_ignored);
     Ok(Some((Arc::new(state), recovered)))
+}
+
+/// Returns the copy of the site's report in a state directory.
+pub fn saved_report(state: Option<&OpenState>) -> mcdns_report::Objects {
+    let notes = state.into_iter().flat_map(|(_, recovered)| &recovered.notes);
+    let copy = |(key, note): (&String, &Value)| {
+        Some((key.strip_prefix(REPORT_NOTES)?.to_owned(), serde_json::from_value(note.clone()).ok()?))
+    };
+    notes.filter_map(copy).collect()
 }
 
 /// The findings about everything in the state directory that could not be read.
@@ -115,8 +129,17 @@ impl Journal {
         }
     }
 
+    pub(crate) fn record_report(&mut self, version: &mcdns_report::Version) {
+        if self.state.is_none() {
+            return;
+        }
+        for (name, spec) in &version.objects {
+            self.record_note(&format!("{REPORT_NOTES}{name}"), json!(spec));
+        }
+    }
+
     /// Writes a note if it has changed.
-    fn record_note(&mut self, key: &str, value: Value) {
+    pub(crate) fn record_note(&mut self, key: &str, value: Value) {
         if let Some(state) = self.state.as_ref().filter(|_| self.notes.get(key).unwrap_or(&json!({})) != &value) {
             state.record_note(key, value.clone());
             self.notes.insert(key.to_owned(), value);

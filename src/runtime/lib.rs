@@ -22,6 +22,7 @@ mod log;
 mod overlay;
 mod publishers;
 mod reload;
+mod reports;
 mod server;
 mod source;
 mod state;
@@ -53,7 +54,7 @@ pub mod internal {
     pub use crate::{
         commit::{Commit, Subscriber},
         event_loop::Components,
-        journal::{OpenState, open_state},
+        journal::{OpenState, open_state, saved_report},
         source::{Change, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},
     };

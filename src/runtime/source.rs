@@ -14,6 +14,7 @@ use mcdns_engine::{DynamicRecords, HoldSummary, Options};
 use mcdns_model::{
     InventoryReport, Observation,
     check::Diagnostic,
+    report::Lists,
     traffic::{ProbeKey, ProbeResult},
 };
 use tokio::sync::{mpsc, watch};
@@ -92,6 +93,10 @@ pub enum Change {
     DynamicRecords(OwnerName, Arc<DynamicRecords>),
     /// The keys that sign a zone.
     Signer(OwnerName, Arc<dyn ZoneSigner>),
+    /// The state of the source's lists of discovery. It takes effect together with the objects that follow it.
+    Lists(Lists),
+    /// A new version of the site's report. It takes effect together with the objects that follow it.
+    Report(mcdns_report::Version),
 }
 
 /// The health of a source.

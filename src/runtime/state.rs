@@ -18,6 +18,7 @@ use mcdns_model::{
     ClusterName, InventoryReport, Observation, RecordId, ResourceKind, Timestamp,
     check::{Diagnostic, FindingCode},
     discovery::DiscoveryOptions,
+    report::{ListId, ListState},
     traffic::{Confirmation, Drain},
 };
 use mcdns_serve::{Condition, SnapshotStore};
@@ -26,7 +27,8 @@ use mcdns_state::{History, HistoryLimits, StateError};
 use crate::{
     Overlay, SourceId, Status, error_chain, faults,
     internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
-    journal::{CORDONS_NOTE, Journal, MEMORY_NOTE, TRAFFIC_NOTE},
+    journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, TRAFFIC_NOTE},
+    reports::Reports,
     status::SourceStatuses,
 };
 
@@ -102,6 +104,9 @@ pub struct State {
     pub(crate) sources: SourceStatuses,
     overlay: Option<Overlay>,
     role: Role,
+    reports: Reports,
+    /// Describes the lists that are neither read nor reported.
+    unknown: Option<String>,
     /// Holds of other replicas, until the first objects of the host are read.
     shared_holds: Option<SharedHolds>,
     /// Holds of sources that have a guard of their own.
@@ -170,6 +175,8 @@ impl State {
             sources: SourceStatuses::default(),
             overlay,
             role: Role { leads: false, may_publish: !replicated },
+            reports: Reports::default(),
+            unknown: None,
             shared_holds: None,
             source_holds: BTreeMap::new(),
             awaits_addresses: syncs,
@@ -207,6 +214,7 @@ impl State {
                     report.reported.remove(&key.name);
                 }
             }
+            this.substitute();
             this.compute(now, &mut commit, |engine| engine.apply(&first, &report, Some(now)));
         }
         this.advance(now, &mut commit);
@@ -281,6 +289,11 @@ impl State {
         } else {
             Condition::Ready
         };
+        stale.extend(
+            self.unknown
+                .iter()
+                .map(|lists| format!("{lists}: neither read nor reported; queries for unknown names fail")),
+        );
         stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
         stale.extend(self.catalog.diverged(now).map(|apex| {
             format!(
@@ -332,7 +345,17 @@ impl State {
 
     /// The parts of sources that may have names, but were never read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
-        self.sources.by_id.values().flat_map(|status| &status.unread).map(String::as_str)
+        self.sources.by_id.values().flat_map(|status| &status.unread).chain(&self.unknown).map(String::as_str)
+    }
+
+    /// The state of each list of discovery, as the leader reports it.
+    pub fn lists(&self) -> &BTreeMap<ListId, ListState> {
+        self.reports.states()
+    }
+
+    /// The highest sequence number of the site's report that this server has seen.
+    pub fn report_sequence(&self) -> u64 {
+        self.reports.sequence()
     }
 
     /// True while a successor is taking over.
@@ -392,6 +415,7 @@ impl State {
         if let Some(memory) = read_note(&recovered.notes, MEMORY_NOTE) {
             self.engine.remember(memory);
         }
+        self.reports.recover(read_note(&recovered.notes, LISTS_NOTE).unwrap_or_default());
         self.engine.remember_traffic(read_note(&recovered.notes, TRAFFIC_NOTE).unwrap_or_default());
         let objects: Vec<_> =
             recovered.objects.drain(..).map(|(key, object)| Observation { key, object: Some(object) }).collect();
@@ -428,6 +452,8 @@ impl State {
                 if let Some(shared) = self.shared_holds.take_if(|_| report.is_some() && !observations.is_empty()) {
                     self.engine.adopt_holds_with_next_batch(shared);
                 }
+                self.reports.note_observed(&observations);
+                self.substitute();
                 self.compute(now, commit, |engine| match &report {
                     Some(report) => engine.apply(&observations, report, Some(now)),
                     None => engine.load(&observations, Some(now)),
@@ -436,6 +462,11 @@ impl State {
                 if !observations.is_empty() || self.overlay.is_some() {
                     self.schedule_review(now);
                 }
+            }
+            Change::Lists(lists) => self.reports.set_lists(source, lists),
+            Change::Report(version) => {
+                self.journal.record_report(&version);
+                self.reports.set_report(version.report, self.role.leads);
             }
             Change::Probes(results) => self.compute(now, commit, |engine| engine.apply_probes(results, Some(now))),
             Change::Options(options) => {
@@ -476,6 +507,15 @@ impl State {
         }
     }
 
+    /// Tells the engine which lists to take from the report; true if it must then be given observations.
+    fn substitute(&mut self) -> bool {
+        let substitution = self.reports.is_dirty.then(|| self.reports.resolve(&self.engine)).flatten();
+        let Some(substitution) = substitution else { return false };
+        self.engine.substitute(substitution);
+        self.journal.record_note(LISTS_NOTE, serde_json::json!(self.reports.to_save()));
+        true
+    }
+
     /// Runs the engine, then serves and records the result.
     fn compute(&mut self, now: Timestamp, commit: &mut Commit, change: impl FnOnce(&mut Engine) -> Update) {
         let (lag, holds) = (self.catalog.lags(&self.engine), self.engine.holds_revision());
@@ -483,6 +523,14 @@ impl State {
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
+        let unknown = self.engine.unknown_lists().next().map(ToString::to_string);
+        if unknown != self.unknown {
+            self.catalog.set_has_unknown_names(unknown.is_some());
+            self.unknown = unknown;
+            self.schedule_review(now);
+        }
+        // Which members exist decides which lists count.
+        self.reports.is_dirty |= update.accepted.iter().any(|one| one.key.kind == ResourceKind::Cluster);
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
         if !update.changes.is_empty() || update.all_records || holds != self.engine.holds_revision() {
@@ -494,6 +542,12 @@ impl State {
     /// Does what time and the progress of the sources have made due.
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
+        if self.substitute() {
+            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
+        }
+        if sync.names {
+            self.reports.note_synced();
+        }
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
             self.compute(now, commit, |engine| engine.adopt_shared_holds(shared, Some(now)));
         }
@@ -550,7 +604,7 @@ impl State {
     }
 
     fn writes_serials(&self) -> bool {
-        self.role.leads && self.role.may_publish && !self.has_no_address()
+        self.role.leads && self.role.may_publish && !self.has_no_address() && self.unknown.is_none()
     }
 
     /// True if nothing could be answered since the start. Such a replica must not replace one that answers.

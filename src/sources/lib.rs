@@ -41,7 +41,9 @@ pub mod internal {
     pub use crate::{
         directory::{batch::FileBatch, strays::unused_hosts_file},
         inputs::geoip::read_geoip,
-        kubernetes::{batch::KubernetesBatch, host_status::member_objects, listing::add_inventories},
+        kubernetes::{
+            batch::KubernetesBatch, host_status::member_objects, listing::add_inventories, site_report::read_report,
+        },
         objects::{
             one::{read_listed, read_objects},
             traffic::validate_drain,

@@ -27,10 +27,11 @@ use crate::{
 static POOL: Mutex<Vec<Inner>> = Mutex::new(Vec::new());
 
 /// What scenarios leave behind in a host, and what they leave in a member.
-const LEFT_BEHIND: [Kind; 20] = [
+const LEFT_BEHIND: [Kind; 21] = [
     crate::controllers::POD,
     kinds::TRAFFIC_POLICY,
     kinds::DRAIN,
+    kinds::SITE_REPORT,
     kinds::CLUSTER,
     kinds::SERVICE_RECORD,
     kinds::INGRESS_RECORD,
@@ -325,7 +326,7 @@ impl World {
     fn tell(&self) -> String {
         let kinds = [kinds::CLUSTER, kinds::DOMAIN, kinds::SERVICE_RECORD, kinds::INGRESS_RECORD, kinds::DNS_ENDPOINT];
         let mut told = String::new();
-        for kind in kinds.into_iter().chain([kinds::TRAFFIC_POLICY, kinds::DRAIN]) {
+        for kind in kinds.into_iter().chain([kinds::TRAFFIC_POLICY, kinds::DRAIN, kinds::SITE_REPORT]) {
             for mut object in self.host().list(kind).unwrap_or_default() {
                 if let Some(metadata) = object["metadata"].as_object_mut() {
                     metadata.remove("managedFields");

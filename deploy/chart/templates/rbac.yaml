@@ -88,6 +88,10 @@ rules:
   - apiGroups: [mcdns.io]
     resources: [drains/status]
     verbs: [get, update]
+  # The leader reports what it has read in the members, and every replica reads that.
+  - apiGroups: [mcdns.io]
+    resources: [sitereports]
+    verbs: [list, watch, create, update]
   # Tokens of members are renewed in their Secrets.
   - apiGroups: [""]
     resources: [secrets]
@@ -148,7 +152,7 @@ subjects:
 {{- if $writes }}
 ---
 {{- end }}
-# What a server needs that computes from the status of records alone.
+# What a server needs that computes from the status of records and the SiteReports.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -170,7 +174,7 @@ rules:
     resources: [federatedservices, federatedingresses]
     verbs: [get, list, watch]
   - apiGroups: [mcdns.io]
-    resources: [trafficpolicies, drains]
+    resources: [trafficpolicies, drains, sitereports]
     verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [configmaps]

@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
 - kubefedclusters.core.kubefed.io.yaml
 - drains.mcdns.io.yaml
+- sitereports.mcdns.io.yaml
 - trafficpolicies.mcdns.io.yaml
 - dnsendpoints.multiclusterdns.kubefed.io.yaml
 - domains.multiclusterdns.kubefed.io.yaml

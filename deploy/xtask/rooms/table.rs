@@ -143,9 +143,19 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "types of Kubernetes objects, free of what is made of them",
     },
     Room {
+        folder: "src/report",
+        may_use: Rooms::PureAnd(&["src/api"]),
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[RUNTIME, NETWORK, SYSTEM, CHANCE, KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[RUNTIME, NETWORK, VENDORS],
+        reason: "the format of reports is pure, and shared by their reader and their writer",
+    },
+    Room {
         folder: "src/sources",
         may_use: Rooms::PureAnd(&[
             "src/api",
+            "src/report",
             "src/skydns",
             "src/aws",
             "src/backoff",
@@ -166,7 +176,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/control",
-        may_use: Rooms::PureAnd(&["src/api", "src/backoff", "src/config", "src/publish", "src/runtime"]),
+        may_use: Rooms::PureAnd(&["src/api", "src/backoff", "src/config", "src/publish", "src/report", "src/runtime"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -270,7 +280,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/runtime",
-        may_use: Rooms::PureAnd(&["src/catalog", "src/config", "src/publish", "src/serve", "src/state"]),
+        may_use: Rooms::PureAnd(&["src/catalog", "src/config", "src/publish", "src/report", "src/serve", "src/state"]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[KUBERNETES, VENDORS, PRESENTATION],

@@ -95,7 +95,7 @@ fn only_tests_use_the_released_interface() {
 fn a_source_that_sees_the_server_is_refused() {
     let found = only_breach(vec![with(package("src/sources"), Use::Normal, "src/serve"), package("src/serve")]);
     assert!(found.contains("src/sources uses src/serve"), "{found}");
-    assert!(found.contains("src/engine, src/api, src/skydns"), "{found}");
+    assert!(found.contains("src/engine, src/api, src/report, src/skydns"), "{found}");
 }
 
 #[test]

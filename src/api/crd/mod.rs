@@ -23,10 +23,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{dns, federation, traffic};
+use crate::{dns, federation, report, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -135,6 +135,20 @@ const KINDS: &[Kind] = &[
             AGE,
         ],
         fields: || (shape::spec_and_status::<traffic::DrainSpec, traffic::DrainStatus>(), &["spec"]),
+    },
+    Kind {
+        group: "mcdns.io",
+        version: "v1alpha1",
+        name: report::KIND,
+        plural: "sitereports",
+        short_names: &["srep"],
+        description: "What the leader has observed in the members, for servers that cannot read them. Written by mcdns.",
+        columns: &[
+            column("Contents", ".spec.summary", "What this part of the report holds"),
+            Column { kind: "integer", ..column("Sequence", ".spec.sequence", "The version in which it was written") },
+            AGE,
+        ],
+        fields: || (shape::spec::<report::SiteReportSpec>("The index of the report, or one of its shards."), &["spec"]),
     },
     Kind {
         group: "mcdns.io",

@@ -15,6 +15,11 @@ pub(super) fn spec_and_status<Spec: JsonSchema, Status: JsonSchema>() -> Value {
     Value::Object(properties)
 }
 
+/// `properties` with only a `spec` of this type.
+pub(super) fn spec<Spec: JsonSchema>(description: &str) -> Value {
+    serde_json::json!({"spec": of::<Spec>(description)})
+}
+
 /// `properties` of two types whose fields are top-level.
 pub(super) fn top_level<Object: JsonSchema, More: JsonSchema>() -> Value {
     let properties = [of::<Object>(""), of::<More>("")].map(|schema| schema["properties"].as_object().cloned());

@@ -1,5 +1,6 @@
 //! Runs the adapters that a change concerns, and keeps the discovered records of the model up to date.
 
+mod reported;
 mod usage;
 
 use std::{
@@ -8,8 +9,10 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, Timestamp, check::Diagnostic,
+    ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, Timestamp,
+    check::Diagnostic,
     discovery::DiscoveryOptions,
+    report::{Entry, ListId, SiteReport},
 };
 
 use super::{
@@ -33,6 +36,11 @@ pub(crate) struct Discovery {
     deadlines: BTreeSet<(Timestamp, ObjectKey)>,
     /// Objects whose adapters must run, each with the object that has caused that.
     stale: BTreeMap<ObjectKey, ObjectKey>,
+    /// The latest report, and its entries in the lists that are taken from it.
+    report: Arc<SiteReport>,
+    substitutes: BTreeMap<ObjectKey, Arc<Entry>>,
+    /// The objects whose entries in the report may have changed since the last update.
+    pub(crate) changed_exporters: BTreeSet<ObjectKey>,
 }
 
 /// What is kept of an [`Output`].
@@ -117,13 +125,17 @@ impl Discovery {
         self.stale.extend(due.map(|(_, key)| (key.clone(), key.clone())));
         let mut changed = BTreeMap::new();
         for (key, cause) in std::mem::take(&mut self.stale) {
-            let found = model.resource_at(&key).map(|(object, fact)| {
-                let (children, output) = (&self.children, Output::default());
-                let (engine_options, options) = (options, &self.options);
-                let mut view = View { key: &key, object, options, engine_options, model, children, now, output };
-                derive(&mut view, fact);
-                (Arc::clone(object), view.output)
-            });
+            let found = if model.reported.lists.contains(&ListId::of(&key)) {
+                self.substitute(&key)
+            } else {
+                model.resource_at(&key).map(|(object, fact)| {
+                    let (children, output) = (&self.children, Output::default());
+                    let (engine_options, options) = (options, &self.options);
+                    let mut view = View { key: &key, object, options, engine_options, model, children, now, output };
+                    derive(&mut view, fact);
+                    (Arc::clone(object), view.output)
+                })
+            };
             let mut records = self.withdraw(&key, model);
             if let Some((object, output)) = found {
                 records.extend(output.exports.iter().map(|(record, _)| record.clone()));
@@ -131,6 +143,9 @@ impl Discovery {
                 self.enter(&key, &object, output, model);
             } else {
                 self.imports.replace(&key, ImportedNames::new());
+            }
+            if !records.is_empty() {
+                self.changed_exporters.insert(key);
             }
             changed.extend(records.into_iter().map(|record| (record, cause.clone())));
         }
@@ -183,10 +198,10 @@ impl Discovery {
         let records = exports.iter().map(|(record, export)| (record.clone(), export.cluster.clone())).collect();
         for (record, export) in exports {
             let discovered = model.discovered.entry(record).or_insert_with_key(|record| Discovered {
-                domain: self.options.domain.clone(),
                 host: record.host().map(ToString::to_string),
-                clusters: BTreeMap::new(),
+                ..Discovered::default()
             });
+            discovered.domain = self.domain().clone();
             discovered.insert(Exported { key: key.clone(), object: Arc::clone(object), export });
         }
         let client_policies = client_policies.into_iter().map(|(record, cluster, policy)| {

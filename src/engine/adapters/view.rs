@@ -93,8 +93,8 @@ impl<'a> View<'a> {
     /// Reads the inventory entry of a cluster.
     pub(super) fn cluster(&mut self, name: &ClusterName) -> Option<&'a ClusterFact> {
         self.output.dependencies.push(Dependency::Cluster(name.clone()));
-        let key = NamespacedName { namespace: self.engine_options.system_namespace.clone(), name: name.clone() };
-        if let Resource::Cluster(fact) = &self.model.clusters.get(&key)?.resource { Some(fact) } else { None }
+        let entry = self.model.cluster_entry(&self.engine_options.system_namespace, name)?;
+        if let Resource::Cluster(fact) = &entry.resource { Some(fact) } else { None }
     }
 
     /// Whether the grace period that began at `since` still runs. Without a clock, it is over.

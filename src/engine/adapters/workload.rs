@@ -117,6 +117,7 @@ impl<'a> Workload<'a> {
             // Karmada, ErieCanal and Nacos give addresses in clusters that are not read.
             Adapter::Discovery(_, discovered) => match discovered.in_cluster(cluster) {
                 Some(found) => Lookup::Found(found.export.borrowed()),
+                None if self.model.reported.covers(cluster) => Lookup::Absent,
                 None => self.model.look_up(cluster, ResourceKind::Member, || None),
             },
         }

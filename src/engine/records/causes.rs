@@ -135,7 +135,8 @@ impl Engine {
             if !is_start {
                 let cluster = self.clusters.states.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
                 let entry = entry(&key, cluster.map(|cluster| &*cluster.object));
-                let event = Arc::new(Event { is_gone: !self.model.contains(&key), cause: cause(&key), key, entry });
+                let is_gone = !self.model.contains(&key) && !self.discovery.is_substituted(&key);
+                let event = Arc::new(Event { is_gone, cause: cause(&key), key, entry });
                 let names = self.records.get(&record).into_iter().flat_map(RecordState::names);
                 events.before.extend(names.map(|name| (name.clone(), event.clone())));
                 events.records.insert(record.clone(), event);

@@ -70,7 +70,7 @@ impl Engine {
     /// lack a report, which is 0 if the host reports nothing at all about it.
     fn unread_records(&self, name: &ClusterName, state: &ClusterState, is_reported: bool) -> Option<usize> {
         if state.observed || !is_reported {
-            return (!state.observed).then_some(0);
+            return (!state.observed && !self.model.reported.covers(name)).then_some(0);
         }
         let claimed = self.model.workloads().filter(|workload| workload.object().is_some());
         let unreported = claimed.filter(|workload| workload.reported_in(name).is_none());

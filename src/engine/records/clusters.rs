@@ -95,9 +95,9 @@ impl Clusters {
         now: Option<Timestamp>,
     ) -> (Vec<ClusterName>, bool) {
         let (mut states, mut last_localities) = (BTreeMap::new(), BTreeMap::new());
-        for (key, object) in model.clusters.iter().filter(|(key, _)| key.namespace == options.system_namespace) {
+        for (name, object) in &model.cluster_entries(&options.system_namespace) {
             let Resource::Cluster(cluster) = &object.resource else { continue };
-            let (name, readiness) = (&key.name, cluster.readiness());
+            let readiness = cluster.readiness();
             let health = Health::from_readiness(readiness);
             if health == Health::Ready {
                 self.first_unready.remove(name);

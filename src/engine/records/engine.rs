@@ -71,6 +71,8 @@ pub struct Engine {
     /// The time of the last observation; none without a clock.
     pub(super) now: Option<Timestamp>,
     pub(super) snapshot: Snapshot,
+    /// What [`Engine::substitute`] has touched since the last observations.
+    pub(super) staged: BTreeSet<Touched>,
     /// False until the first update.
     started: bool,
     /// What the released methods lend out, in its released form. Every update clears it.
@@ -131,6 +133,7 @@ impl Engine {
             waits: Waits::default(),
             now: None,
             snapshot: Snapshot::default(),
+            staged: BTreeSet::new(),
             started: false,
             released_views: OnceLock::new(),
         }
@@ -180,6 +183,7 @@ impl Engine {
         keep_zones(&mut accepted, &self.model);
         Discovery::carry_over(&mut accepted, &self.model, now);
         let (mut touched, events) = self.store(&accepted);
+        touched.append(&mut self.staged);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));
         touched.extend(self.waits.take_ended(now).into_iter().map(Touched::Record));
         self.touch_traffic(&mut touched, is_set_back);
@@ -251,7 +255,8 @@ impl Engine {
         }
         let host_names_changed = self.host_users.settle();
         let resettled = std::mem::take(&mut self.resettled);
-        Update { patch, accepted, changes, refused, host_names_changed, resettled, ..Update::default() }
+        let exporters = std::mem::take(&mut self.discovery.changed_exporters);
+        Update { patch, accepted, changes, refused, host_names_changed, resettled, exporters, ..Update::default() }
     }
 
     /// Lets all addresses rotate except those of static records.

@@ -31,6 +31,7 @@ impl Engine {
         findings.extend(self.foreign_findings());
         findings.extend(self.dynamic_findings());
         findings.extend(self.discovery.findings());
+        findings.extend(self.unknown_finding());
         findings.extend(self.wildcard_findings());
         findings.extend(self.cluster_set_findings());
         findings.extend(self.policy_findings());

@@ -43,6 +43,7 @@ mod host_users;
 mod memory;
 mod recompute;
 mod record_state;
+mod report;
 mod status;
 mod traffic;
 mod unsettled;

@@ -97,6 +97,10 @@ impl Engine {
         }
         if !clusters.is_empty() {
             records.extend(self.traffic.governed().cloned());
+            // Whether an unknown list matters depends on its cluster.
+            if !self.model.reported.unknown.is_empty() {
+                records.extend(self.model.discovered.keys().cloned());
+            }
         }
         let mut affected = AffectedSets::default();
         for key in &records {
@@ -177,7 +181,7 @@ impl Engine {
             Target::Address(_) => None,
         });
         let hosts = hosts.collect();
-        let unsettled = self.unsettled(&computed);
+        let unsettled = self.unsettled(key, &computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
         let usage = RecordUsage::of(&computed);
         let Computed { global, climb, claims, wanted, .. } = computed;

@@ -9,6 +9,8 @@
 //!                                   nothing else has addresses, or all are down  ─► all names of the record
 //! ```
 //!
+//! The same holds for all names of every workload while a list of discovery is neither read nor reported.
+//!
 //! A withdrawn or cordoned cluster is meant to disappear, so its host names hold nothing back.
 //!
 //! Some host names are never answered for: one that only its own cluster can resolve, for instance. Publishers must hear
@@ -50,8 +52,8 @@ pub struct WaitingNames {
 /// What is not settled yet about a record.
 #[derive(Debug)]
 pub(super) struct Unsettled {
-    /// The host names that no resolver has answered for; at least one.
-    hosts: BTreeSet<Arc<str>>,
+    /// What is not known yet, as text for people.
+    why: Arc<str>,
     /// The names whose contents could change with the answers.
     pub(super) names: BTreeSet<OwnerName>,
     /// The addresses of Ready clusters that are known.
@@ -133,12 +135,7 @@ impl Waits {
 impl Unsettled {
     /// Why the names are not touched, as text for people.
     pub(super) fn why(&self) -> String {
-        let first = self.hosts.first().map_or("", |host| &**host);
-        let more = match self.hosts.len() {
-            0 | 1 => String::new(),
-            more => format!(" (nor for {} more)", more - 1),
-        };
-        format!("no resolver has answered for the load balancer {first} yet{more}")
+        self.why.to_string()
     }
 }
 
@@ -170,7 +167,23 @@ impl Engine {
     }
 
     /// What is not settled yet about the record; none if everything is known.
-    pub(super) fn unsettled(&self, computed: &Computed) -> Option<Unsettled> {
+    pub(super) fn unsettled(&self, key: &RecordId, computed: &Computed) -> Option<Unsettled> {
+        let (why, mut names) = match key.workload().and_then(|_| self.context().describe_unknown()) {
+            Some(why) => (why, self.all_names_of(computed)),
+            None => self.unresolved(computed)?,
+        };
+        for refusal in &computed.refusals {
+            if let Refusal::NamespaceNotAllowed { name: Some(name), .. } = refusal {
+                names.remove(name);
+            }
+        }
+        let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
+        let known = ready.flat_map(|one| one.addresses.iter().copied()).collect();
+        Some(Unsettled { why: why.into(), names, known })
+    }
+
+    /// Says which host names no resolver has answered for, and returns the names that depend on them.
+    fn unresolved(&self, computed: &Computed) -> Option<(String, BTreeSet<OwnerName>)> {
         if self.options.host_names_are_final {
             return None;
         }
@@ -192,23 +205,18 @@ impl Engine {
                 clusters.insert(&one.cluster);
             }
         }
-        if hosts.is_empty() {
-            return None;
-        }
+        let first = hosts.first()?;
+        let more = match hosts.len() - 1 {
+            0 => String::new(),
+            more => format!(" (nor for {more} more)"),
+        };
         let has_addresses = contributions.iter().any(|one| one.choice.is_used() && !one.addresses.is_empty());
-        let mut names: BTreeSet<OwnerName> = if has_addresses && !computed.chosen.all_down {
+        let names = if has_addresses && !computed.chosen.all_down {
             clusters.into_iter().flat_map(|cluster| self.names_of(computed, cluster)).collect()
         } else {
             self.all_names_of(computed)
         };
-        for refusal in &computed.refusals {
-            if let Refusal::NamespaceNotAllowed { name: Some(name), .. } = refusal {
-                names.remove(name);
-            }
-        }
-        let ready = contributions.iter().filter(|one| one.choice == Choice::Ready);
-        let known = ready.flat_map(|one| one.addresses.iter().copied()).collect();
-        Some(Unsettled { hosts, names, known })
+        Some((format!("no resolver has answered for the load balancer {first} yet{more}"), names))
     }
 
     /// Every name that the record could hold something at.

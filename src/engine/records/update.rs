@@ -29,6 +29,8 @@ pub struct Update {
     /// Names that may have changed for publishers in more than their RRsets: they were not settled before, or have
     /// routing properties.
     pub resettled: BTreeSet<OwnerName>,
+    /// Objects whose entries in the report may have changed.
+    pub exporters: BTreeSet<ObjectKey>,
     /// True if the status of every other record may differ too, because a cluster, a level or a Domain changed.
     pub all_records: bool,
     /// What made the names change.

@@ -7,6 +7,7 @@
 mod exports;
 mod lists;
 mod output;
+mod reported;
 
 pub(crate) use self::{exports::Discovered, exports::Exported, lists::Lookup, lists::stale_kinds};
 
@@ -67,6 +68,8 @@ pub(crate) struct Model {
     pub(crate) discovered: BTreeMap<RecordId, Discovered>,
     /// Derived likewise, by the cluster of the clients.
     pub(crate) client_policies: BTreeMap<RecordId, BTreeMap<ClusterName, Arc<ClientPolicy>>>,
+    /// What is taken from the site's report.
+    pub(crate) reported: reported::Reported,
     /// Service of each EndpointSlice, to find where it was when its label changes.
     slice_services: BTreeMap<(ClusterName, NamespacedName), Arc<str>>,
 }
@@ -204,6 +207,7 @@ impl Model {
             resources: resources.map(|(key, objects)| (key.clone(), objects.clone())).collect(),
             discovered: pick(&self.discovered, records.iter()),
             client_policies: self.client_policies.clone(),
+            reported: self.reported.clone(),
             ..Self::default()
         }
     }

@@ -79,6 +79,8 @@ reasons! {
         MemberProbeFailing = "member-probe-failing",
         /// The connection settings or the Secret of a member cannot be used.
         MemberMisconfigured = "member-misconfigured",
+        /// The SiteReport is incomplete, damaged or of a newer format, or cannot be read.
+        ReportUnusable = "report-unusable",
         /// A command cannot list the clusters of an inventory.
         InventoryUnreadable = "inventory-unreadable",
         /// No server of a Nacos source can be read.
@@ -147,6 +149,8 @@ reasons! {
     ClusterUnobserved {
         /// The objects of a member have never been listed.
         MemberUnread = "member-unread",
+        /// Objects that may have published names are neither read nor in a SiteReport.
+        NamesUnknown = "names-unknown",
         /// The ServiceImports of the cluster set's default cluster have never been listed.
         ImportsUnread = "imports-unread",
     }

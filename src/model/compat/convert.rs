@@ -124,7 +124,7 @@ impl From<&Resource> for Fact {
             Resource::Endpoints(fact) => return Self::Endpoints(fact),
             Resource::Node(fact) => return Self::Node(fact),
             Resource::HostAddresses(fact) => return Self::HostAddresses(fact),
-            Resource::Member => return Self::Member,
+            Resource::Member | Resource::Reported => return Self::Member,
             Resource::DnsEndpoint(entries) => {
                 return Self::ForeignRrsets(pack_endpoints(entries.into_iter().map(|one| (one.rrset, one.routing))));
             }

@@ -206,25 +206,26 @@ impl internal::Source for Released<dyn Source> {
 }
 
 macro_rules! convert_events {
-    ($($from:ident)::+ => $($to:ident)::+) => {
-        impl From<$($from)::+::Change> for $($to)::+::Change {
-            fn from(change: $($from)::+::Change) -> Self {
-                use $($from)::+::Change;
-                match change {
-                    Change::Objects(objects, report) => Self::Objects(convert(&objects), report.as_ref().map(Into::into)),
-                    Change::Probes(value) => Self::Probes(value),
-                    Change::Options(value) => Self::Options(value),
-                    Change::ClientOptions(value) => Self::ClientOptions(value),
-                    Change::Geoip(value) => Self::Geoip(value),
-                    Change::Serials(value) => Self::Serials(value),
-                    Change::Zones(value) => Self::Zones(value),
-                    Change::Backup(first, second) => Self::Backup(first, second),
-                    Change::Holds(value) => Self::Holds(value),
-                    Change::ExternalZones(value) => Self::ExternalZones(value),
-                    Change::DynamicRecords(first, second) => Self::DynamicRecords(first, second),
-                    Change::Signer(first, second) => Self::Signer(first, second),
-                }
-            }
+    ($convert:ident: $($from:ident)::+ => $($to:ident)::+ $(, without $newer:pat)?) => {
+        /// Returns `None` for a change that the released type cannot express.
+        fn $convert(change: $($from)::+::Change) -> Option<$($to)::+::Change> {
+            use $($from)::+::Change;
+            use $($to)::+::Change as To;
+            Some(match change {
+                Change::Objects(objects, report) => To::Objects(convert(&objects), report.as_ref().map(Into::into)),
+                Change::Probes(value) => To::Probes(value),
+                Change::Options(value) => To::Options(value),
+                Change::ClientOptions(value) => To::ClientOptions(value),
+                Change::Geoip(value) => To::Geoip(value),
+                Change::Serials(value) => To::Serials(value),
+                Change::Zones(value) => To::Zones(value),
+                Change::Backup(first, second) => To::Backup(first, second),
+                Change::Holds(value) => To::Holds(value),
+                Change::ExternalZones(value) => To::ExternalZones(value),
+                Change::DynamicRecords(first, second) => To::DynamicRecords(first, second),
+                Change::Signer(first, second) => To::Signer(first, second),
+                $($newer => return None,)?
+            })
         }
 
         impl From<$($from)::+::SourceStatus> for $($to)::+::SourceStatus {
@@ -237,15 +238,15 @@ macro_rules! convert_events {
         impl From<$($from)::+::SourceEvent> for $($to)::+::SourceEvent {
             fn from(event: $($from)::+::SourceEvent) -> Self {
                 let $($from)::+::SourceEvent { source, changes, status, read_at, on_applied } = event;
-                let changes = changes.into_iter().map(Into::into).collect();
+                let changes = changes.into_iter().filter_map($convert).collect();
                 Self { source, changes, status: status.map(Into::into), read_at, on_applied }
             }
         }
     };
 }
 
-convert_events!(super::input => internal);
-convert_events!(internal => super::input);
+convert_events!(successor: super::input => internal);
+convert_events!(released: internal => super::input, without internal::Change::Lists(_) | internal::Change::Report(_));
 
 impl From<Input> for internal::Input {
     fn from(input: Input) -> Self {

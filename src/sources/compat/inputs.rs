@@ -69,7 +69,7 @@ impl KubernetesSource {
         recovered: RecoveredObjects,
         listener: impl Fn(Option<Batch>, &Report) + Send + Sync + 'static,
     ) -> (Self, SourceEvent) {
-        released(Self::launch(client, karmada, settings, successors(recovered), move |batch, report| {
+        released(Self::launch(client, karmada, settings, successors(recovered), None, move |batch, report| {
             listener(batch.map(super::kubernetes::released), report);
         }))
     }

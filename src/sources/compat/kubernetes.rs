@@ -40,7 +40,7 @@ pub struct Batch {
 }
 
 pub(super) fn released(batch: KubernetesBatch) -> Batch {
-    let KubernetesBatch { observations, standings, verdicts, inventory, progress, since, first } = batch;
+    let KubernetesBatch { observations, standings, verdicts, inventory, progress, since, first, .. } = batch;
     Batch {
         observations: sorted(&observations),
         standings,

@@ -31,8 +31,8 @@ pub struct KubernetesSource {
     system_namespace: String,
     has_first_batch: bool,
     knows_names: bool,
-    /// Members whose discovered names are unknown. `None` without discovery, and once all have been read: a member that
-    /// joins later has no published names.
+    /// Members whose discovered names are unknown. `None` without discovery, if the runtime decides that from
+    /// the lists and the report, and once all have been read: a member that joins later has no published names.
     unread: Option<BTreeSet<ClusterName>>,
 }
 
@@ -40,7 +40,8 @@ impl KubernetesSource {
     /// The name of this source.
     pub const ID: SourceId = SourceId("kubernetes");
 
-    /// Starts the watches. `karmada` is the Karmada API server, unless that is the host.
+    /// Starts the watches. `karmada` is the Karmada API server, unless that is the host. The site's report is read only
+    /// with a `saved_report`, which may be empty.
     ///
     /// Once an event is served, `listener` gets the rest of its batch, if any, and the report.
     pub fn launch(
@@ -48,6 +49,7 @@ impl KubernetesSource {
         karmada: Option<kube::Client>,
         settings: &Settings,
         recovered: RecoveredObjects,
+        saved_report: Option<&mcdns_report::Objects>,
         listener: impl Fn(Option<KubernetesBatch>, &Report) + Send + Sync + 'static,
     ) -> (Self, SourceEvent) {
         let kubernetes = &settings.kubernetes;
@@ -70,8 +72,12 @@ impl KubernetesSource {
         };
         let system_namespace = options.system_namespace.clone();
         let discovery = settings.discovery_options();
-        let unread = (!discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
-        let mut watches = Kubernetes::new(client, options).with_karmada(karmada).with_discovery(discovery);
+        let mut reader = saved_report.map(|_| mcdns_report::Reader::new(&kubernetes.lease_name.value));
+        // A damaged copy is replaced as soon as the host has been read.
+        let saved = reader.as_mut().zip(saved_report).and_then(|(reader, saved)| reader.read(saved).ok()?);
+        let unread = (reader.is_none() && !discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
+        let mut watches =
+            Kubernetes::new(client, options).with_karmada(karmada).with_discovery(discovery).with_report(reader);
         watches.recover(recovered);
         let (sender, batches) = mpsc::channel(QUEUE);
         let handle = Arc::new(watches.start(sender));
@@ -86,7 +92,9 @@ impl KubernetesSource {
             knows_names: false,
             unread,
         };
-        let first = SourceEvent::new(Self::ID, Vec::new(), Some(source.status(&source.reports.borrow().clone())));
+        let lists = saved_report.map(|_| Change::Lists(source.handle.first_lists.clone()));
+        let changes = saved.map(Change::Report).into_iter().chain(lists).collect();
+        let first = SourceEvent::new(Self::ID, changes, Some(source.status(&source.reports.borrow().clone())));
         (source, first)
     }
 
@@ -108,6 +116,8 @@ impl KubernetesSource {
             self.has_first_batch |= batch.first;
             self.knows_names |= batch.progress.names;
             event.read_at = batch.since;
+            event.changes.extend(batch.report.take().map(Change::Report));
+            event.changes.extend(batch.lists.take().map(Change::Lists));
             event.changes.push(Change::Objects(take(&mut batch.observations), Some(take(&mut batch.inventory))));
             event.changes.extend(Some(self.serials(batch)).filter(|serials| !serials.is_empty()).map(Change::Serials));
         }

@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::{ObjectKey, Observation, ResourceKind, check::Diagnostic};
+use mcdns_model::{
+    ObjectKey, Observation, ResourceKind, Scope,
+    check::Diagnostic,
+    report::{ListId, ListState, Lists},
+};
 use mcdns_runtime::{
     InitialSync, SourceId,
     internal::{Change, Source, SourceEvent, SourceStatus},
@@ -39,6 +43,16 @@ struct Entry {
     findings: Vec<Diagnostic>,
 }
 
+impl Entry {
+    fn list_state(&self) -> ListState {
+        match (self.is_known, self.is_current) {
+            (false, _) => ListState::Unread,
+            (true, Some(true)) => ListState::Current,
+            (true, _) => ListState::Stale,
+        }
+    }
+}
+
 impl NacosSource {
     /// Whether an object belongs to this source.
     pub fn is_source_of(key: &ObjectKey) -> bool {
@@ -66,7 +80,8 @@ impl NacosSource {
         Some((source, first))
     }
 
-    /// An entry that has failed counts as synced, so that Nacos cannot keep other names from being served.
+    /// An entry that has failed counts as synced, so that Nacos cannot keep other names from being served. Its list
+    /// stays unread, so no name is denied.
     fn event(&self, observations: Vec<Observation>) -> SourceEvent {
         let entries = || self.entries.iter();
         let names = entries().all(|entry| entry.is_known || entry.is_current.is_some());
@@ -77,8 +92,11 @@ impl NacosSource {
             unread: entries().filter(|entry| !entry.is_known).map(|entry| entry.name.clone()).collect(),
             ..SourceStatus::with_findings(entries().flat_map(|entry| entry.findings.iter().cloned()))
         };
-        let changes = (!observations.is_empty()).then_some(Change::Objects(observations, None));
-        SourceEvent::new(SourceId("nacos"), changes.into_iter().collect(), Some(status))
+        let list = ListId { scope: Scope::Host, kind: ResourceKind::NacosService };
+        let states = entries().map(Entry::list_state).max().map(|state| (list, state)).into_iter().collect();
+        let mut changes = vec![Change::Lists(Lists { states, is_host_only: false })];
+        changes.extend((!observations.is_empty()).then_some(Change::Objects(observations, None)));
+        SourceEvent::new(SourceId("nacos"), changes, Some(status))
     }
 }
 

@@ -22,6 +22,7 @@ use mcdns_model::{
     check::Diagnostic,
     health::{ProbeOutcome, Verdict},
 };
+use mcdns_report::Version;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -37,6 +38,7 @@ use super::{
     now,
     report::Meter,
     resource,
+    site_report::{self, ReportSink},
     watch::{Link, Streaming, Watch},
 };
 use crate::objects::{ResourceType, discovery_resources};
@@ -44,6 +46,7 @@ use crate::objects::{ResourceType, discovery_resources};
 mod discovery;
 mod inbox;
 mod inventories;
+mod lists;
 mod members;
 mod reporting;
 
@@ -74,6 +77,8 @@ struct Pending {
     standings: BTreeMap<StandingKey, Option<Standing>>,
     verdicts: BTreeMap<ClusterName, Option<Verdict>>,
     inventory: InventoryReport,
+    report: Option<Version>,
+    is_report_unusable: bool,
     /// Arrival time of the oldest change.
     since: Option<Instant>,
 }
@@ -116,6 +121,8 @@ pub(super) struct Aggregator {
     has_adopted: bool,
     /// Progress of the initial lists of discovery.
     discovery: discovery::Stage,
+    /// `None` if the report is not read.
+    site_report: Option<lists::ReportWatch>,
     /// Whether [`Progress`](super::Progress) may have changed since the last batch.
     has_progress: bool,
     /// The field manager that last wrote the status of each KubeFedCluster.
@@ -138,7 +145,7 @@ pub(super) struct Aggregator {
 
 impl Aggregator {
     pub(super) fn new(setup: Kubernetes, clients: Clients, report: watch::Sender<Arc<Report>>) -> Self {
-        let Kubernetes { client, options, discovery, karmada, adopted, connect } = setup;
+        let Kubernetes { client, options, discovery, karmada, adopted, connect, report_reader } = setup;
         let discovered = discovery_resources(&discovery);
         let mut inventories = Inventories::new(&options.system_namespace);
         let mut adopted =
@@ -174,6 +181,16 @@ impl Aggregator {
             inventory: None,
         };
         host.spawn(resources, of_host, &start, &mut tasks);
+        let site_report = report_reader.map(|reader| {
+            let (resource, latest) = (site_report::resource(&options.system_namespace), reader.latest().cloned());
+            let (meter, sender) = (Arc::new(Meter::new(&resource.name)), sender.at(lists::REPORT_WATCH));
+            let (link, streaming, sink) =
+                (links.clone(), Arc::clone(&host.streaming), ReportSink::new(reader, sender.clone()));
+            tasks.spawn(
+                Watch { cluster: "".into(), resource, link, streaming, meter: Arc::clone(&meter), sender, sink }.run(),
+            );
+            lists::ReportWatch::new(meter, latest)
+        });
         let secrets = Arc::new(Meter::new("Secret"));
         if !host_only {
             let watch = Watch {
@@ -220,6 +237,7 @@ impl Aggregator {
                 .collect(),
             has_adopted,
             discovery: if discovered.is_empty() { discovery::Stage::Done } else { discovery::Stage::Listing },
+            site_report,
             has_progress: false,
             writers: BTreeMap::new(),
             other_writer: None,
@@ -268,6 +286,7 @@ impl Aggregator {
                         return;
                     }
                     self.expire_host_health();
+                    self.has_progress |= self.changed_lists().is_some();
                     self.publish_report();
                 }
             }
@@ -277,9 +296,10 @@ impl Aggregator {
     /// Whether a batch should be sent.
     fn is_ready(&self) -> bool {
         if self.first_sent {
-            let Pending { observations, standings, verdicts, inventory, since: _ } = &self.pending;
-            let is_empty = observations.is_empty() && standings.is_empty() && verdicts.is_empty();
-            return !is_empty || *inventory != InventoryReport::default() || self.has_progress;
+            let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, since: _ } =
+                &self.pending;
+            let is_empty = observations.is_empty() && standings.is_empty() && verdicts.is_empty() && report.is_none();
+            return !is_empty || *is_report_unusable || *inventory != InventoryReport::default() || self.has_progress;
         }
         let waited = self.started.elapsed() >= FIRST_BATCH_TIMEOUT;
         // An earlier batch would cause NXDOMAIN for names that have not been read.
@@ -287,14 +307,28 @@ impl Aggregator {
         if self.discovery == discovery::Stage::Listing && !self.has_adopted {
             return false;
         }
-        let is_settled = self.host.is_settled() && self.members.values().all(Member::is_settled);
-        is_settled || (waited && since.elapsed() >= MEMBER_GRACE)
+        let has_report = self.site_report.as_ref().is_none_or(|watch| watch.is_settled);
+        let mut unsettled = self.members.iter().filter(|(_, member)| !member.is_settled()).peekable();
+        let is_host_settled = self.host.is_settled() && has_report;
+        if is_host_settled && unsettled.peek().is_none() {
+            return true;
+        }
+        let is_covered =
+            is_host_settled && unsettled.all(|(name, _)| self.is_reported(&Scope::Member(Arc::clone(name))));
+        (waited || is_covered) && since.elapsed() >= MEMBER_GRACE
     }
 
     fn batch(&mut self) -> KubernetesBatch {
         self.withdraw_verdicts();
         self.seed_from_status();
-        let Pending { observations, standings, verdicts, inventory, since } = std::mem::take(&mut self.pending);
+        let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, since } =
+            std::mem::take(&mut self.pending);
+        // Comparing the lists of all members would cost too much for a batch that has only objects of members.
+        let is_routine = self.first_sent && !self.has_progress && inventory == InventoryReport::default();
+        let lists = if is_routine { None } else { self.changed_lists() };
+        if let Some((watch, lists)) = self.site_report.as_mut().zip(lists.as_ref()) {
+            watch.sent = Some(lists.clone());
+        }
         self.expire_retained();
         self.has_progress = false;
         let first = !std::mem::replace(&mut self.first_sent, true);
@@ -303,6 +337,9 @@ impl Aggregator {
             standings: standings.into_iter().map(|(key, standing)| StandingChange { key, standing }).collect(),
             verdicts: verdicts.into_iter().collect(),
             inventory,
+            lists,
+            report,
+            is_report_unusable,
             progress: self.progress(),
             // The age of the first batch would only measure the API servers.
             since: since.filter(|_| !first),
@@ -328,6 +365,10 @@ impl Aggregator {
     fn handle(&mut self, message: Message) {
         match message {
             Message::Changes(from, changes) => self.apply_changes(&from, changes),
+            Message::Report(result) => self.apply_report(result),
+            Message::Settled(from) | Message::Missing(from) if from.index == lists::REPORT_WATCH => {
+                self.site_report.iter_mut().for_each(|watch| watch.is_settled = true);
+            }
             Message::Settled(from) => {
                 self.has_progress = true;
                 self.settled(&from);
@@ -411,6 +452,7 @@ impl Aggregator {
         if let Some(cluster) = member.filter(|_| moved) {
             self.update_verdict(&cluster);
         }
+        self.site_report.iter_mut().for_each(|watch| watch.note_standings(&standings));
         self.pending.standings.extend(standings.into_iter().map(|change| (change.key, change.standing)));
         for (cluster, writer) in status_writers {
             match writer {

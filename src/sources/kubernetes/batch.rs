@@ -3,7 +3,8 @@
 use std::time::Instant;
 
 use mcdns_api::StandingChange;
-use mcdns_model::{ClusterName, InventoryReport, Observation, health::Verdict};
+use mcdns_model::{ClusterName, InventoryReport, Observation, health::Verdict, report::Lists};
+use mcdns_report::Version;
 
 use super::Progress;
 
@@ -21,6 +22,12 @@ pub struct KubernetesBatch {
     /// What the inventories report. An observation of a cluster can also result from a probe, and the objects of a
     /// cluster that is no longer watched are not reported as deleted.
     pub inventory: InventoryReport,
+    /// The state of the lists of discovery, if it has changed and the site's report is read.
+    pub lists: Option<Lists>,
+    /// A new version of the site's report.
+    pub report: Option<Version>,
+    /// The SiteReports in the host were found to be no usable report.
+    pub is_report_unusable: bool,
     /// How much had been read when this batch was made.
     pub progress: Progress,
     /// When the first of it arrived; `None` for the first batch.

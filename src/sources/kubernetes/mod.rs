@@ -36,6 +36,7 @@ mod member_spec;
 mod proxy;
 mod report;
 mod resource;
+pub(crate) mod site_report;
 mod standing;
 mod tls;
 mod watch;
@@ -56,6 +57,7 @@ use mcdns_api::StandingKind;
 pub use mcdns_api::token::Validity;
 use mcdns_model::{
     ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Diagnostic, discovery::DiscoveryOptions,
+    report::Lists,
 };
 use tokio::{
     sync::{mpsc, watch as channel},
@@ -150,6 +152,7 @@ pub struct Kubernetes {
     karmada: Option<Client>,
     adopted: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
+    report_reader: Option<mcdns_report::Reader>,
 }
 
 impl fmt::Debug for Kubernetes {
@@ -176,6 +179,8 @@ pub struct Handle {
     reports: channel::Receiver<Arc<Report>>,
     diagnostics: channel::Receiver<Vec<Diagnostic>>,
     clients: SharedClients,
+    /// The lists before anything was read.
+    pub(crate) first_lists: Lists,
 }
 
 /// Keeps clients out of `Debug` output.
@@ -192,7 +197,7 @@ impl Kubernetes {
     /// The host that `client` connects to.
     pub fn new(client: Client, options: Options) -> Self {
         let discovery = DiscoveryOptions::default();
-        Self { client, options, discovery, karmada: None, adopted: BTreeMap::new(), connect: None }
+        Self { client, options, discovery, karmada: None, adopted: BTreeMap::new(), connect: None, report_reader: None }
     }
 
     /// Also watches the kinds that these sources need. Adopted objects of other sources are reported as gone.
@@ -205,6 +210,11 @@ impl Kubernetes {
     #[must_use]
     pub fn with_karmada(self, karmada: Option<Client>) -> Self {
         Self { karmada, ..self }
+    }
+
+    /// Also follows the site's report.
+    pub(crate) fn with_report(self, report_reader: Option<mcdns_report::Reader>) -> Self {
+        Self { report_reader, ..self }
     }
 
     /// Adds what was known before a restart. It stays known until its kind was listed completely in its cluster;
@@ -237,9 +247,9 @@ impl Kubernetes {
         let (report, reports) = channel::channel(Arc::new(Report::default()));
         let clients = Clients::default();
         let aggregator = aggregator::Aggregator::new(self, Arc::clone(&clients), report);
-        let diagnostics = aggregator.diagnostics.subscribe();
+        let (diagnostics, first_lists) = (aggregator.diagnostics.subscribe(), aggregator.lists());
         let aggregator = tokio::spawn(aggregator.run(batches, message));
-        Handle { aggregator, reports, diagnostics, clients: SharedClients(clients) }
+        Handle { aggregator, reports, diagnostics, clients: SharedClients(clients), first_lists }
     }
 }
 

@@ -162,6 +162,12 @@ impl Meter {
         self.lock().clone()
     }
 
+    /// True while the last attempt to read a kind that the server serves has failed.
+    pub(super) fn is_failing(&self) -> bool {
+        let report = self.lock();
+        report.error.is_some() && !report.missing
+    }
+
     /// True once everything was listed.
     pub(super) fn is_synced(&self) -> bool {
         self.lock().synced

@@ -444,7 +444,8 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind_name()) && is_near(row)) {
         return Recognised::Misspelt(format!("did you mean `{}`?", row.kind_name()));
     }
-    if ![DNS, TRAFFIC].contains(&group) {
+    // A dump of the host has reports, which are never input.
+    if ![DNS, TRAFFIC].contains(&group) || kind == mcdns_api::report::KIND {
         return Recognised::Unknown;
     }
     let kinds = RESOURCES.iter().filter(|row| row.is_in_group(group)).map(ResourceType::kind_name);
@@ -512,6 +513,7 @@ mod tests {
         }
         for (group, kind) in [
             ("example.com/v1", "Domain"),
+            ("mcdns.io/v1alpha1", "SiteReport"),
             ("gateway.kgateway.dev/v1alpha1", "TrafficPolicy"),
             ("serving.knative.dev/v1", "Service"),
             ("externaldns.nginx.org/v1", "DNSEndpoint"),

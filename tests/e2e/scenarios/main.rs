@@ -26,6 +26,7 @@ mod publishing;
 mod refusals;
 mod registries;
 mod replicas;
+mod reports;
 mod restore;
 mod routes;
 mod sources;

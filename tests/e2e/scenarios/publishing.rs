@@ -103,12 +103,21 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
         let (succeeded, stdout, stderr) = command(&line.split(' ').chain(flags).collect::<Vec<_>>());
         (succeeded, stdout + &stderr)
     };
+    // With another Lease, a command finds no report and falls back to the DNSEndpoints.
+    let other = mcdns.folder().join("other.yaml");
+    std::fs::write(&other, "{version: 1, sources: {kubernetes: {lease: {name: other}}}}").expect("a settings file");
+    let unreported = |line: &str| format!("{line} --settings {}", other.display());
     for (line, succeeds, parts) in [
-        ("explain www.example.com", true, &["is a name of Ingress test/web", "A NOERROR", ONE, "--admin"][..]),
-        ("records", true, &["www.example.com. 180 IN A 192.0.2.1", "does not read members"]),
-        ("simulate --fail-cluster c1", false, &["leaves out 1 discovered workload"]),
+        ("explain www.example.com", true, &["Ingress test/web", "A NOERROR", ONE, TWO][..]),
+        ("records", true, &["www.example.com. 180 IN A 192.0.2.1"]),
+        ("simulate --fail-cluster c1", true, &["1 name would move"]),
+        ("drain c1 --dry-run", true, &["1 name would move"]),
         ("drain c1 --record HTTPRoute/test/web", false, &["matches no record"]),
-        ("drain elsewhere", true, &["no KubeFedCluster elsewhere", "created drain"]),
+        (&unreported("explain www.example.com"), true, &["is a name of Ingress test/web", "A NOERROR", ONE, "--admin"]),
+        (&unreported("records"), true, &["www.example.com. 180 IN A 192.0.2.1", "does not read members"]),
+        (&unreported("simulate --fail-cluster c1"), false, &["leaves out 1 discovered workload"]),
+        (&unreported("drain c1 --dry-run"), false, &["leaves out 1 discovered workload"]),
+        (&unreported("drain elsewhere"), true, &["no KubeFedCluster elsewhere", "created drain"]),
         ("drain c1 --record Ingress/test/web --over 0s --ttl 180s", true, &["created drain"]),
     ] {
         let (succeeded, output) = live(line);

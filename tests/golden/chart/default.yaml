@@ -268,6 +268,15 @@ rules:
   - get
   - update
 - apiGroups:
+  - mcdns.io
+  resources:
+  - sitereports
+  verbs:
+  - list
+  - watch
+  - create
+  - update
+- apiGroups:
   - ""
   resources:
   - secrets

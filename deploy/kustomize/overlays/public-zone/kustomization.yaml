@@ -71,6 +71,20 @@ patches:
           },
           {
             "apiGroups": [
+              "mcdns.io"
+            ],
+            "resources": [
+              "sitereports"
+            ],
+            "verbs": [
+              "list",
+              "watch",
+              "create",
+              "update"
+            ]
+          },
+          {
+            "apiGroups": [
               ""
             ],
             "resources": [

@@ -128,6 +128,11 @@ impl<'a> Context<'a> {
             self.add_exports(&mut evaluation, workload);
         }
 
+        // A standby must not answer only because the primary is unknown.
+        if let Some(best) = key.workload().and_then(|_| self.best_unknown_tier(&policy)) {
+            evaluation.pools.retain(|pool| pool.tier <= best);
+        }
+
         let published = governing.as_ref().and_then(|governing| governing.published);
         evaluation.view = self.own_view(&key, &evaluation, published);
         if let Some(end) = evaluation.view.recovering_tiers.values().min() {

@@ -9,8 +9,8 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, ObjectKey, Observation, RecordId, Resource,
-    ResourceKind, Scope,
+    ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, NamespacedName, ObjectKey, Observation,
+    RecordId, Resource, ResourceKind, Scope,
     check::{OneLine, suggestion},
     health::Health,
     level_label,
@@ -112,6 +112,12 @@ impl Engine {
     pub(super) fn simulator_with(&self, model: Model) -> Simulator {
         let mut copy = Self::new(self.options.clone()).with_traffic_options(self.traffic.options.clone());
         copy.model = model;
+        // A simulation changes the entries of clusters, so they must not come from the report.
+        let namespace = &self.options.system_namespace;
+        let entry = |(name, entry): (ClusterName, _)| (NamespacedName::new(namespace, &name), entry);
+        copy.model.clusters = self.model.cluster_entries(namespace).into_iter().map(entry).collect();
+        copy.model.reported.clusters.clear();
+        copy.model.reported.lists.retain(|list| list.kind.inventory().is_none());
         copy.clusters.last_localities = self.clusters.last_localities.clone();
         copy.preset_cordons(self.asked_cordons().clone());
         copy.remember_traffic(self.traffic_memory());
@@ -341,7 +347,8 @@ impl Simulator {
         let unresolved = all.into_iter().filter(|(key, _)| is_covered(key)).flat_map(|(_, record)| record.unresolved);
         let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
         let unread = self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(workload, None)));
-        let unread_workloads = unread.map(|workload| workload.to_string()).collect();
+        let unknown = self.0.unknown_lists().map(ToString::to_string);
+        let unread_workloads = unread.map(|workload| workload.to_string()).chain(unknown).collect();
         Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
     }
 }

@@ -1,12 +1,12 @@
 //! Start-up and findings of the discovery watches.
 //!
 //! Record statuses cannot replace discovered names. A replica without a state directory therefore waits for the initial
-//! lists in all clusters, except for those that are missing, forbidden or unresponsive.
+//! lists in all clusters, except for those that are missing, forbidden, unresponsive, or in the site's report.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
-    Object, ObjectKey, ObjectRef, ResourceKind,
+    Object, ObjectKey, ObjectRef, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity},
 };
 
@@ -33,10 +33,14 @@ impl Aggregator {
         let Some(since) = self.host_ready_at.filter(|_| self.discovery == Stage::Listing) else { return };
         // The host has responded, so earlier connection failures are irrelevant.
         let for_host = self.host.unread_discovery().any(|watched| is_awaited(watched, since.elapsed(), &["Forbidden"]));
+        let for_host = for_host && !self.is_reported(&Scope::Host);
         let definite = ["Forbidden", "Unauthorized", "CertificateRejected", "NotReachable"];
-        let mut members =
-            self.members.values().filter(|member| !member.known_before && member.client_error().is_none());
-        let for_member = members.any(|member| {
+        let mut members = self.members.iter().filter(|(name, member)| {
+            !member.known_before
+                && member.client_error().is_none()
+                && !self.is_reported(&Scope::Member(Arc::clone(name)))
+        });
+        let for_member = members.any(|(_, member)| {
             member.cluster.unread_discovery().any(|watched| is_awaited(watched, member.started.elapsed(), &definite))
         });
         if !for_host && !for_member {

@@ -2,6 +2,7 @@
 
 use mcdns_api::StandingChange;
 use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
+use mcdns_report::{Unusable, Version};
 use tokio::sync::mpsc;
 
 use crate::kubernetes::{
@@ -28,6 +29,8 @@ pub(in crate::kubernetes) enum Message {
     Missing(SenderId),
     /// A watch has recovered from a failure, and has already sent what it read since.
     Recovered(SenderId),
+    /// The SiteReports have changed.
+    Report(Result<Option<Version>, Unusable>),
     /// Secrets with these names have changed.
     Secrets(Vec<String>),
     /// Whether the connection settings of a member can be used, and if not, why.

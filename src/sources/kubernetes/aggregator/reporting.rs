@@ -37,6 +37,7 @@ impl Aggregator {
             host.kinds.push(secrets);
         }
         findings.extend_from_slice(self.inventories.findings());
+        findings.extend(self.report_finding());
         let mut report = Report { host, ..Report::default() };
         let owns_health = self.mode().0 == HealthMode::Own;
         let mut changed = Vec::new();

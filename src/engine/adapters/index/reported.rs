@@ -1,0 +1,96 @@
+//! Turns the results of adapters into entries of the report, and uses entries in place of adapters.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    Object, ObjectKey, Resource,
+    export::ClientPolicy,
+    report::{Entry, Exporter, ListId, SiteReport},
+};
+
+use super::{Discovery, Output};
+use crate::store::Model;
+
+impl Discovery {
+    /// The Domain of three-level names. A server without discovery settings uses that of the report.
+    pub(crate) fn domain(&self) -> &Arc<str> {
+        if self.options.domain.is_empty() { &self.report.domain } else { &self.options.domain }
+    }
+
+    /// Takes the lists in `model.reported` from a report. `before` are those that were taken from the previous one.
+    pub(crate) fn use_report(&mut self, report: Arc<SiteReport>, before: &BTreeSet<ListId>, model: &Model) {
+        let (previous, lists) = (std::mem::replace(&mut self.report, report), &model.reported.lists);
+        let is_new_domain = previous.domain != self.report.domain;
+        let visits_all = is_new_domain || before != lists;
+        let mut gone = exporters(&previous, before, Some(&self.report).filter(|_| !visits_all));
+        let mut stale = Vec::new();
+        for (key, entry) in exporters(&self.report, lists, Some(&previous).filter(|_| !visits_all)) {
+            if gone.remove(key) != Some(entry) || is_new_domain {
+                self.substitutes.insert(key.clone(), Arc::clone(entry));
+                stale.push(key.clone());
+            }
+        }
+        for key in gone.into_keys() {
+            self.substitutes.remove(key);
+            stale.push(key.clone());
+        }
+        for list in before.symmetric_difference(lists) {
+            stale.extend(Self::keys_of(list.kind, &list.scope, model));
+        }
+        self.stale.extend(stale.into_iter().map(|key| (key.clone(), key)));
+    }
+
+    /// Whether an object is known from the report.
+    pub(crate) fn is_substituted(&self, key: &ObjectKey) -> bool {
+        self.substitutes.contains_key(key)
+    }
+
+    /// Returns what the report has in place of an object and of the result of its adapter.
+    pub(super) fn substitute(&self, key: &ObjectKey) -> Option<(Arc<Object>, Output)> {
+        let Entry::Exporter(exporter) = &**self.substitutes.get(key)? else { return None };
+        let Exporter { created, exports, client_policies } = exporter.clone();
+        let object = Object { created, ..Object::new(Resource::Reported) };
+        Some((Arc::new(object), Output { exports, client_policies, ..Output::default() }))
+    }
+
+    /// Returns the objects that may have an entry in the report.
+    pub(crate) fn exporters(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.derived.keys()
+    }
+
+    /// Returns the entry of an object, if it gives names or policies. Objects from files are not reported.
+    pub(crate) fn entry(&self, key: &ObjectKey, model: &Model) -> Option<Arc<Entry>> {
+        if let Some(entry) = self.substitutes.get(key) {
+            return Some(Arc::clone(entry));
+        }
+        let (derived, (object, _)) = self.derived.get(key).zip(model.resource_at(key))?;
+        let mut exporter = Exporter { created: object.created, ..Exporter::default() };
+        for (record, cluster) in derived.records.iter().collect::<BTreeSet<_>>() {
+            let exports = model.discovered.get(record)?.clusters.get(cluster)?.iter().filter(|one| one.key == *key);
+            exporter.exports.extend(exports.map(|one| (record.clone(), one.export.clone())));
+        }
+        for (record, cluster) in &derived.client_policies {
+            let policy = model.client_policies.get(record).and_then(|policies| policies.get(cluster));
+            let policy = policy.map(|policy| (record.clone(), cluster.clone(), ClientPolicy::clone(policy)));
+            exporter.client_policies.extend(policy);
+        }
+        let is_empty = exporter.exports.is_empty() && exporter.client_policies.is_empty();
+        (!is_empty && object.origin.is_none()).then(|| Arc::new(Entry::Exporter(exporter)))
+    }
+}
+
+/// Returns the entries of `lists` in a report, without the shards that it shares with `other`.
+fn exporters<'a>(
+    report: &'a SiteReport,
+    lists: &BTreeSet<ListId>,
+    other: Option<&Arc<SiteReport>>,
+) -> BTreeMap<&'a ObjectKey, &'a Arc<Entry>> {
+    let shards = report.shards.iter().enumerate().filter(|(number, shard)| {
+        let other = other.and_then(|other| other.shards.get(*number));
+        !lists.is_empty() && !other.is_some_and(|other| Arc::ptr_eq(other, shard))
+    });
+    shards.flat_map(|(_, shard)| shard.iter()).filter(|(key, _)| lists.contains(&ListId::of(key))).collect()
+}

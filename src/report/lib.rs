@@ -1,0 +1,51 @@
+//! Stores a [`SiteReport`](mcdns_model::report::SiteReport) in Kubernetes objects, and reads it back. It does no I/O.
+//!
+//! ```text
+//!   mcdns        index: shard 0 is in slot b at sequence 17, shard 1 in slot a at sequence 12
+//!   mcdns.0a     mcdns.0b     mcdns.1a     mcdns.1b
+//! ```
+//!
+//! Each shard has two objects, its slots. The writer fills the slots that the index does not name, and then replaces the
+//! index. That one write commits the version, so a reader sees all of a change or none of it, wherever the writer stops.
+//!
+//! This crate is internal to mcdns and no interface.
+
+mod planner;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod wire;
+
+use std::collections::BTreeMap;
+
+use mcdns_api::report::SiteReportSpec;
+use thiserror::Error;
+
+pub use planner::{Planner, TooLarge};
+pub use reader::{Reader, Version};
+
+/// The objects of a report by name.
+pub type Objects = BTreeMap<String, SiteReportSpec>;
+
+/// Why the objects in the host are not a usable report.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum Unusable {
+    /// An object does not exist.
+    #[error("SiteReport {0} does not exist")]
+    Missing(String),
+    /// An object cannot be decoded, or is not the one that the index names.
+    #[error("SiteReport {0} is damaged: {1}")]
+    Damaged(String, String),
+    /// A later release wrote an object.
+    #[error("SiteReport {0} has format {1}, which this release cannot read")]
+    NewerFormat(String, i64),
+    /// The host was restored from a backup.
+    #[error("SiteReport {0} is older than a version that this server has seen")]
+    Outdated(String),
+}
+
+/// Whether an object belongs to the report whose index has the name `report`.
+pub fn is_part(report: &str, object: &str) -> bool {
+    let shard = object.strip_prefix(report).and_then(|rest| rest.strip_prefix('.')?.strip_suffix(['a', 'b']));
+    object == report || shard.is_some_and(|number| number.parse::<u16>().is_ok())
+}

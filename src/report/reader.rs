@@ -1,0 +1,103 @@
+//! Assembles versions of a report from its objects, and keeps the last good one.
+
+use std::sync::Arc;
+
+use mcdns_api::report::SiteReportSpec;
+use mcdns_model::report::{ListId, ListState, Shard, SiteReport};
+
+use crate::{
+    Objects, Unusable,
+    wire::{Index, decode_shard},
+};
+
+/// Reads the versions of one report in ascending order.
+#[derive(Debug)]
+pub struct Reader {
+    name: String,
+    latest: Option<Arc<SiteReport>>,
+    /// The objects of `latest`: the index, and the shards in order.
+    index: Option<SiteReportSpec>,
+    shards: Vec<(String, SiteReportSpec)>,
+}
+
+/// A new version of the report.
+#[derive(Debug, Clone)]
+pub struct Version {
+    /// Its contents.
+    pub report: Arc<SiteReport>,
+    /// Its objects that the previous version did not have, the index last. Storing them in order keeps a copy.
+    pub objects: Vec<(String, SiteReportSpec)>,
+}
+
+impl Reader {
+    /// A reader of the report whose index has this name.
+    pub fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), latest: None, index: None, shards: Vec::new() }
+    }
+
+    /// The name of the index.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The last good version.
+    pub fn latest(&self) -> Option<&Arc<SiteReport>> {
+        self.latest.as_ref()
+    }
+
+    /// Returns the version that `objects` hold, unless it is the latest. Only changed shards are decoded.
+    pub fn read(&mut self, objects: &Objects) -> Result<Option<Version>, Unusable> {
+        let is_unchanged = |(name, spec): &(String, SiteReportSpec)| objects.get(name) == Some(spec);
+        if self.index.is_some()
+            && objects.get(&self.name) == self.index.as_ref()
+            && self.shards.iter().all(is_unchanged)
+        {
+            return Ok(None);
+        }
+        let (sequence, index) = Index::read(objects, &self.name)?;
+        let (mut shards, mut changed) = (Vec::new(), Vec::new());
+        for (number, slot) in index.shards.iter().enumerate() {
+            let name = slot.object(&self.name, number);
+            let is_named = |known: &&(String, SiteReportSpec)| {
+                known.0 == name && known.1.sequence.try_into() == Ok(slot.sequence) && is_unchanged(known)
+            };
+            if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref()) {
+                shards.push(Arc::clone(&latest.shards[number]));
+            } else {
+                shards.push(Arc::new(decode_shard(objects, &name, slot.sequence)?));
+                changed.extend(objects.get(&name).map(|spec| (number, name.clone(), spec.clone())));
+            }
+        }
+        if self.latest.as_ref().is_some_and(|latest| sequence <= latest.sequence) {
+            return Err(Unusable::Outdated(self.name.clone()));
+        }
+        self.shards.resize_with(shards.len(), Default::default);
+        self.index = objects.get(&self.name).cloned();
+        let mut report = SiteReport { sequence, domain: index.domain.clone(), scopes: index.scopes(), shards };
+        if let Some(previous) = &self.latest {
+            keep_unread(&mut report, previous);
+        }
+        let mut objects = Vec::new();
+        for (number, name, spec) in changed {
+            self.shards[number] = (name.clone(), spec.clone());
+            objects.push((name, spec));
+        }
+        objects.extend(self.index.clone().map(|index| (self.name.clone(), index)));
+        Ok(Some(Version { report: Arc::clone(self.latest.insert(Arc::new(report))), objects }))
+    }
+}
+
+/// Keeps the previous entries of the lists that a new leader has not read, in an extra shard.
+fn keep_unread(report: &mut SiteReport, previous: &SiteReport) {
+    let unread = report.lists().filter(|(list, state)| *state == ListState::Unread && previous.knows(list));
+    let kept: Vec<ListId> = unread.map(|(list, _)| list).collect();
+    if kept.is_empty() {
+        return;
+    }
+    let entries = previous.shards.iter().flat_map(|shard| shard.iter());
+    let entries = entries.filter(|(key, entry)| kept.binary_search(&ListId::of_entry(key, entry)).is_ok());
+    report.shards.push(Arc::new(entries.map(|(key, entry)| (key.clone(), Arc::clone(entry))).collect::<Shard>()));
+    for ListId { scope, kind } in kept {
+        report.scopes.entry(scope).or_default().lists.insert(kind, ListState::Stale);
+    }
+}

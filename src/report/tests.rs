@@ -1,0 +1,207 @@
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use mcdns_model::{
+    ClusterFact, Inventory, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    WorkloadKind, WorkloadRef,
+    discovery::{SourceKind, targets},
+    export::{ClientPolicy, EndpointCount, Export, Outside},
+    report::{Entry, Exporter, ListId, ListState, Shard, SiteReport},
+};
+use proptest::{collection::vec, option, prelude::*};
+
+use super::*;
+
+const NAME: &str = "mcdns";
+
+fn list() -> ListId {
+    ListId { scope: Scope::Member("ohio".into()), kind: ResourceKind::DiscoveredService }
+}
+
+fn key(number: usize) -> ObjectKey {
+    list().kind.key(list().scope, &NamespacedName::new("shop", &format!("web-{number}")))
+}
+
+fn record(number: usize) -> RecordId {
+    RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::Service, name: key(number).namespaced_name() }, None)
+}
+
+fn entry(number: usize, address: u8, ready: usize) -> Arc<Entry> {
+    let export = Export::new(SourceKind::Labels, "ohio".into(), targets([format!("192.0.2.{address}")]));
+    let export = Export { endpoints: Some(EndpointCount { ready, total: 9 }), ..export };
+    Arc::new(Entry::Exporter(Exporter { exports: vec![(record(number), export)], ..Exporter::default() }))
+}
+
+fn planner(objects: &Objects, seen: u64, entries: &Shard) -> Planner {
+    let mut planner = Planner::resume(NAME, objects, seen);
+    planner.set_lists("galactic".into(), [(list(), ListState::Current)]);
+    for (key, entry) in entries {
+        planner.set(key.clone(), Some(entry.clone()));
+    }
+    planner
+}
+
+fn services(count: usize) -> Shard {
+    (0..count).map(|number| (key(number), entry(number, 1, 1))).collect()
+}
+
+/// Writes the next version, and returns the number of writes.
+fn write(planner: &mut Planner, objects: &mut Objects, seconds: u64) -> usize {
+    let writes = planner.plan(Timestamp(0), Duration::from_secs(seconds)).unwrap();
+    let count = writes.len();
+    objects.extend(writes);
+    count
+}
+
+fn entries(report: &SiteReport) -> Shard {
+    report.shards.iter().flat_map(|shard| Shard::clone(shard)).collect()
+}
+
+fn written(entries: &Shard) -> (Planner, Objects, Reader) {
+    let (mut objects, mut reader) = (Objects::new(), Reader::new(NAME));
+    let mut planner = planner(&objects, 0, entries);
+    write(&mut planner, &mut objects, 0);
+    reader.read(&objects).unwrap();
+    (planner, objects, reader)
+}
+
+#[test]
+fn every_field_is_read_back() {
+    let outside = Outside { region: Some("us".into()), availability_zone: Some("us1".into()) };
+    let export = Export {
+        allows_unready: true,
+        is_placed: false,
+        ttl: 7,
+        field: "spec.hostnames",
+        weight: Some(3),
+        outside: Some(outside.into()),
+        ..Export::new(SourceKind::Nacos, "pool".into(), targets(["2001:db8::1", "lb.example.net"]))
+    };
+    let route = WorkloadRef { kind: WorkloadKind::HttpRoute, name: NamespacedName::new("shop", "web") };
+    let policy = ClientPolicy { source: "a policy".into(), policy: Arc::default(), pools: Some(["eu".into()].into()) };
+    let exporter = Exporter {
+        created: Some(Timestamp(5)),
+        exports: vec![(RecordId::of_workload(&route, Some("*.example.com")), export)],
+        client_policies: vec![(record(0), "ohio".into(), policy)],
+    };
+    let cluster = ClusterFact {
+        inventory: Some(Inventory::ArgoCd),
+        secret: Some(NamespacedName::new("argocd", "ohio")),
+        region: Some("us".into()),
+        labels: [("tier".to_owned(), "edge".to_owned())].into(),
+        cordoned: true,
+        ..ClusterFact::default()
+    };
+    let cluster = Entry::Cluster(Object::new(Resource::Cluster(cluster.into())).into());
+    let all: Shard = [
+        (ObjectKey::host(ResourceKind::NacosService, "shop", "web"), Entry::Exporter(exporter).into()),
+        (ObjectKey::host(ResourceKind::Cluster, "system", "ohio"), cluster.into()),
+    ]
+    .into();
+    let (_, objects, reader) = written(&all);
+    let report = reader.latest().unwrap();
+    assert_eq!((entries(report), &*report.domain, report.clusters().count()), (all, "galactic", 1));
+    assert_eq!(report.lists().collect::<Vec<_>>(), [(list(), ListState::Current)]);
+    assert!(objects.keys().all(|name| is_part(NAME, name)) && !is_part(NAME, "mcdns-other.0a"));
+}
+
+#[test]
+fn addresses_and_readiness_are_written_at_once_and_counts_after_ten_seconds() {
+    let (mut planner, mut objects, _) = written(&services(3));
+    assert_eq!((write(&mut planner, &mut objects, 1), planner.next_due()), (0, None));
+    planner.set(key(0), Some(entry(0, 1, 5)));
+    assert_eq!((write(&mut planner, &mut objects, 9), planner.next_due()), (0, Some(Duration::from_secs(10))));
+    assert_eq!(write(&mut planner, &mut objects, 10), 2);
+    for urgent in [Some(entry(0, 1, 0)), Some(entry(0, 2, 0)), None] {
+        planner.set(key(0), urgent);
+        assert_eq!(write(&mut planner, &mut objects, 10), 2);
+    }
+}
+
+#[test]
+fn a_new_leader_with_the_same_observations_writes_only_the_index() {
+    let (_, mut objects, reader) = written(&services(2500));
+    assert_eq!(reader.latest().unwrap().shards.len(), 4);
+    let mut next = planner(&objects, reader.latest().unwrap().sequence, &services(2500));
+    assert_eq!([write(&mut next, &mut objects, 0), write(&mut next, &mut objects, 99)], [1, 0]);
+}
+
+#[test]
+fn the_last_good_version_stays_until_the_leader_repairs_the_report() {
+    type Damage = fn(&mut Objects);
+    let damages: [(Damage, &str); 5] = [
+        (|objects| drop(objects.remove("mcdns.0a")), "SiteReport mcdns.0a does not exist"),
+        (|objects| drop(objects.remove(NAME)), "SiteReport mcdns does not exist"),
+        (|objects| objects.get_mut("mcdns.0a").unwrap().data.truncate(40), "SiteReport mcdns.0a is damaged"),
+        (|objects| objects.get_mut("mcdns.0a").unwrap().sequence += 1, "another version"),
+        (|objects| objects.get_mut("mcdns.0a").unwrap().format = 2, "has format 2"),
+    ];
+    for (damage, message) in damages {
+        let (_, mut objects, mut reader) = written(&services(3));
+        damage(&mut objects);
+        let error = reader.read(&objects).unwrap_err().to_string();
+        assert!(error.contains(message), "{error}");
+        assert_eq!(entries(reader.latest().unwrap()), services(3));
+        write(&mut planner(&objects, reader.latest().unwrap().sequence, &services(4)), &mut objects, 0);
+        assert_eq!(entries(&reader.read(&objects).unwrap().unwrap().report), services(4));
+    }
+}
+
+#[test]
+fn a_restored_report_is_ignored_until_the_leader_continues_above_it() {
+    let (mut leader, mut objects, mut reader) = written(&services(1));
+    let mut backup = objects.clone();
+    leader.set(key(0), Some(entry(0, 2, 1)));
+    write(&mut leader, &mut objects, 0);
+    let seen = reader.read(&objects).unwrap().unwrap().report.sequence;
+    assert_eq!(reader.read(&backup).unwrap_err(), Unusable::Outdated(NAME.to_owned()));
+    write(&mut planner(&backup, seen, &services(1)), &mut backup, 0);
+    assert_eq!(entries(&reader.read(&backup).unwrap().unwrap().report), services(1));
+}
+
+#[test]
+fn a_list_that_a_new_leader_has_not_read_keeps_its_entries() {
+    let (_, _, mut reader) = written(&services(2));
+    let mut objects = Objects::new();
+    let mut leader = planner(&objects, 9, &Shard::new());
+    leader.set_lists("galactic".into(), [(list(), ListState::Unread)]);
+    write(&mut leader, &mut objects, 0);
+    let report = reader.read(&objects).unwrap().unwrap().report;
+    assert!(report.knows(&list()) && entries(&report) == services(2));
+    assert!(!Reader::new(NAME).read(&objects).unwrap().unwrap().report.knows(&list()));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #[test]
+    fn readers_see_whole_versions_wherever_the_writer_stops(
+        rounds in vec((vec((0..1010_usize, option::of(1..4_u8)), 1..30), option::of(0..4_usize)), 1..5),
+    ) {
+        let mut wanted = services(995);
+        let (mut leader, mut objects, mut reader) = written(&wanted);
+        let (mut committed, mut copy) = (wanted.clone(), objects.clone());
+        for (changes, crash) in rounds {
+            let changes: BTreeMap<_, _> = changes.into_iter().collect();
+            for (number, address) in changes {
+                let entry = address.map(|address| entry(number, address, 1));
+                leader.set(key(number), entry.clone());
+                wanted.remove(&key(number));
+                wanted.extend(entry.map(|entry| (key(number), entry)));
+            }
+            let writes = leader.plan(Timestamp(0), Duration::ZERO).unwrap();
+            for (name, spec) in writes.into_iter().take(crash.unwrap_or(usize::MAX)) {
+                if name == NAME {
+                    committed = wanted.clone();
+                }
+                objects.insert(name, spec);
+                copy.extend(reader.read(&objects).unwrap().into_iter().flat_map(|version| version.objects));
+                prop_assert_eq!(&entries(reader.latest().unwrap()), &committed);
+            }
+            for stored in [&objects, &copy] {
+                prop_assert_eq!(&entries(&Reader::new(NAME).read(stored).unwrap().unwrap().report), &committed);
+            }
+            if crash.is_some() {
+                leader = planner(&objects, 0, &wanted);
+            }
+        }
+    }
+}

@@ -1,0 +1,381 @@
+//! Format 1 of the contents of the objects. Readers ignore unknown fields.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::{Read as _, Write as _},
+    sync::Arc,
+};
+
+use data_encoding::BASE64;
+use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use mcdns_api::report::SiteReportSpec;
+use mcdns_model::{
+    ClusterFact, ClusterName, Condition, Inventory, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId,
+    Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
+    check::shorten,
+    discovery::SourceKind,
+    export::{ClientPolicy, EndpointCount, Export, Outside},
+    report::{Entry, Exporter, ListState, ScopeReport, Shard},
+    traffic::TrafficPolicy,
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::{Objects, Unusable};
+
+const FORMAT: i64 = 1;
+/// The size limit of the JSON in one object, in bytes.
+pub(crate) const MAX_JSON: usize = 16 << 20;
+/// The size limit of `spec.data`, in bytes. etcd stores at most 1.5 MiB in an object.
+pub(crate) const MAX_DATA: usize = 768 << 10;
+/// The most shards in a report.
+pub(crate) const MAX_SHARDS: usize = 1024;
+
+const SOURCES: [SourceKind; 7] = [
+    SourceKind::Labels,
+    SourceKind::Annotations,
+    SourceKind::GatewayRoutes,
+    SourceKind::ServiceExports,
+    SourceKind::Flomesh,
+    SourceKind::Karmada,
+    SourceKind::Nacos,
+];
+/// The values of [`Export::field`]. The first is the default.
+const FIELDS: [&str; 4] = ["metadata.name", "metadata.annotations", "spec.hostnames", "spec.rules[].host"];
+const STATES: [(ListState, &str); 3] =
+    [(ListState::Current, "current"), (ListState::Stale, "stale"), (ListState::Unread, "unread")];
+
+/// The contents of the index.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Index {
+    pub(crate) domain: Arc<str>,
+    scopes: Vec<WireScope>,
+    pub(crate) shards: Vec<Slot>,
+}
+
+/// Where a shard is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Slot {
+    pub(crate) slot: char,
+    pub(crate) sequence: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct WireScope {
+    /// Absent for the host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    member: Option<ClusterName>,
+    sequence: u64,
+    changed: Option<Timestamp>,
+    lists: BTreeMap<String, String>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct WireShard {
+    clusters: Vec<WireCluster>,
+    objects: Vec<WireObject>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct WireCluster {
+    namespace: Arc<str>,
+    name: ClusterName,
+    created: Option<Timestamp>,
+    inventory: Option<String>,
+    secret: Option<NamespacedName>,
+    labels: BTreeMap<String, String>,
+    region: Option<Arc<str>>,
+    availability_zones: Vec<Arc<str>>,
+    ready: Option<Condition>,
+    offline: Option<Condition>,
+    cordoned: bool,
+    traffic_control: bool,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct WireObject {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    member: Option<ClusterName>,
+    kind: String,
+    namespace: Arc<str>,
+    name: Arc<str>,
+    created: Option<Timestamp>,
+    exports: Vec<WireExport>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    client_policies: Vec<WirePolicy>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WireRecord {
+    kind: String,
+    namespace: Arc<str>,
+    name: Arc<str>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    host: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct WireExport {
+    workload: WireRecord,
+    source: String,
+    cluster: ClusterName,
+    addresses: Vec<LoadBalancerItem>,
+    /// Ready and total.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    endpoints: Option<(usize, usize)>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    allows_unready: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    not_placed: bool,
+    ttl: i64,
+    field: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    weight: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    outside: Option<WireOutside>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct WireOutside {
+    region: Option<Arc<str>>,
+    availability_zone: Option<Arc<str>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WirePolicy {
+    workload: WireRecord,
+    cluster: ClusterName,
+    source: String,
+    policy: Arc<TrafficPolicy>,
+    pools: Option<BTreeSet<ClusterName>>,
+}
+
+impl Slot {
+    /// Returns the name of the object.
+    pub(crate) fn object(self, report: &str, shard: usize) -> String {
+        format!("{report}.{shard}{}", self.slot)
+    }
+}
+
+impl Index {
+    pub(crate) fn new(domain: Arc<str>, scopes: &BTreeMap<Scope, ScopeReport>, shards: Vec<Slot>) -> Self {
+        let list = |(kind, state): (&ResourceKind, &ListState)| {
+            let (_, state) = STATES.iter().find(|(other, _)| other == state)?;
+            Some((kind.reported_name()?.to_owned(), (*state).to_owned()))
+        };
+        let scopes = scopes.iter().map(|(scope, report)| WireScope {
+            member: member(scope),
+            sequence: report.sequence,
+            changed: report.changed,
+            lists: report.lists.iter().filter_map(list).collect(),
+        });
+        Self { domain, scopes: scopes.collect(), shards }
+    }
+
+    /// Reads the index of a report, with its sequence number.
+    pub(crate) fn read(objects: &Objects, report: &str) -> Result<(u64, Self), Unusable> {
+        let (sequence, index): (_, Self) = decode(objects, report)?;
+        if index.shards.len() > MAX_SHARDS || !index.shards.len().is_power_of_two() {
+            return Err(Unusable::Damaged(report.to_owned(), format!("it names {} shards", index.shards.len())));
+        }
+        Ok((sequence, index))
+    }
+
+    /// A kind of a later release is left out, and a state of a later release counts as unread.
+    pub(crate) fn scopes(&self) -> BTreeMap<Scope, ScopeReport> {
+        let list = |(kind, state): (&String, &String)| {
+            let state = STATES.iter().find(|(_, name)| name == state).map_or(ListState::Unread, |(state, _)| *state);
+            Some((ResourceKind::from_reported_name(kind)?, state))
+        };
+        let scope = |one: &WireScope| {
+            let lists = one.lists.iter().filter_map(list).collect();
+            (scope(one.member.clone()), ScopeReport { sequence: one.sequence, changed: one.changed, lists })
+        };
+        self.scopes.iter().map(scope).collect()
+    }
+}
+
+/// Returns an object with these contents; `None` if they are too large.
+pub(crate) fn encode(contents: &impl Serialize, sequence: u64, summary: String) -> Option<SiteReportSpec> {
+    let json = serde_json::to_vec(contents).ok().filter(|json| json.len() <= MAX_JSON)?;
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    let data = BASE64.encode(&encoder.write_all(&json).and_then(|()| encoder.finish()).ok()?);
+    let mut spec = SiteReportSpec::default();
+    (spec.format, spec.sequence, spec.summary, spec.data) = (FORMAT, sequence.try_into().ok()?, summary, data);
+    (spec.data.len() <= MAX_DATA).then_some(spec)
+}
+
+fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T), Unusable> {
+    let spec = objects.get(name).ok_or_else(|| Unusable::Missing(name.to_owned()))?;
+    if spec.format > FORMAT {
+        return Err(Unusable::NewerFormat(name.to_owned(), spec.format));
+    }
+    let damaged = |why: &dyn std::fmt::Display| Unusable::Damaged(name.to_owned(), shorten(&why.to_string()));
+    let data = BASE64.decode(spec.data.as_bytes()).map_err(|error| damaged(&error))?;
+    let mut json = Vec::new();
+    // gzip verifies a checksum.
+    GzDecoder::new(&data[..]).take(MAX_JSON as u64 + 1).read_to_end(&mut json).map_err(|error| damaged(&error))?;
+    let sequence = spec.sequence.try_into().map_err(|_| damaged(&"its sequence number is negative"))?;
+    Ok((sequence, serde_json::from_slice(&json).map_err(|error| damaged(&error))?))
+}
+
+/// Returns the object of a shard; `None` if it is too large.
+pub(crate) fn encode_shard(shard: &Shard, sequence: u64) -> Option<SiteReportSpec> {
+    let mut wire = WireShard::default();
+    for (key, entry) in shard {
+        match &**entry {
+            Entry::Cluster(object) => wire.clusters.extend(WireCluster::new(key, object)),
+            Entry::Exporter(exporter) => wire.objects.extend(WireObject::new(key, exporter)),
+        }
+    }
+    encode(&wire, sequence, format!("{} clusters, {} objects", wire.clusters.len(), wire.objects.len()))
+}
+
+/// Reads the shard that an index names.
+pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Result<Shard, Unusable> {
+    let damaged = |why: &str| Unusable::Damaged(name.to_owned(), why.to_owned());
+    let (found, wire): (_, WireShard) = decode(objects, name)?;
+    if found != sequence {
+        return Err(damaged("it belongs to another version of the report"));
+    }
+    let entries =
+        wire.clusters.into_iter().map(WireCluster::open).chain(wire.objects.into_iter().map(WireObject::open));
+    let entries = entries.map(|entry| entry.map(|(key, entry)| (key, Arc::new(entry))));
+    entries.collect::<Option<_>>().ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
+}
+
+impl WireCluster {
+    fn new(key: &ObjectKey, object: &Object) -> Option<Self> {
+        let Resource::Cluster(fact) = &object.resource else { return None };
+        let ClusterFact { ready, offline, region, availability_zones, labels, cordoned, secret, .. } = (**fact).clone();
+        Some(Self {
+            namespace: key.namespace.clone(),
+            name: key.name.clone(),
+            created: object.created,
+            inventory: fact.inventory.map(|inventory| inventory.as_str().to_owned()),
+            traffic_control: fact.is_under_traffic_control,
+            secret,
+            labels,
+            region,
+            availability_zones,
+            ready,
+            offline,
+            cordoned,
+        })
+    }
+
+    fn open(self) -> Option<(ObjectKey, Entry)> {
+        let Self { ready, offline, region, availability_zones, labels, cordoned, secret, .. } = self;
+        let inventory = match self.inventory {
+            Some(name) => Some(Inventory::ALL.into_iter().find(|inventory| inventory.as_str() == name)?),
+            None => None,
+        };
+        let fact = ClusterFact {
+            ready,
+            offline,
+            region,
+            availability_zones,
+            labels,
+            cordoned,
+            inventory,
+            secret,
+            is_under_traffic_control: self.traffic_control,
+            ..ClusterFact::default()
+        };
+        let object = Object { created: self.created, ..Object::new(Resource::Cluster(fact.into())) };
+        Some((ObjectKey::host(ResourceKind::Cluster, &self.namespace, &self.name), Entry::Cluster(object.into())))
+    }
+}
+
+impl WireObject {
+    fn new(key: &ObjectKey, exporter: &Exporter) -> Option<Self> {
+        let policy = |(record, cluster, policy): &(RecordId, ClusterName, ClientPolicy)| {
+            let ClientPolicy { source, policy, pools } = policy.clone();
+            WirePolicy { workload: record.into(), cluster: cluster.clone(), source, policy, pools }
+        };
+        Some(Self {
+            member: member(&key.scope),
+            kind: key.kind.reported_name()?.to_owned(),
+            namespace: key.namespace.clone(),
+            name: key.name.clone(),
+            created: exporter.created,
+            exports: exporter.exports.iter().map(|(record, export)| WireExport::new(record, export)).collect(),
+            client_policies: exporter.client_policies.iter().map(policy).collect(),
+        })
+    }
+
+    fn open(self) -> Option<(ObjectKey, Entry)> {
+        let Self { member, kind, namespace, name, created, exports, client_policies } = self;
+        let policy = |WirePolicy { workload, cluster, source, policy, pools }| {
+            Some((workload.open()?, cluster, ClientPolicy { source, policy, pools }))
+        };
+        let exporter = Exporter {
+            created,
+            exports: exports.into_iter().map(WireExport::open).collect::<Option<_>>()?,
+            client_policies: client_policies.into_iter().map(policy).collect::<Option<_>>()?,
+        };
+        let key = ObjectKey { scope: scope(member), kind: ResourceKind::from_reported_name(&kind)?, namespace, name };
+        Some((key, Entry::Exporter(exporter)))
+    }
+}
+
+impl WireExport {
+    fn new(record: &RecordId, export: &Export) -> Self {
+        let outside = export.outside.as_deref().cloned();
+        Self {
+            workload: record.into(),
+            source: export.source.as_str().to_owned(),
+            cluster: export.cluster.clone(),
+            addresses: export.addresses.clone(),
+            endpoints: export.endpoints.map(|count| (count.ready, count.total)),
+            allows_unready: export.allows_unready,
+            not_placed: !export.is_placed,
+            ttl: export.ttl,
+            field: export.field.to_owned(),
+            weight: export.weight,
+            outside: outside.map(|Outside { region, availability_zone }| WireOutside { region, availability_zone }),
+        }
+    }
+
+    fn open(self) -> Option<(RecordId, Export)> {
+        let outside = |WireOutside { region, availability_zone }| Box::new(Outside { region, availability_zone });
+        let export = Export {
+            source: SOURCES.into_iter().find(|source| source.as_str() == self.source)?,
+            cluster: self.cluster,
+            addresses: self.addresses,
+            endpoints: self.endpoints.map(|(ready, total)| EndpointCount { ready, total }),
+            allows_unready: self.allows_unready,
+            is_placed: !self.not_placed,
+            ttl: self.ttl,
+            field: FIELDS.into_iter().find(|field| *field == self.field).unwrap_or(FIELDS[0]),
+            weight: self.weight,
+            outside: self.outside.map(outside),
+        };
+        Some((self.workload.open()?, export))
+    }
+}
+
+impl From<&RecordId> for WireRecord {
+    fn from(record: &RecordId) -> Self {
+        let NamespacedName { namespace, name } = record.name.clone();
+        Self { kind: record.kind_name().to_owned(), namespace, name, host: record.host().map(ToString::to_string) }
+    }
+}
+
+impl WireRecord {
+    fn open(self) -> Option<RecordId> {
+        let name = NamespacedName { namespace: self.namespace, name: self.name };
+        Some(RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::parse(&self.kind)?, name }, self.host.as_deref()))
+    }
+}
+
+fn member(scope: &Scope) -> Option<ClusterName> {
+    if let Scope::Member(cluster) = scope { Some(cluster.clone()) } else { None }
+}
+
+fn scope(member: Option<ClusterName>) -> Scope {
+    member.map_or(Scope::Host, Scope::Member)
+}

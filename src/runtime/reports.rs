@@ -1,0 +1,196 @@
+//! Decides for each list of discovery whether this server's own reading or the site's report counts.
+//!
+//! | Own state | What counts |
+//! |---|---|
+//! | current | the own reading |
+//! | stale | the report, once it has changed for that cluster since the last own change |
+//! | unread | the report; without one, the list is unknown |
+//!
+//! No clocks are compared: own knowledge is dated by the report's sequence number at the time.
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_engine::Engine;
+use mcdns_model::{
+    ClusterName, Observation, ResourceKind, Scope,
+    report::{ListId, ListState, Lists, SiteReport, Substitution},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::SourceId;
+
+/// The lists of all sources, and the latest report.
+#[derive(Debug, Default)]
+pub(crate) struct Reports {
+    sources: BTreeMap<SourceId, Lists>,
+    report: Option<Arc<SiteReport>>,
+    /// The sequence number at the last own change in each cluster.
+    changed_at: BTreeMap<Scope, u64>,
+    /// The same for clusters without a change since the start.
+    recovered_at: u64,
+    /// The lists that are not current, each with the sequence number of the own knowledge, if there is any.
+    behind: BTreeMap<ListId, Option<u64>>,
+    /// The state of each list as the leader reports it.
+    states: BTreeMap<ListId, ListState>,
+    substituted: BTreeSet<ListId>,
+    has_unknown: bool,
+    /// Nothing was unknown at some time since the start. A list that appears later has no published names.
+    was_complete: bool,
+    /// [`Reports::resolve`] may have a new result.
+    pub(crate) is_dirty: bool,
+}
+
+/// The note in the state directory that dates the saved objects.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SavedLists {
+    sequence: u64,
+    behind: Vec<(Scope, String, Option<u64>)>,
+}
+
+impl Reports {
+    pub(crate) fn recover(&mut self, SavedLists { sequence, behind }: SavedLists) {
+        let list = |(scope, kind, at): (Scope, String, _)| {
+            Some((ListId { scope, kind: ResourceKind::from_reported_name(&kind)? }, at))
+        };
+        (self.recovered_at, self.behind) = (sequence, behind.into_iter().filter_map(list).collect());
+    }
+
+    pub(crate) fn to_save(&self) -> SavedLists {
+        let list = |(list, at): (&ListId, &Option<u64>)| {
+            Some((list.scope.clone(), list.kind.reported_name()?.to_owned(), *at))
+        };
+        SavedLists { sequence: self.sequence(), behind: self.behind.iter().filter_map(list).collect() }
+    }
+
+    /// The highest sequence number that this server has seen.
+    pub(crate) fn sequence(&self) -> u64 {
+        self.report.as_ref().map_or(0, |report| report.sequence).max(self.recovered_at)
+    }
+
+    pub(crate) fn states(&self) -> &BTreeMap<ListId, ListState> {
+        &self.states
+    }
+
+    pub(crate) fn set_lists(&mut self, source: SourceId, lists: Lists) {
+        let before = self.sources.get(&source);
+        if before == Some(&lists) {
+            return;
+        }
+        let was_current = |list| before.and_then(|before| before.states.get(list)) == Some(&ListState::Current);
+        for (list, _) in lists.states.iter().filter(|(list, state)| **state == ListState::Current && !was_current(list))
+        {
+            self.changed_at.insert(list.scope.clone(), self.sequence());
+        }
+        self.sources.insert(source, lists);
+        self.is_dirty = true;
+    }
+
+    /// The leader's own report is never newer than what it knows.
+    pub(crate) fn set_report(&mut self, report: Arc<SiteReport>, leads: bool) {
+        if leads {
+            self.changed_at.values_mut().for_each(|at| *at = report.sequence);
+            for (_, at) in self.behind.iter_mut().filter(|(list, _)| !self.substituted.contains(list)) {
+                *at = at.map(|_| report.sequence);
+            }
+        }
+        (self.report, self.is_dirty) = (Some(report), true);
+    }
+
+    pub(crate) fn note_observed(&mut self, observations: &[Observation]) {
+        let sequence = self.sequence();
+        for Observation { key, .. } in observations.iter().filter(|one| one.key.kind.is_discovered()) {
+            self.changed_at.insert(key.scope.clone(), sequence);
+        }
+    }
+
+    /// Notes that the sources have named all their lists.
+    pub(crate) fn note_synced(&mut self) {
+        self.was_complete |= !self.has_unknown;
+    }
+
+    /// Decides for each list. Returns `None` if this server has no lists and no report.
+    pub(crate) fn resolve(&mut self, engine: &Engine) -> Option<Substitution> {
+        self.is_dirty = false;
+        if self.sources.is_empty() && self.report.is_none() {
+            return None;
+        }
+        let report = self.report.clone().unwrap_or_default();
+        let is_host_only = self.sources.values().any(|lists| lists.is_host_only);
+        let mut own: BTreeMap<ListId, ListState> =
+            self.sources.values().flat_map(|lists| lists.states.clone()).collect();
+        let watched: BTreeSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
+        let known_before = std::mem::take(&mut self.behind);
+        if is_host_only {
+            for (list, _) in report.lists() {
+                own.entry(list).or_insert(ListState::Unread);
+            }
+        }
+        // Inventories come first, because they decide which members exist.
+        let mut result = Substitution { report: Arc::clone(&report), ..Substitution::default() };
+        self.states.clear();
+        for (list, state) in own {
+            self.decide(list, state, &known_before, &mut result);
+        }
+        // A member that is not watched: its inventory cannot be read, or its deletion is held.
+        let reported = report.clusters().filter(|(_, entry)| result.lists.contains(&ListId::of_cluster(entry)));
+        let reported: BTreeSet<&ClusterName> = reported.map(|(name, _)| name).collect();
+        let listed: BTreeMap<_, _> = engine.cluster_states().collect();
+        let others: BTreeSet<ListId> =
+            report.lists().map(|(list, _)| list).chain(known_before.keys().cloned()).collect();
+        for list in others.into_iter().filter(|list| !is_host_only && !watched.contains(&list.scope)) {
+            let Scope::Member(name) = &list.scope else { continue };
+            if reported.contains(name) || listed.contains_key(name) {
+                let is_read = listed.get(name).is_some_and(|state| state.observed);
+                self.decide(
+                    list,
+                    if is_read { ListState::Stale } else { ListState::Unread },
+                    &known_before,
+                    &mut result,
+                );
+            }
+        }
+        // Without a report, a host-only server learns of no member, however long it has run.
+        if self.was_complete && (!is_host_only || self.report.is_some()) {
+            self.states.extend(std::mem::take(&mut result.unknown).into_iter().map(|list| (list, ListState::Stale)));
+        }
+        (self.substituted, self.has_unknown) = (result.lists.clone(), !result.unknown.is_empty());
+        Some(result)
+    }
+
+    fn decide(
+        &mut self,
+        list: ListId,
+        state: ListState,
+        known_before: &BTreeMap<ListId, Option<u64>>,
+        result: &mut Substitution,
+    ) {
+        let changed_at = || self.changed_at.get(&list.scope).copied().unwrap_or(self.recovered_at);
+        let known_at = match state {
+            ListState::Current => {
+                self.states.insert(list, state);
+                return;
+            }
+            ListState::Stale => known_before.get(&list).copied().unwrap_or_else(|| Some(changed_at())),
+            ListState::Unread => None,
+        };
+        let reported_at = result.report.scopes.get(&list.scope).filter(|_| result.report.knows(&list));
+        let reported_at = reported_at.map(|scope| scope.sequence);
+        // The health in these entries comes from this server's own probes, which go on while the inventory is stale.
+        let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
+        if reported_at > known_at && !(is_probed && known_at.is_some()) {
+            result.lists.insert(list.clone());
+        }
+        let is_unknown = reported_at.or(known_at).is_none();
+        if is_unknown {
+            result.unknown.insert(list.clone());
+        }
+        self.states.insert(list.clone(), if is_unknown { ListState::Unread } else { ListState::Stale });
+        self.behind.insert(list, known_at);
+    }
+}

@@ -1,0 +1,139 @@
+//! The state of the lists of discovery, and the site's report that stands in for those that cannot be read.
+
+use std::sync::Arc;
+
+use mcdns_api::StandingChange;
+use mcdns_model::{
+    ObjectRef, ResourceKind, Scope, WorkloadRef,
+    check::{Diagnostic, Reason, Severity},
+    health::ProbeOutcome,
+    report::{ListId, ListState, Lists, SiteReport},
+};
+use mcdns_report::{Unusable, Version};
+
+use super::Aggregator;
+use crate::kubernetes::{member::Cluster, report::Meter};
+
+/// The index of the report's watch in its messages.
+pub(super) const REPORT_WATCH: usize = usize::MAX - 1;
+
+/// The watch of the SiteReports.
+pub(super) struct ReportWatch {
+    meter: Arc<Meter>,
+    latest: Option<Arc<SiteReport>>,
+    /// The objects were listed, or cannot be.
+    pub(super) is_settled: bool,
+    /// Why the objects in the host are no usable report.
+    problem: Option<Unusable>,
+    /// The host has the DNSEndpoint of a workload, so there are discovered names even if the settings here have none.
+    has_workloads: bool,
+    /// The lists as last sent.
+    pub(super) sent: Option<Lists>,
+}
+
+impl ReportWatch {
+    pub(super) fn new(meter: Arc<Meter>, latest: Option<Arc<SiteReport>>) -> Self {
+        Self { meter, latest, is_settled: false, problem: None, has_workloads: false, sent: None }
+    }
+
+    pub(super) fn note_standings(&mut self, standings: &[StandingChange]) {
+        let is_of_workload = |one: &StandingChange| {
+            one.standing.is_some() && one.key.kind.is_endpoint() && WorkloadRef::of_endpoint(&one.key.name).is_some()
+        };
+        self.has_workloads = self.has_workloads || standings.iter().any(is_of_workload);
+    }
+}
+
+impl Aggregator {
+    /// Whether the report says what is in all lists of a cluster, so that start-up need not wait for it.
+    pub(super) fn is_reported(&self, scope: &Scope) -> bool {
+        let report = self.site_report.as_ref().and_then(|watch| watch.latest.as_ref()?.scopes.get(scope));
+        report.is_some_and(|report| report.lists.values().all(|state| *state != ListState::Unread))
+    }
+
+    pub(super) fn apply_report(&mut self, result: Result<Option<Version>, Unusable>) {
+        let Some(watch) = &mut self.site_report else { return };
+        self.pending.is_report_unusable |= result.is_err();
+        watch.problem = result.as_ref().err().cloned();
+        let Ok(Some(mut version)) = result else { return };
+        watch.latest = Some(Arc::clone(&version.report));
+        if let Some(unsent) = self.pending.report.take() {
+            let is_replaced = |name: &String| version.objects.iter().any(|(other, _)| other == name);
+            let unsent: Vec<_> = unsent.objects.into_iter().filter(|(name, _)| !is_replaced(name)).collect();
+            version.objects.splice(..0, unsent);
+        }
+        self.pending.report = Some(version);
+    }
+
+    /// Returns the lists if they differ from those last sent.
+    pub(super) fn changed_lists(&self) -> Option<Lists> {
+        let sent = &self.site_report.as_ref()?.sent;
+        Some(self.lists()).filter(|lists| Some(lists) != sent.as_ref())
+    }
+
+    /// Returns the state of each list that the report can stand in for.
+    pub(in crate::kubernetes) fn lists(&self) -> Lists {
+        let mut lists = Lists { is_host_only: self.options.host_only, ..Lists::default() };
+        lists.states.extend(states(&self.host, Scope::Host, true, self.has_adopted));
+        let kinds = self.common.resources.iter().map(|(row, _)| row.resource_kind);
+        let mut kinds: Vec<ResourceKind> = kinds.filter(|kind| kind.reported_name().is_some()).collect();
+        if self.options.host_only && self.site_report.as_ref().is_some_and(|watch| watch.has_workloads) {
+            kinds.push(ResourceKind::DiscoveredService);
+        }
+        for name in self.entries.keys() {
+            let scope = Scope::Member(Arc::clone(name));
+            if let Some(member) = self.members.get(name) {
+                let answers = member.last_probe.as_ref().is_none_or(|probe| *probe == ProbeOutcome::Ready);
+                lists.states.extend(states(&member.cluster, scope, answers, member.known_before));
+            } else {
+                // A member without a route is never read, by any replica.
+                let state = if self.options.host_only { ListState::Unread } else { ListState::Current };
+                lists.states.extend(kinds.iter().map(|&kind| (ListId { scope: scope.clone(), kind }, state)));
+            }
+        }
+        lists
+    }
+
+    /// Returns the finding about the report, if it is needed and cannot be used.
+    pub(super) fn report_finding(&self) -> Option<Diagnostic> {
+        let watch = self.site_report.as_ref().filter(|watch| {
+            watch.latest.is_some() || watch.sent.as_ref().is_some_and(|lists| !lists.states.is_empty())
+        })?;
+        let (report, install) = (watch.meter.report(), "apply the CRDs of this release, and upgrade the chart");
+        let (why, help) = if let Some(refusal) = watch.meter.refusal() {
+            (refusal, install)
+        } else if report.missing {
+            ("the API server does not have this kind".to_owned(), install)
+        } else {
+            // The first leader has yet to write it.
+            let problem = watch.problem.as_ref().filter(|problem| {
+                watch.latest.is_some() || self.options.host_only || !matches!(problem, Unusable::Missing(_))
+            });
+            (problem?.to_string(), "the leader writes the report again; check its log if this lasts")
+        };
+        let effect = match watch.latest {
+            Some(_) => "the last good report stays in use",
+            None => "a new replica knows only the members that it can read",
+        };
+        let finding = Diagnostic::new(Reason::ReportUnusable, format!("{why}; {effect}")).help(help);
+        Some(
+            finding.with_severity(Severity::Warning).with_subject(ObjectRef::HostResource(report.name.as_str().into())),
+        )
+    }
+}
+
+/// Returns the state of the lists of one cluster. A list is as good as the worst watch that it depends on.
+fn states(cluster: &Cluster, scope: Scope, answers: bool, is_saved: bool) -> impl Iterator<Item = (ListId, ListState)> {
+    let kinds = cluster.watches.iter().map(|watched| watched.kind).filter(|kind| kind.reported_name().is_some());
+    kinds.filter_map(move |kind| {
+        let list = ListId { scope: scope.clone(), kind };
+        let watches = cluster.watches.iter().filter(|one| one.kind == kind || list.inputs().contains(&one.kind));
+        let states = watches.map(|watched| match watched.is_known() {
+            true if answers && !watched.meter.is_failing() => ListState::Current,
+            false if !is_saved => ListState::Unread,
+            _ => ListState::Stale,
+        });
+        let state = states.max()?;
+        Some((list, state))
+    })
+}
