@@ -30,7 +30,11 @@ impl Dig {
         // -r: without the ~/.digrc of whoever runs the tests.
         dig.arg("-r").arg(format!("@{}", server.ip())).args(["-p", &server.port().to_string()]);
         dig.args(["+time=5", "+tries=2"]).args(question.split(' '));
-        let finished = finish(&mut dig);
+        let mut finished = finish(&mut dig);
+        // dig sets SO_REUSEPORT, so it can get the server's port as its own, and then receives its own query.
+        if finished.stdout.contains("query response not set") {
+            finished = finish(&mut dig);
+        }
         assert_eq!(finished.code, Some(0), "dig {question}\n{}", finished.told());
         Self::read(&finished.stdout)
     }
