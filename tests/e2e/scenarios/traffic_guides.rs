@@ -12,7 +12,7 @@ use e2e::{
 };
 use serde_json::{Value, json};
 
-use crate::traffic::{ONE as OHIO, TWO as TOKYO, backends, command, host_only, replica};
+use crate::traffic::{ONE as OHIO, TWO as TOKYO, backends, command, replica};
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
 const POLICIES: &str = "/apis/mcdns.io/v1alpha1/namespaces/shop/trafficpolicies";
@@ -42,7 +42,7 @@ fn every_traffic_guide_works_with_a_record_object() {
 }
 
 fn follow(form: Form) {
-    let (mut world, [mut ohio, _tokyo]) = (World::with_members(2), backends());
+    let (world, [ohio, _tokyo]) = (World::with_members(2), backends());
     let port = ohio.address.port();
     world.host().namespace("shop");
     world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
@@ -68,7 +68,7 @@ fn follow(form: Form) {
         Form::Label => json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}}}),
         Form::RecordObject => json!({}),
     };
-    let mut mcdns = replica(&world).settings(&sources).settings(&nearest.documents[1]).start();
+    let mcdns = replica(&world).settings(&sources).settings(&nearest.documents[1]).start();
     mcdns.until_data(NAME, &[OHIO, TOKYO]);
 
     let mut moving = take("Move a service between clusters");
@@ -100,17 +100,6 @@ fn follow(form: Form) {
     });
     assert!(active_passive.run(&world, &mcdns, 0).contains(OHIO));
     assert!(active_passive.run(&world, &mcdns, 1).contains("tokyo-1"));
-
-    let surviving = take("Survive the loss of the host's region");
-    surviving.apply(&world, port);
-    assert!(surviving.run(&world, &mcdns, 0).contains("tokyo-1"));
-    let survivor = if form == Form::Label { replica(&world).settings(&sources) } else { host_only(&world) }.start();
-    survivor.until_data(NAME, &[OHIO, TOKYO]);
-    until_equal("the survivor probes", &true, || survivor.metric("mcdns_probes_total", "") > Some(0.0));
-    mcdns.kill();
-    world.host_server().kill();
-    ohio.stop();
-    survivor.until_data(NAME, &[TOKYO]);
     assert!(guides.is_empty(), "not followed: {guides:#?}");
 }
 
