@@ -61,9 +61,14 @@ nacos:
   # `username` and no `passwordFile`.
   passwordSecret: ""
 
+report:
+  # -- Let the pods and host-only servers use the site report (docs/reference/site-report.md). If false, a new pod answers
+  # SERVFAIL for the discovered names of a member that is down, and host-only servers have no discovered names.
+  enabled: true
+
 hostOnly:
-  # -- Answer from the record status that another mcdns installation writes. Writes nothing, and reads no Secrets
-  # except the keys of signed zones.
+  # -- Answer from the record status and the site report that another mcdns installation writes. Writes nothing, and
+  # reads no Secrets except the keys of signed zones.
   enabled: false
   # -- Secret whose `kubeconfig` key points to the host cluster. Leave empty if this cluster is the host.
   kubeconfigSecret: ""

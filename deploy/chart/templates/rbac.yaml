@@ -7,6 +7,7 @@
 {{- $groups := dig "dnsEndpoints" "groups" (list $own) $settings }}
 {{- $system := dig "sources" "kubernetes" "systemNamespace" .Values.systemNamespace $settings }}
 {{- $lease := dig "sources" "kubernetes" "lease" "name" "mcdns" $settings }}
+{{- $report := ne (dig "enabled" true (.Values.report | default dict) | toString) "false" }}
 {{- if and .Values.rbac.create (include "mcdns.inHost" .) }}
 {{- $zones := include "mcdns.zoneObjects" $settings | fromYaml }}
 {{- if $writes }}
@@ -88,10 +89,12 @@ rules:
   - apiGroups: [mcdns.io]
     resources: [drains/status]
     verbs: [get, update]
+  {{- if $report }}
   # The leader reports what it has read in the members, and every replica reads that.
   - apiGroups: [mcdns.io]
     resources: [sitereports]
     verbs: [list, watch, create, update]
+  {{- end }}
   # Tokens of members are renewed in their Secrets.
   - apiGroups: [""]
     resources: [secrets]
@@ -174,7 +177,7 @@ rules:
     resources: [federatedservices, federatedingresses]
     verbs: [get, list, watch]
   - apiGroups: [mcdns.io]
-    resources: [trafficpolicies, drains, sitereports]
+    resources: [trafficpolicies, drains{{ if $report }}, sitereports{{ end }}]
     verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [configmaps]

@@ -32,6 +32,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("domain.name=Not_A_Name,domain.zone=example.com", "domain"),
     ("admin.authenticate=none", "authenticate"),
     ("admin.trustLoopback=no", "trustLoopback"),
+    ("report.enabled=no", "enabled"),
     ("image=null", "missing property 'image'"),
 ];
 
@@ -43,6 +44,8 @@ const EMPTY: &[&str] = &[
     "clients=null,probes=null,ports.peers=null",
     "domain=null,hostMember=null,karmada=null,nacos=null",
     "admin=null",
+    "report=null",
+    "report.enabled=null",
     "admin.authenticate=null,admin.trustLoopback=null,admin.tlsSecret=null,admin.hostActions=null",
     "settings=null",
     "settings.sources=null",
@@ -97,6 +100,8 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (&["hostOnly.enabled=true"], "resources: [drains]", 0),
     (&["hostOnly.enabled=true"], "resources: [tokenreviews]", 1),
     (&["hostReader.create=true"], "resources: [subjectaccessreviews]", 2),
+    (&["hostReader.create=true"], "sitereports]", 2),
+    (&["hostReader.create=true,report.enabled=false"], "sitereports]", 0),
     // The lowest port that a pod opens, whichever that is.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
