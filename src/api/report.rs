@@ -2,9 +2,14 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use crate::traffic::API_VERSION;
 
 /// The kind.
 pub const KIND: &str = "SiteReport";
+/// The name of the resource in paths and roles.
+pub const PLURAL: &str = "sitereports";
 
 /// `spec` of a `SiteReport`, which is the index of a report or one of its shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -21,7 +26,14 @@ pub struct SiteReportSpec {
     pub summary: String,
 }
 
+impl SiteReportSpec {
+    /// Reads the `spec` of an object. One of another shape gives an empty spec, which counts as damaged.
+    pub fn parse(spec: Value) -> Self {
+        serde_json::from_value(spec).unwrap_or_default()
+    }
+}
+
 /// Returns the path of the reports in a namespace.
 pub fn path(namespace: &str) -> String {
-    format!("/apis/{}/namespaces/{namespace}/sitereports", crate::traffic::API_VERSION)
+    format!("/apis/{API_VERSION}/namespaces/{namespace}/{PLURAL}")
 }

@@ -7,6 +7,7 @@ use kube::{
     Api, Resource,
     api::{ListParams, PostParams, WatchEvent, WatchParams},
 };
+use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::MANAGER;
@@ -32,12 +33,17 @@ impl<K: Resource + Clone + Debug + Serialize + DeserializeOwned> NamedObject<K> 
     }
 
     /// Replaces exactly the version that `object` was read at, or creates it if it has none. A conflict has status 409.
-    pub async fn write(&self, mut object: K) -> kube::Result<()> {
+    pub async fn write(&self, object: K) -> kube::Result<()> {
+        self.write_and_read(object).await.map(drop)
+    }
+
+    /// Like [`Self::write`], and returns the object with its new version.
+    pub(crate) async fn write_and_read(&self, mut object: K) -> kube::Result<K> {
         object.meta_mut().name = Some(self.name.clone());
         let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
         match object.meta().resource_version {
-            Some(_) => self.api.replace(&self.name, &params, &object).await.map(drop),
-            None => self.api.create(&params, &object).await.map(drop),
+            Some(_) => self.api.replace(&self.name, &params, &object).await,
+            None => self.api.create(&params, &object).await,
         }
     }
 
@@ -53,5 +59,25 @@ impl<K: Resource + Clone + Debug + Serialize + DeserializeOwned> NamedObject<K> 
 
     fn selector(&self) -> String {
         format!("metadata.name={}", self.name)
+    }
+}
+
+/// Why such an object cannot be used. It is logged once, and listed in `/readyz` while it lasts.
+pub(crate) struct Problem {
+    source: SourceId,
+    message: Option<String>,
+}
+
+impl Problem {
+    pub(crate) fn new(source: SourceId) -> Self {
+        Self { source, message: None }
+    }
+
+    pub(crate) fn set(&mut self, runtime: &RuntimeHandle, message: Option<String>) {
+        if message != self.message {
+            let stale = message.iter().inspect(|message| tracing::warn!("{message}")).cloned().collect();
+            runtime.report_status(self.source, SourceStatus { stale, ..SourceStatus::default() });
+            self.message = message;
+        }
     }
 }

@@ -9,27 +9,27 @@ use std::{
 
 use kube::{
     Api,
-    api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, PostParams},
+    api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
 };
-use mcdns_api::report::{KIND, SiteReportSpec};
+use mcdns_api::report::{API_VERSION, KIND, PLURAL, SiteReportSpec};
 use mcdns_config::Settings;
 use mcdns_model::ObjectKey;
 use mcdns_publish::Leadership;
 use mcdns_report::{Objects, Planner, TooLarge, is_part};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, State, error_chain,
-    internal::{Commit, SourceStatus, Subscriber},
+    internal::{Commit, Subscriber},
     now, sleep_until,
 };
 use serde_json::json;
 use thiserror::Error;
 use tokio::{
-    sync::Notify,
+    sync::{Notify, watch},
     task::JoinSet,
     time::{Instant, sleep, timeout},
 };
 
-use crate::MANAGER;
+use crate::named::{NamedObject, Problem};
 
 /// The shortest time between two writes: at most 20 a second.
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
@@ -44,6 +44,8 @@ const RETRY: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct ReportWriter {
     changes: ReportChanges,
+    /// Becomes true once there is something to report, or a report to keep up to date.
+    is_needed: watch::Sender<bool>,
     _task: JoinSet<()>,
 }
 
@@ -65,6 +67,8 @@ enum WriteError {
     #[error("the host does not answer")]
     Timeout,
     #[error(transparent)]
+    List(kube::Error),
+    #[error(transparent)]
     Host(#[from] kube::Error),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
@@ -79,7 +83,7 @@ struct Writer {
     /// The resource version of each object. Every write names it, so a deposed leader overwrites nothing.
     versions: BTreeMap<String, Option<String>>,
     next_write: Instant,
-    problem: Option<String>,
+    problem: Problem,
 }
 
 impl ReportWriter {
@@ -99,16 +103,23 @@ impl ReportWriter {
             changes: changes.clone(),
             versions: BTreeMap::new(),
             next_write: Instant::now(),
-            problem: None,
+            problem: Problem::new(SourceId("report")),
         };
-        let mut task = JoinSet::new();
-        task.spawn(writer.run());
-        Self { changes, _task: task }
+        let (is_needed, mut task) = (watch::Sender::new(false), JoinSet::new());
+        task.spawn(writer.run(is_needed.subscribe()));
+        Self { changes, is_needed, _task: task }
     }
 }
 
 impl Subscriber for ReportWriter {
     fn commit(&mut self, commit: &Commit, state: &State) {
+        // An installation without discovery has no report.
+        if !*self.is_needed.borrow() {
+            if state.lists().is_empty() && state.report_sequence() == 0 {
+                return;
+            }
+            self.is_needed.send_replace(true);
+        }
         // A term starts with all entries.
         if !state.role().leads || commit.updates.is_empty() {
             return;
@@ -135,7 +146,10 @@ impl ReportChanges {
 }
 
 impl Writer {
-    async fn run(mut self) {
+    async fn run(mut self, mut is_needed: watch::Receiver<bool>) {
+        if is_needed.wait_for(|is_needed| *is_needed).await.is_err() {
+            return;
+        }
         let leadership = Arc::clone(&self.leadership);
         while self.runtime.is_running() {
             leadership.until(true).await;
@@ -145,9 +159,10 @@ impl Writer {
             };
             let code = if let WriteError::Host(kube::Error::Api(status)) = &error { status.code } else { 0 };
             let is_conflict = matches!(error, WriteError::Changed) || code == 409;
-            // The watch reports a missing CRD, and the loss of the host.
+            // The watch reports a missing CRD, a forbidden list, and the loss of the host.
             let is_own_problem = matches!(error, WriteError::TooLarge(_)) || matches!(code, 400 | 403 | 413 | 422);
-            self.set_problem(is_own_problem.then(|| format!("{KIND} cannot be written: {}", error_chain(&error))));
+            let problem = is_own_problem.then(|| format!("{KIND} cannot be written: {}", error_chain(&error)));
+            self.problem.set(&self.runtime, problem);
             sleep(if is_conflict { CONFLICT_PAUSE } else { RETRY }).await;
         }
     }
@@ -160,7 +175,7 @@ impl Writer {
         self.changes.lock().is_unusable = false;
         let objects = self.list().await?;
         let (mut planner, started) = (Planner::resume(&self.name, &objects, seen), Instant::now());
-        let (mut is_first, mut is_needed) = (true, seen > 0 || !objects.is_empty());
+        let mut is_first = true;
         drop(objects);
         loop {
             let (changes, viewed) = (self.changes.clone(), Instant::now());
@@ -169,19 +184,14 @@ impl Writer {
                 let pending = std::mem::take(&mut *changes.lock());
                 let is_valid = !pending.is_unusable && state.role().leads;
                 update(&mut planner, state, pending, is_first);
-                is_valid.then_some((planner, !state.lists().is_empty()))
+                is_valid.then_some(planner)
             });
-            let has_lists;
-            (planner, has_lists) = updated.await.flatten().ok_or(WriteError::Changed)?;
-            // An installation without discovery has no report.
-            (is_first, is_needed) = (false, is_needed || has_lists);
-            if is_needed {
-                for (name, spec) in planner.plan(now(), started.elapsed())? {
-                    self.write(name, &spec).await?;
-                }
+            (planner, is_first) = (updated.await.flatten().ok_or(WriteError::Changed)?, false);
+            for (name, spec) in planner.plan(now(), started.elapsed())? {
+                self.write(name, &spec).await?;
             }
-            self.set_problem(None);
-            let due = planner.next_due().filter(|_| is_needed).map(|due| (started + due).into_std());
+            self.problem.set(&self.runtime, None);
+            let due = planner.next_due().map(|due| (started + due).into_std());
             tokio::select! {
                 () = self.changes.0.1.notified() => {}
                 () = sleep_until(due) => {}
@@ -192,13 +202,13 @@ impl Writer {
     }
 
     async fn list(&mut self) -> Result<Objects, WriteError> {
-        let list = timeout(TIMEOUT, self.api.list(&ListParams::default())).await.map_err(|_| WriteError::Timeout)??;
+        let list = timeout(TIMEOUT, self.api.list(&ListParams::default())).await.map_err(|_| WriteError::Timeout)?;
         let mut objects = Objects::new();
         self.versions.clear();
-        for DynamicObject { metadata, mut data, .. } in list.items {
+        for DynamicObject { metadata, mut data, .. } in list.map_err(WriteError::List)?.items {
             let Some(name) = metadata.name.filter(|name| is_part(&self.name, name)) else { continue };
             self.versions.insert(name.clone(), metadata.resource_version);
-            objects.insert(name, serde_json::from_value(data["spec"].take()).unwrap_or_default());
+            objects.insert(name, SiteReportSpec::parse(data["spec"].take()));
         }
         Ok(objects)
     }
@@ -211,27 +221,13 @@ impl Writer {
         }
         let mut object = DynamicObject::new(&name, &resource()).data(json!({"spec": spec}));
         object.metadata.resource_version = self.versions.get(&name).cloned().flatten();
-        let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
-        let request = async {
-            match object.metadata.resource_version {
-                Some(_) => self.api.replace(&name, &params, &object).await,
-                None => self.api.create(&params, &object).await,
-            }
-        };
-        let written = match timeout(TIMEOUT, request).await.map_err(|_| WriteError::Timeout)? {
+        let named = NamedObject { api: self.api.clone(), name };
+        let written = match timeout(TIMEOUT, named.write_and_read(object)).await.map_err(|_| WriteError::Timeout)? {
             Err(kube::Error::Api(status)) if status.code == 404 => return Err(WriteError::Changed),
             written => written?,
         };
-        self.versions.insert(name, written.metadata.resource_version);
+        self.versions.insert(named.name, written.metadata.resource_version);
         Ok(())
-    }
-
-    fn set_problem(&mut self, problem: Option<String>) {
-        if problem != self.problem {
-            let stale = problem.iter().inspect(|problem| tracing::warn!("{problem}")).cloned().collect();
-            self.runtime.report_status(SourceId("report"), SourceStatus { stale, ..SourceStatus::default() });
-            self.problem = problem;
-        }
     }
 }
 
@@ -250,5 +246,6 @@ fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
 }
 
 fn resource() -> ApiResource {
-    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk("mcdns.io", "v1alpha1", KIND), "sitereports")
+    let (group, version) = API_VERSION.split_once('/').unwrap_or_default();
+    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, KIND), PLURAL)
 }

@@ -10,6 +10,7 @@
 //!
 //! This crate is internal to mcdns and no interface.
 
+pub mod gzip;
 mod planner;
 mod reader;
 #[cfg(test)]

@@ -2,12 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::{Read as _, Write as _},
     sync::Arc,
 };
 
 use data_encoding::BASE64;
-use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use flate2::Compression;
 use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId,
@@ -20,7 +19,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{Objects, Unusable};
+use crate::{Objects, Unusable, gzip};
 
 const FORMAT: i64 = 1;
 /// The size limit of the JSON in one object, in bytes.
@@ -200,9 +199,7 @@ impl Index {
 
 /// Returns an object with these contents; `None` if they are too large.
 pub(crate) fn encode(contents: &impl Serialize, sequence: u64, summary: String) -> Option<SiteReportSpec> {
-    let json = serde_json::to_vec(contents).ok().filter(|json| json.len() <= MAX_JSON)?;
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    let data = BASE64.encode(&encoder.write_all(&json).and_then(|()| encoder.finish()).ok()?);
+    let data = BASE64.encode(&gzip::encode(contents, MAX_JSON, Compression::fast())?);
     let mut spec = SiteReportSpec::default();
     (spec.format, spec.sequence, spec.summary, spec.data) = (FORMAT, sequence.try_into().ok()?, summary, data);
     (spec.data.len() <= MAX_DATA).then_some(spec)
@@ -215,11 +212,9 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
     }
     let damaged = |why: &dyn std::fmt::Display| Unusable::Damaged(name.to_owned(), shorten(&why.to_string()));
     let data = BASE64.decode(spec.data.as_bytes()).map_err(|error| damaged(&error))?;
-    let mut json = Vec::new();
-    // gzip verifies a checksum.
-    GzDecoder::new(&data[..]).take(MAX_JSON as u64 + 1).read_to_end(&mut json).map_err(|error| damaged(&error))?;
+    let contents = gzip::decode(&data, MAX_JSON).map_err(|error| damaged(&error))?;
     let sequence = spec.sequence.try_into().map_err(|_| damaged(&"its sequence number is negative"))?;
-    Ok((sequence, serde_json::from_slice(&json).map_err(|error| damaged(&error))?))
+    Ok((sequence, contents))
 }
 
 /// Returns the object of a shard; `None` if it is too large.

@@ -16,7 +16,7 @@ use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
 use mcdns_runtime::{
     RuntimeHandle, SourceId, changed,
-    internal::{Change, Input, Source, SourceEvent, SourceStatus},
+    internal::{Change, Input, Source, SourceEvent},
 };
 use tokio::{
     sync::watch,
@@ -28,6 +28,7 @@ use self::store::Store;
 pub use self::store::StoreError;
 #[allow(deprecated, reason = "the released path")]
 pub use crate::compat::AfterHolds;
+use crate::named::Problem;
 
 /// Time limit of one exchange.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -128,7 +129,7 @@ struct Sharing {
 
 impl Sharing {
     async fn run(mut self) {
-        let mut reported = None;
+        let mut problem = Problem::new(SourceId("shared holds"));
         loop {
             let replica = *self.replica.borrow_and_update();
             let result = timeout(TIMEOUT, self.exchange(replica)).await;
@@ -136,12 +137,7 @@ impl Sharing {
             if matches!(result, Err(StoreError::Refused(_) | StoreError::Damaged(_))) {
                 self.has_read.send_replace(true);
             }
-            let problem = result.as_ref().err().and_then(|error| self.problem(error));
-            if problem != reported {
-                let stale = problem.iter().inspect(|problem| tracing::warn!("{problem}")).cloned().collect();
-                self.runtime.report_status(SourceId("shared holds"), SourceStatus { stale, ..SourceStatus::default() });
-                reported = problem;
-            }
+            problem.set(&self.runtime, result.as_ref().err().and_then(|error| self.problem(error)));
             sleep(PAUSE).await;
             let is_urgent = matches!(result, Err(StoreError::Conflict)) || !*self.has_read.borrow();
             let remote = async {

@@ -1,12 +1,13 @@
 //! The `ConfigMap` with the holds of all replicas.
 
-use std::io::{self, Read as _, Write as _};
+use std::io;
 
-use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use flate2::Compression;
 use k8s_openapi::{ByteString, api::core::v1::ConfigMap};
 use kube::Api;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
+use mcdns_report::gzip;
 use thiserror::Error;
 
 use crate::named::NamedObject;
@@ -86,18 +87,12 @@ impl Store {
 }
 
 fn encode(holds: &SharedHolds) -> Result<Vec<u8>, StoreError> {
-    let json = serde_json::to_vec(holds).ok().filter(|json| json.len() <= MAX_UNCOMPRESSED);
-    let data = json.and_then(|json| {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(&json).and_then(|()| encoder.finish()).ok()
-    });
+    let data = gzip::encode(holds, MAX_UNCOMPRESSED, Compression::default());
     data.filter(|data| data.len() <= MAX_COMPRESSED).ok_or(StoreError::TooLarge)
 }
 
 fn decode(data: &[u8]) -> io::Result<SharedHolds> {
-    let mut json = Vec::new();
-    GzDecoder::new(data).take(MAX_UNCOMPRESSED as u64).read_to_end(&mut json)?;
-    Ok(serde_json::from_slice(&json)?)
+    gzip::decode(data, MAX_UNCOMPRESSED)
 }
 
 #[cfg(test)]

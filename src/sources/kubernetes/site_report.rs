@@ -84,10 +84,9 @@ pub async fn read_report(
     Err(Diagnostic::new(Reason::ReportUnusable, why).into())
 }
 
-/// A spec of another shape gives an empty one, which counts as damaged.
 fn parse(text: &str) -> Result<(Metadata, SiteReportSpec), Fault> {
     let Object { metadata, spec } = serde_json::from_str(text).map_err(|error| Fault::Garbage(error.to_string()))?;
-    Ok((metadata, serde_json::from_value(spec).unwrap_or_default()))
+    Ok((metadata, SiteReportSpec::parse(spec)))
 }
 
 impl ReportSink {

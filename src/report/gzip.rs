@@ -1,0 +1,41 @@
+//! JSON that is compressed with gzip, with a limit on its uncompressed size.
+
+use std::io::{self, Read as _, Write as _};
+
+use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use serde::{Serialize, de::DeserializeOwned};
+
+/// Compresses a value; `None` if its JSON has more than `max_json` bytes.
+pub fn encode(value: &impl Serialize, max_json: usize, level: Compression) -> Option<Vec<u8>> {
+    let json = serde_json::to_vec(value).ok().filter(|json| json.len() <= max_json)?;
+    let mut encoder = GzEncoder::new(Vec::new(), level);
+    encoder.write_all(&json).and_then(|()| encoder.finish()).ok()
+}
+
+/// Reads what [`encode`] wrote.
+///
+/// # Errors
+///
+/// The data is cut, fails its checksum, has more than `max_json` bytes of JSON, or is not a `T`.
+pub fn decode<T: DeserializeOwned>(data: &[u8], max_json: usize) -> io::Result<T> {
+    let mut json = Vec::new();
+    GzDecoder::new(data).take(max_json as u64 + 1).read_to_end(&mut json)?;
+    if json.len() > max_json {
+        return Err(io::Error::other(format!("the JSON has more than {max_json} bytes")));
+    }
+    Ok(serde_json::from_slice(&json)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_directions_have_the_same_limit() {
+        let data = encode(&12345, 5, Compression::fast()).expect("it fits");
+        assert_eq!(decode::<u32>(&data, 5).ok(), Some(12345));
+        assert_eq!(encode(&12345, 4, Compression::fast()), None);
+        // A part of this JSON would be valid too.
+        assert!(decode::<u32>(&data, 3).is_err());
+    }
+}
