@@ -37,7 +37,7 @@ impl Holds {
         }
         let is_kept = |key: &ObjectKey| {
             let is_attached = || owners(key, draft.model, draft.system_namespace).iter().any(|one| self.contains(one));
-            let awaits_restore = self.restore.is_some() && !key.kind.is_companion();
+            let awaits_restore = self.restores.covers(key) && !key.kind.is_companion();
             // One that was just restored is not in the model yet, and its owners are held.
             self.local
                 .deferred

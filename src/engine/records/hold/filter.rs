@@ -38,10 +38,10 @@ impl Engine {
             holds.note_restored(restored, &draft, now);
             holds.local.restored.note(restored.clone());
         }
-        let deletions = holds.sort(batch, &mut draft, now);
+        let mut deletions = holds.sort(batch, &mut draft, now);
         holds.adopt(&mut draft, now);
-        let was_restoring = holds.restore.is_some();
-        holds.end_restore(now);
+        let has_restored = holds.end_restores(now);
+        holds.postpone(&mut deletions);
         let released = holds.released_groups();
         holds.end(&released, &mut draft);
 
@@ -54,7 +54,7 @@ impl Engine {
         holds.end(&finished, &mut draft);
         holds.follow_clusters(&mut draft);
         // The steady changes of objects in members end no hold.
-        let has_ended = !finished.is_empty() || was_restoring && holds.restore.is_none();
+        let has_ended = !finished.is_empty() || has_restored;
         if batch.is_empty() || is_due || has_ended || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
             holds.remove_unattached(&mut draft, now);
         }
@@ -86,6 +86,7 @@ impl Holds {
             }
             if observation.object.is_some() {
                 self.local.deferred.remove(key);
+                self.local.postponed.remove(key);
                 if let Some(keys) = deletions.get_mut(&group_of(key)) {
                     keys.remove(key);
                 }
@@ -159,14 +160,26 @@ impl Holds {
             let holds = self.held.range((scope.clone(), ResourceKind::Domain)..);
             holds.take_while(|(group, _)| group.0 == scope).any(|(_, hold)| hold.checksum == *checksum)
         });
-        if is_named || self.restore.as_ref().is_some_and(|restore| restore.checksum() == *checksum) {
+        if is_named || self.restores.has_checksum(checksum) {
             self.released.insert(checksum.clone());
         }
     }
 
+    /// Sets aside the deletions in namespaces that are being restored, and returns those whose restore is over.
+    fn postpone(&mut self, deletions: &mut Deletions) {
+        let is_postponed = |key: &ObjectKey| self.restores.host.is_none() && self.restores.covers(key);
+        for keys in deletions.values_mut() {
+            self.local.postponed.extend(keys.extract_if(.., is_postponed));
+        }
+        for key in self.local.postponed.extract_if(.., |key| !is_postponed(key)) {
+            deletions.entry(group_of(&key)).or_default().insert(key);
+        }
+        deletions.retain(|_, keys| !keys.is_empty());
+    }
+
     /// Lets deletions in the host settle, and judges those that have.
     fn settle(&mut self, deletions: Deletions, draft: &mut Draft<'_>, now: Option<Timestamp>) {
-        let (guard, is_restoring) = (self.local.guard, self.restore.is_some());
+        let (guard, is_restoring) = (self.local.guard, self.restores.host.is_some());
         self.local.series.retain(|_, series| !series.is_over(now));
         for (group, mut keys) in deletions {
             let series = self.local.series.get(&group);
@@ -247,7 +260,8 @@ impl Holds {
                     || group.1 == ResourceKind::Domain && draft.accepted.iter().any(is_live_domain))
                 && !draft.starts_discovery();
             hold.keys.is_empty()
-                || self.restore.is_none() && hold.until.is_some_and(|until| now.is_none_or(|now| until <= now))
+                || hold.until.is_some_and(|until| now.is_none_or(|now| until <= now))
+                    && !self.restores.covers_any(hold.keys.iter())
                 || may_be_unneeded && !draft.is_needed(&self.local.guard, group, &hold.keys)
         });
         finished.map(|(group, _)| group.clone()).collect()

@@ -16,7 +16,7 @@
 //! | `series.rs` | which deletions in the host count as one |
 //! | `filter.rs` | applies both to a batch |
 //! | `attached.rs` | policies and drains, which stay with what they refer to |
-//! | `restore.rs` | waits while the host is being restored |
+//! | `restore.rs` | waits while the host or a namespace is being restored |
 //! | `originals.rs` | gives restored objects their age and locality back |
 //! | `report.rs` | findings, conditions and lists |
 //! | `shared.rs` | agreement between replicas |
@@ -42,7 +42,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use self::{originals::RestoredObjects, restore::Restore, series::Series, shared::SharedHold};
+use self::{originals::RestoredObjects, restore::Restores, series::Series, shared::SharedHold};
 pub use self::{report::HoldSummary, rule::DeletionGuard, shared::SharedHolds};
 use mcdns_model::{ClusterName, InventoryReport, ObjectKey, RecordId, ResourceKind, Scope, Timestamp};
 
@@ -70,7 +70,7 @@ pub struct Holds {
     released: BTreeSet<String>,
     /// Clusters that are no longer watched and whose KubeFedCluster is settling or held.
     unwatched: BTreeSet<ClusterName>,
-    restore: Option<Restore>,
+    restores: Restores,
     local: Local,
 }
 
@@ -80,6 +80,8 @@ struct Local {
     guard: DeletionGuard,
     series: BTreeMap<Group, Series>,
     restored: RestoredObjects,
+    /// Deletions that begin to settle when the restore of their namespace ends.
+    postponed: BTreeSet<ObjectKey>,
     /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// Checksums of holds that ended here without a release. Other replicas may still list them.
@@ -125,8 +127,8 @@ struct Stored {
     used: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     left: BTreeSet<ClusterName>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    restore: Option<Restore>,
+    #[serde(flatten)]
+    restores: Restores,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -173,14 +175,14 @@ impl Holds {
 
     /// The part that is stored.
     pub(super) fn to_keep(&self) -> Self {
-        let Self { held, released, unwatched, restore, local: _ } = self;
+        let Self { held, released, unwatched, restores, local: _ } = self;
         let clusters = held.get(&(Scope::Host, ResourceKind::Cluster)).into_iter().flat_map(|hold| &hold.keys);
         let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
         Self {
             held: held.clone(),
             released: released.clone(),
             unwatched,
-            restore: restore.clone(),
+            restores: restores.clone(),
             local: Local::default(),
         }
     }
@@ -192,10 +194,11 @@ impl Holds {
 
     /// When the next deletion settles, or the rest of a hold is removed.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        if let Some(restore) = &self.restore {
-            return Some(restore.until);
+        if self.restores.host.is_some() {
+            return self.restores.next_deadline();
         }
-        let holds = self.held.values().filter_map(|hold| hold.until);
+        let holds = self.held.values().filter(|hold| !self.restores.covers_any(hold.keys.iter()));
+        let holds = holds.filter_map(|hold| hold.until).chain(self.restores.next_deadline());
         let holds = holds.chain(self.local.deferred.values().flatten().copied());
         holds.chain(self.local.series.values().filter_map(Series::deadline)).min()
     }
@@ -204,7 +207,7 @@ impl Holds {
     pub(super) fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
         let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
         let holds = holds.chain(self.local.deferred.values_mut().flatten());
-        let holds = holds.chain(self.restore.iter_mut().map(|restore| &mut restore.until));
+        let holds = holds.chain(self.restores.times_mut());
         holds.chain(self.local.series.values_mut().flat_map(Series::times_mut))
     }
 
@@ -228,7 +231,8 @@ impl Holds {
     }
 
     fn is_settling(&self, key: &ObjectKey) -> bool {
-        self.local.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
+        self.local.postponed.contains(key)
+            || self.local.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
     }
 
     /// The holds that an operator sees and can release; the others end with one of these, or by themselves.
@@ -257,16 +261,16 @@ impl Holds {
 }
 
 impl From<Stored> for Holds {
-    fn from(Stored { held, used, left, restore }: Stored) -> Self {
+    fn from(Stored { held, used, left, restores }: Stored) -> Self {
         let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
             ((scope, kind.resolve(keys.first())), Hold { keys, checksum, until, reason })
         });
-        Self { held: held.collect(), released: used, unwatched: left, restore, local: Local::default() }
+        Self { held: held.collect(), released: used, unwatched: left, restores, local: Local::default() }
     }
 }
 
 impl From<Holds> for Stored {
-    fn from(Holds { held, released, unwatched, restore, local: _ }: Holds) -> Self {
+    fn from(Holds { held, released, unwatched, restores, local: _ }: Holds) -> Self {
         let held = held.into_iter().map(|((scope, kind), Hold { keys, checksum, until, reason })| StoredHold {
             scope,
             kind: kind.into(),
@@ -275,7 +279,7 @@ impl From<Holds> for Stored {
             until,
             reason,
         });
-        Self { held: held.collect(), used: released, left: unwatched, restore }
+        Self { held: held.collect(), used: released, left: unwatched, restores }
     }
 }
 

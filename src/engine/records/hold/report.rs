@@ -9,7 +9,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Hold, Holds, RELEASE_ANNOTATION, RETURN_SECONDS, Reason, cluster_key, group_of, restore::Restore};
+use super::{Group, Hold, Holds, RELEASE_ANNOTATION, RETURN_SECONDS, Reason, cluster_key, group_of};
 use crate::{
     records::{Engine, RecordCondition},
     store::Model,
@@ -39,7 +39,7 @@ impl Engine {
     pub fn holds(&self) -> Vec<HoldSummary> {
         let holds = self.holds.visible(&self.options.system_namespace);
         let holds = holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold)));
-        holds.chain(self.holds.restore.as_ref().map(Restore::summary)).collect()
+        holds.chain(self.holds.restores.summaries()).collect()
     }
 
     /// The objects of each of [`Engine::holds`], by checksum.
@@ -135,7 +135,7 @@ impl Holds {
                 None => finding,
             }
         });
-        holds.chain(self.restore.as_ref().map(Restore::finding))
+        holds.chain(self.restores.findings())
     }
 
     /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.

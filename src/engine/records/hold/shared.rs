@@ -183,7 +183,8 @@ impl Holds {
             let SharedHold { checksum, reason, until, objects, carried, attached, .. } = hold;
             let is_over = self.released.contains(&checksum)
                 || self.local.ended.contains(&checksum)
-                || self.restore.is_none() && until.zip(now).is_some_and(|(until, now)| until <= now)
+                || until.zip(now).is_some_and(|(until, now)| until <= now)
+                    && !self.restores.covers_any(objects.iter().map(|one| &one.key))
                 || matches!(&group.0, Scope::Member(name) if !draft.exists(&cluster_key(name, draft.system_namespace)));
             if is_over {
                 continue;
@@ -230,7 +231,9 @@ impl Holds {
             let is_valid = observation.object.as_ref().is_some_and(|object| object.resource.fits(key.kind));
             if is_valid && draft.is_guarded(&key) && !draft.exists(&key) {
                 draft.accept(observation);
-            } else if !self.local.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key)) {
+            } else if !self.local.postponed.remove(&key)
+                && !self.local.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key))
+            {
                 continue;
             }
             groups.entry(group_of(&key)).or_default().insert(key);

@@ -162,3 +162,38 @@ fn the_label_gives_no_age_that_the_object_never_had() {
     );
     assert_eq!(federation.at(CONTESTED), ["A 10.0.0.0"]);
 }
+
+/// A record that somebody creates in another namespace, with the label of a restore.
+fn labelled_by_tenant(federation: &mut Federation, index: i64) {
+    let mut record = ingress_record(&format!("own{index}"), &[]);
+    record.key.namespace = "tenant".into();
+    federation.observe(restored(&record, federation.now));
+}
+
+#[test]
+fn a_label_outside_the_system_namespace_delays_nothing_in_other_namespaces() {
+    let mut federation = replica(100);
+    labelled_by_tenant(&mut federation, 0);
+    federation.observe(host());
+    assert!(!federation.engine.awaits_restore());
+    assert!(federation.report().contains("deletions in namespace tenant wait"), "{}", federation.report());
+    federation.observe(all_gone(&host()[2..3]));
+    wait(&mut federation, 30);
+    assert_eq!(federation.at(CONTESTED), ["A 10.0.0.0"]);
+}
+
+#[test]
+fn a_restore_ends_after_an_hour_although_objects_keep_arriving() {
+    for first in [&host()[0], &host()[4]] {
+        let mut federation = running();
+        federation.observe(restored(first, federation.now));
+        federation.observe(all_gone(&host()[2..3]));
+        for index in 0..37 {
+            assert_eq!(federation.at(CONTESTED), ["A 10.0.0.1"], "{index}");
+            federation.observe(restored(&ingress_record(&format!("new{index}"), &[]), federation.now));
+            wait(&mut federation, if index < 35 { 100 } else { 50 });
+        }
+        wait(&mut federation, 30);
+        assert_eq!(federation.at(CONTESTED), ["A 10.0.0.0"]);
+    }
+}
