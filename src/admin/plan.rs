@@ -18,6 +18,10 @@ use crate::{
     error::{ApiError, Result},
 };
 
+/// Why there is no plan although the settings have publishers.
+pub(crate) const NOT_STARTED: &str = "the publishers have not started: since its start, this replica has not read all its \
+                                      sources or ended its first health checks; /readyz says what it waits for";
+
 /// How plans are rendered.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
@@ -71,7 +75,13 @@ struct JsonReport<'a> {
 
 /// [`respond`], if anything is published.
 pub(crate) async fn answer(admin: Arc<Admin>, query: PlanQuery) -> Result<PlanAnswer> {
-    let nothing = || ApiError::new(StatusCode::NOT_FOUND, "nothing is published: the settings have no publish.to");
+    let nothing = || {
+        if admin.runtime.has_publishers() {
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, NOT_STARTED)
+        } else {
+            ApiError::new(StatusCode::NOT_FOUND, "nothing is published: the settings have no publish.to")
+        }
+    };
     Ok(respond(&admin.runtime, admin.runtime.publishing().ok_or_else(nothing)?, &query).await)
 }
 

@@ -23,10 +23,12 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
     let generation = snapshot.generation().0;
     // Such a replica must not replace one that signs.
     let keyless = snapshot.signers().iter().find(|(_, signer)| signer.apex_rrsets().is_empty()).map(|(apex, _)| apex);
+    let starting = admin.runtime.unready_reason();
     let summary = match (zones, status.knows_zones) {
         _ if let Some(apex) = keyless => format!("not ready: the DNSSEC keys of {apex} have not been read"),
         _ if status.waits_for_addresses => "not ready: no resolver has answered for any load balancer yet".to_owned(),
         (0, false) => "not ready: no zones to serve".to_owned(),
+        _ if let Some(reason) = starting => format!("not ready: {reason}"),
         (0, true) => "ready: there is no Domain yet, so every query is refused".to_owned(),
         _ => format!("ready: {} at generation {generation}", plural(zones, "zone")),
     };
@@ -37,7 +39,8 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
             format!("fault: {fault}; data may be stale until a restart; see the log and please report it")
         }),
     );
-    let is_ready = (zones > 0 || status.knows_zones) && !status.waits_for_addresses && keyless.is_none();
+    let is_ready =
+        (zones > 0 || status.knows_zones) && !status.waits_for_addresses && keyless.is_none() && starting.is_none();
     Readiness { is_ready, zones, generation, summary, problems }
 }
 

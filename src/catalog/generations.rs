@@ -58,6 +58,8 @@ impl Published {
 #[derive(Debug, Default)]
 pub(crate) struct Generations {
     zones: BTreeMap<OwnerName, Generation>,
+    /// Zones that get no new generation.
+    pub(crate) paused: BTreeSet<OwnerName>,
 }
 
 /// A generation that this replica can give to secondaries from now on.
@@ -140,21 +142,22 @@ impl Generations {
     /// What the leader has to write at `now`, and counts as written until it is seen or lost. `unix` is the first serial
     /// of a zone that never had one.
     pub(crate) fn take_due(&mut self, now: Timestamp, unix: u32) -> Vec<(OwnerName, Published)> {
-        let due = self.zones.iter_mut().filter_map(|(apex, generation)| {
-            let published = generation.next(unix)?;
-            if generation.due(published, now) > now {
-                return None;
-            }
-            generation.asked = Some((published, now));
-            Some((apex.clone(), published))
-        });
+        let due =
+            self.zones.iter_mut().filter(|(apex, _)| !self.paused.contains(*apex)).filter_map(|(apex, generation)| {
+                let published = generation.next(unix)?;
+                if generation.due(published, now) > now {
+                    return None;
+                }
+                generation.asked = Some((published, now));
+                Some((apex.clone(), published))
+            });
         due.collect()
     }
 
     /// When [`Generations::take_due`] should be asked again, if something waits: at `now` or later.
     pub(crate) fn next_due(&self, now: Timestamp, unix: u32) -> Option<Timestamp> {
-        let due = self.zones.values().filter_map(|generation| Some(generation.due(generation.next(unix)?, now)));
-        due.min()
+        let zones = self.zones.iter().filter(|(apex, _)| !self.paused.contains(*apex));
+        zones.filter_map(|(_, generation)| Some(generation.due(generation.next(unix)?, now))).min()
     }
 
     /// Zones whose published content this replica has not had for long.

@@ -62,6 +62,8 @@ pub struct Catalog {
     replication: replicated::Replication,
     is_incomplete: bool,
     has_unknown_names: bool,
+    /// Zones that lack a part of their names.
+    incomplete_zones: Apexes,
     clients: Arc<ClientMap>,
     rotates_addresses: bool,
 }
@@ -84,6 +86,7 @@ impl Catalog {
             replication: replicated::Replication::new(replicated),
             is_incomplete: replicated,
             has_unknown_names: false,
+            incomplete_zones: Apexes::new(),
             clients: Arc::default(),
             rotates_addresses: true,
         }
@@ -195,6 +198,20 @@ impl Catalog {
         self.has_unknown_names = has_unknown_names;
     }
 
+    /// Sets the zones that lack a part of their names. Their unknown names fail, and secondaries get no new content.
+    pub fn set_incomplete_zones(&mut self, engine: &mut Engine, zones: BTreeSet<OwnerName>) {
+        if zones == self.incomplete_zones {
+            return;
+        }
+        let (before, store) = (std::mem::replace(&mut self.incomplete_zones, zones), Arc::clone(&self.store));
+        self.pause_generations();
+        self.incomplete_zones.iter().for_each(|apex| store.transfers().published().hold_back(apex));
+        self.serve(engine);
+        for apex in before.difference(&self.incomplete_zones).filter(|apex| !self.is_replicated(engine, apex)) {
+            store.transfers().published().forget(apex);
+        }
+    }
+
     /// True while there may be names that have not been read.
     pub fn is_incomplete(&self) -> bool {
         self.is_incomplete
@@ -213,7 +230,8 @@ impl Catalog {
             .into_iter()
             .chain(self.external.iter().cloned())
             .fold(self.master.with(&self.computed).with_signers(&self.signers), Snapshot::with_other);
-        self.publish(unread::guard(snapshot, self.is_incomplete || self.has_unknown_names, &engine.waiting_names()));
+        let everywhere = self.is_incomplete || self.has_unknown_names;
+        self.publish(unread::guard(snapshot, everywhere, &self.incomplete_zones, &engine.waiting_names()));
     }
 
     fn publish(&self, snapshot: Snapshot) {

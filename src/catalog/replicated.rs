@@ -112,8 +112,15 @@ impl Catalog {
     pub(crate) fn forget_generations(&mut self, apex: &OwnerName) {
         if self.replication.enabled {
             self.replication.generations.forget(apex);
-            self.store.transfers().published().forget(apex);
+            if !self.incomplete_zones.contains(apex) {
+                self.store.transfers().published().forget(apex);
+            }
         }
+    }
+
+    /// Stops new generations of incomplete zones.
+    pub(crate) fn pause_generations(&mut self) {
+        self.replication.generations.paused.clone_from(&self.incomplete_zones);
     }
 
     /// Keeps the current content of a replicated zone until the leader publishes it.

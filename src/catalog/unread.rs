@@ -4,7 +4,7 @@
 //! resolver has answered for a load balancer yet. A denial of such a name would be kept by resolvers, although other
 //! replicas know it. So it fails instead (SERVFAIL), and resolvers ask another server.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{
     AuthoritativeZone, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, QueryName, Records, Snapshot, Verdict,
@@ -77,13 +77,19 @@ impl OtherZone for UnreadNames {
     }
 }
 
-/// Makes the `waiting` names fail instead of being denied, or `any` unknown name.
-pub(crate) fn guard(snapshot: Snapshot, any: bool, waiting: &Arc<WaitingNames>) -> Snapshot {
-    if !any && waiting.names.is_empty() {
+/// Makes the `waiting` names fail instead of being denied, and any unknown name `everywhere` or in `incomplete` zones.
+pub(crate) fn guard(
+    snapshot: Snapshot,
+    everywhere: bool,
+    incomplete: &BTreeSet<OwnerName>,
+    waiting: &Arc<WaitingNames>,
+) -> Snapshot {
+    if !everywhere && incomplete.is_empty() && waiting.names.is_empty() {
         return snapshot;
     }
     let zones: Vec<_> = snapshot.zones().filter_map(Zone::authoritative).cloned().collect();
     zones.into_iter().fold(snapshot, |snapshot, zone| {
+        let any = everywhere || incomplete.contains(zone.apex());
         let other = snapshot.other_zone(zone.apex()).cloned();
         snapshot.with_other(Arc::new(UnreadNames { zone, any, waiting: waiting.clone(), other }))
     })

@@ -54,6 +54,8 @@ pub(super) async fn add(
     let mut controller = Controller::new(settings, builder.runtime.clone(), events);
     let mut storage = WebhookStorage::ReadOnly;
     if !kubernetes.host_only.value {
+        let handle = source.handle().clone();
+        controller.renew_health_with(move || Box::pin(handle.renew_health()));
         let members = Members { handle: source.handle().clone(), namespace };
         let (reports, endpoints) =
             controller.start_writing(client.clone(), settings, KubernetesSource::ID, Arc::new(members));

@@ -161,6 +161,7 @@ async fn add_sources(
 /// Every server probes for itself, whatever its sources are.
 fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
     let (prober, results) = Prober::open(settings)?;
+    builder.components.setup.renews_state = true;
     builder.components.subscribers.push(Box::new(prober));
     builder.components.sources.push(Box::new(results.clone()));
     builder.admin.metrics.add(move |families| collect_probes(&results.statistics(), families));

@@ -11,6 +11,9 @@ use crate::{
     export::{ClientPolicy, Export},
 };
 
+/// The condition of a Domain that tells a server without a report that the site has discovered names.
+pub const DISCOVERY_CONDITION: &str = "Discovery";
+
 /// The kinds whose objects give exports or list clusters, each with its name in a report.
 pub const REPORTED_KINDS: [(ResourceKind, &str); 14] = [
     (ResourceKind::DiscoveredService, "Service"),

@@ -300,6 +300,7 @@ fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
     // A released directory refuses writes, whereas none at all would let them be acknowledged.
     status.state = status.state.or_else(|| inbox.status.borrow().state.clone());
     reload.set_condition(status.condition);
+    inbox.handle.unready_reason.send_replace(state.unready_reason());
     inbox.status.send_replace(status);
 }
 

@@ -1,6 +1,9 @@
 //! Access to the runtime from other tasks and threads.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicBool, Ordering},
+};
 
 use mcdns_publish::Publishing;
 use mcdns_serve::{PolicyStore, SnapshotStore};
@@ -17,6 +20,8 @@ pub struct RuntimeHandle {
     requests: mpsc::UnboundedSender<Request>,
     status: watch::Receiver<Status>,
     store: Arc<SnapshotStore>,
+    pub(crate) unready_reason: watch::Sender<Option<&'static str>>,
+    pub(crate) has_publishers: Arc<AtomicBool>,
     pub(crate) publishing: Arc<OnceLock<Publishing>>,
     /// The DNS server's settings, once it has started.
     pub(crate) policy: Arc<OnceLock<PolicyStore>>,
@@ -47,6 +52,8 @@ impl RuntimeHandle {
             requests: requests.0,
             status: status.1,
             store: Arc::default(),
+            unready_reason: watch::Sender::default(),
+            has_publishers: Arc::default(),
             publishing: Arc::default(),
             policy: Arc::default(),
         };
@@ -63,6 +70,16 @@ impl RuntimeHandle {
     /// The served zones. Reading them never waits for the engine.
     pub fn store(&self) -> &Arc<SnapshotStore> {
         &self.store
+    }
+
+    /// [`State::unready_reason`] as of the last step.
+    pub fn unready_reason(&self) -> Option<&'static str> {
+        *self.unready_reason.borrow()
+    }
+
+    /// Whether the settings have publishers, which may not have started yet.
+    pub fn has_publishers(&self) -> bool {
+        self.has_publishers.load(Ordering::Relaxed)
     }
 
     /// The publishers, once they have started.

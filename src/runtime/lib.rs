@@ -25,6 +25,7 @@ mod reload;
 mod reports;
 mod server;
 mod source;
+mod startup;
 mod state;
 mod status;
 

@@ -5,7 +5,7 @@ mod limitations;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -66,6 +66,7 @@ impl Publishers {
         manager: ManagerId,
         leadership: Option<Arc<dyn Leadership>>,
     ) -> Self {
+        runtime.has_publishers.store(!destinations.is_empty(), Ordering::Relaxed);
         let (active, alone) = watch::channel(true);
         let leadership = leadership.unwrap_or_else(|| Arc::new(alone));
         Self {
@@ -85,7 +86,7 @@ impl Publishers {
 
     /// Starts the publishers if it is time to, and returns whether it did.
     fn start(&mut self, state: &State) -> bool {
-        if self.destinations.is_empty() || !state.role().may_publish {
+        if self.destinations.is_empty() || !state.role().may_publish || state.awaits_probes() {
             return false;
         }
         let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + RESOLVE_TIMEOUT);

@@ -25,10 +25,11 @@ use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{History, HistoryLimits, StateError};
 
 use crate::{
-    Overlay, SourceId, Status, error_chain, faults,
+    InitialSync, Overlay, SourceId, Status, error_chain, faults,
     internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
     journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, TRAFFIC_NOTE},
     reports::Reports,
+    startup::Startup,
     status::SourceStatuses,
 };
 
@@ -93,6 +94,8 @@ pub struct Setup {
     pub replicated: bool,
     /// An empty federation is a mistake, and gets a finding.
     pub expects_objects: bool,
+    /// Readiness, publishing and denials wait until saved objects and verdicts are renewed. A prober must run.
+    pub renews_state: bool,
 }
 
 /// The engine, and everything that changes in step with it.
@@ -105,6 +108,7 @@ pub struct State {
     overlay: Option<Overlay>,
     role: Role,
     reports: Reports,
+    startup: Startup,
     /// Describes the lists that are neither read nor reported.
     unknown: Option<String>,
     /// Holds of other replicas, until the first objects of the host are read.
@@ -157,6 +161,7 @@ impl State {
             overlay,
             replicated,
             expects_objects,
+            renews_state,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let defers = syncs && !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
@@ -176,6 +181,7 @@ impl State {
             overlay,
             role: Role { leads: false, may_publish: !replicated },
             reports: Reports::default(),
+            startup: if renews_state { Startup::new(now) } else { Startup::default() },
             unknown: None,
             shared_holds: None,
             source_holds: BTreeMap::new(),
@@ -187,6 +193,7 @@ impl State {
             clients: ClientInputs::default(),
         };
         this.engine.set_deletion_guard(deletion_guard);
+        this.catalog.set_has_unknown_names(this.startup.withholds_denials());
         let mut commit = Commit { initial: true, ..Commit::default() };
         if let Some((state, mut recovered)) = state {
             this.catalog.recover_from(state.clone(), &mut recovered);
@@ -268,7 +275,8 @@ impl State {
         let serials = self.writes_serials().then(|| self.catalog.next_serial_due(now)).flatten();
         let deadlines =
             [self.engine_deadline(now), self.review_deadline(now), serials, self.catalog.next_divergence(now)];
-        deadlines.into_iter().flatten().chain(self.clients.deadline(now)).min().filter(|_| !self.paused)
+        let deadlines = deadlines.into_iter().chain([self.clients.deadline(now), self.startup.next_deadline()]);
+        deadlines.flatten().min().filter(|_| !self.paused)
     }
 
     /// Readiness and counts.
@@ -294,6 +302,9 @@ impl State {
                 .iter()
                 .map(|lists| format!("{lists}: neither read nor reported; queries for unknown names fail")),
         );
+        if self.startup.withholds_denials() && !self.is_incomplete() {
+            stale.push("the sources have not been read since the start; queries for unknown names fail".to_owned());
+        }
         stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
         stale.extend(self.catalog.diverged(now).map(|apex| {
             format!(
@@ -345,7 +356,13 @@ impl State {
 
     /// The parts of sources that may have names, but were never read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
-        self.sources.by_id.values().flat_map(|status| &status.unread).chain(&self.unknown).map(String::as_str)
+        let parts = self.sources.by_id.values().flat_map(|status| status.unread.iter().chain(&status.unknown));
+        parts.chain(&self.unknown).map(String::as_str)
+    }
+
+    /// True while verdicts may be from before the start, so that nothing may be published.
+    pub fn awaits_probes(&self) -> bool {
+        self.startup.awaits_probes()
     }
 
     /// The state of each list of discovery, as the leader reports it.
@@ -356,6 +373,11 @@ impl State {
     /// The highest sequence number of the site's report that this server has seen.
     pub fn report_sequence(&self) -> u64 {
         self.reports.sequence()
+    }
+
+    /// Why the server is not ready although it has zones, if so.
+    pub fn unready_reason(&self) -> Option<&'static str> {
+        self.startup.unready_reason()
     }
 
     /// True while a successor is taking over.
@@ -435,13 +457,23 @@ impl State {
     }
 
     fn apply_event(&mut self, event: SourceEvent, now: Timestamp, commit: &mut Commit) {
+        // No snapshot may deny the names that these changes remove, if they are only unknown.
+        if let Some(SourceStatus { unknown, unknown_zone: Some(apex), .. }) = &event.status
+            && !unknown.is_empty()
+        {
+            let zones = self.sources.unknown_zones().into_iter().chain([apex.clone()]).collect();
+            self.catalog.set_incomplete_zones(&mut self.engine, zones);
+        }
         for change in event.changes {
             // The rest of the event arrives only once, so a panic must not lose it.
             let survived = faults::survive(|| self.apply(event.source, change, now, commit));
             commit.failed |= survived.is_none();
         }
-        if event.status.is_some_and(|status| self.sources.set(event.source, status, commit)) {
-            self.schedule_review(now);
+        if let Some(status) = event.status {
+            if self.sources.set(event.source, status, commit) {
+                self.schedule_review(now);
+            }
+            self.catalog.set_incomplete_zones(&mut self.engine, self.sources.unknown_zones());
         }
     }
 
@@ -525,7 +557,7 @@ impl State {
         }
         let unknown = self.engine.unknown_lists().next().map(ToString::to_string);
         if unknown != self.unknown {
-            self.catalog.set_has_unknown_names(unknown.is_some());
+            self.catalog.set_has_unknown_names(unknown.is_some() || self.startup.withholds_denials());
             self.unknown = unknown;
             self.schedule_review(now);
         }
@@ -561,6 +593,7 @@ impl State {
         if self.engine_deadline(now).is_some_and(|at| at <= now) {
             self.compute(now, commit, |engine| engine.load(&[], Some(now)));
         }
+        self.advance_startup(now);
         self.awaits_addresses &= !sync.names || self.has_no_address();
         if self.review_deadline(now).is_some_and(|at| at <= now) {
             (self.review_at, commit.review) = (None, true);
@@ -569,6 +602,17 @@ impl State {
         }
         if self.writes_serials() {
             commit.serials = self.catalog.take_due_serials(&self.engine, now);
+        }
+    }
+
+    fn advance_startup(&mut self, now: Timestamp) {
+        let sync = self.sources.sync().unwrap_or(InitialSync { zones: true, names: true });
+        let (has_zones, withheld_denials) =
+            (self.catalog.store().load().zones().len() > 0, self.startup.withholds_denials());
+        self.startup.update(sync, has_zones, || self.engine.probes().any(|(_, result)| result.is_none()), now);
+        if withheld_denials && !self.startup.withholds_denials() {
+            self.catalog.set_has_unknown_names(self.unknown.is_some());
+            self.catalog.serve(&mut self.engine);
         }
     }
 

@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use mcdns_dns::OwnerName;
 use mcdns_engine::HoldSummary;
 use mcdns_model::check::{Diagnostic, Severity};
 use mcdns_serve::Condition;
@@ -67,6 +68,12 @@ impl SourceStatuses {
     pub(crate) fn sync(&self) -> Option<InitialSync> {
         let all = self.by_id.values().filter_map(|status| status.sync);
         all.reduce(|one, other| InitialSync { zones: one.zones && other.zones, names: one.names && other.names })
+    }
+
+    /// The zones that have unknown names.
+    pub(crate) fn unknown_zones(&self) -> BTreeSet<OwnerName> {
+        let statuses = self.by_id.values().filter(|status| !status.unknown.is_empty());
+        statuses.filter_map(|status| status.unknown_zone.clone()).collect()
     }
 
     pub(crate) fn findings(&self, source: SourceId) -> &[Diagnostic] {

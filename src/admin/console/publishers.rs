@@ -65,6 +65,9 @@ pub(super) async fn plan(admin: Arc<Admin>, _: Query) -> Result<View> {
                 p.banner.bad { (Tone::Bad.icon()) (publisher) " cannot read " (zone) ": " (error) }
             }
             @if !pending.is_empty() { (diff(&pending)) }
+            @else if admin.runtime.has_publishers() && admin.runtime.publishing().is_none() {
+                p.banner.bad { (Tone::Bad.icon()) (crate::plan::NOT_STARTED) }
+            }
             @else if failed.is_empty() { p.calm { (Tone::Good.icon()) "Nothing to change." } }
             p.note {
                 "Read from the providers at " (jiff::Timestamp::now().strftime("%H:%M:%S UTC")) ". "

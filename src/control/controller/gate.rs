@@ -8,7 +8,7 @@
 //!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
 //! ```
 //!
-//! It goes back to Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
+//! It opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It goes back to Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
 //!
 //! Until then, the lease is left to replicas that may be further along. A replica to which the host refuses a kind counts
 //! as Listed, and gets no further: somebody has to say so in an Event, and to renew the tokens of members.
@@ -43,6 +43,7 @@ pub(super) struct Gate {
     /// Every kind of the host has been listed.
     whole: bool,
     awaits_restore: bool,
+    awaits_probes: bool,
     stage: watch::Sender<Stage>,
 }
 
@@ -56,6 +57,7 @@ impl Gate {
             unread: BTreeSet::new(),
             whole: false,
             awaits_restore: false,
+            awaits_probes: false,
             stage,
         }
     }
@@ -68,6 +70,11 @@ impl Gate {
             self.listed = Some(now);
             self.stage.send_replace(Stage::Listed);
         }
+    }
+
+    /// Notes whether verdicts may be from before the start. An open gate stays open.
+    pub(super) fn await_probes(&mut self, awaits: bool) {
+        self.awaits_probes = awaits;
     }
 
     /// Notes whether names are missing because the host is being restored.
@@ -128,7 +135,7 @@ impl Gate {
 
     /// How long until it opens at the latest; none once it is open, or while the host has not been listed.
     pub(super) fn until_next(&self, now: Instant) -> Option<Duration> {
-        let listed = self.listed.filter(|_| !self.is_open() && !self.awaits_restore)?;
+        let listed = self.listed.filter(|_| !self.is_open() && !self.awaits_restore && !self.awaits_probes)?;
         let timeout = if self.unread.is_empty() { Duration::ZERO } else { self.timeout };
         Some((listed + timeout).saturating_duration_since(now))
     }

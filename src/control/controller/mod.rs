@@ -3,6 +3,7 @@
 mod gate;
 mod leadership;
 mod records;
+mod renewal;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -71,6 +72,7 @@ pub struct Controller {
     /// `None` with `hostOnly`.
     writing: Option<Writing>,
     host_lost: bool,
+    renew_health: Option<renewal::RenewHealth>,
     /// What the task that shares holds needs to know.
     replica: watch::Sender<holds::Replica>,
     /// What was last reported to the runtime.
@@ -106,9 +108,16 @@ impl Controller {
             leadership,
             writing: None,
             host_lost: false,
+            renew_health: None,
             replica: watch::Sender::default(),
             reported: (Role::default(), Vec::new()),
         }
+    }
+
+    /// Sets what to wait for before writing resumes after an outage of the host: `renew` completes once the unready
+    /// members have been probed again, and the results are served. Call it before [`Controller::start_writing`].
+    pub fn renew_health_with(&mut self, renew: impl Fn() -> BoxFuture<'static, ()> + Send + Sync + 'static) {
+        self.renew_health = Some(Box::new(renew));
     }
 
     /// Joins the leader election and starts the writer. `source` is the source that watches the host. Returns the
@@ -134,7 +143,10 @@ impl Controller {
             ..LeaseOptions::new(namespace, &identity)
         };
         let lease = lease::spawn(client.clone(), options);
-        let leadership = lease.leadership.clone();
+        let leadership = match self.renew_health.take() {
+            Some(renew) => renewal::delay_after_outages(lease.leadership.clone(), renew, self.runtime.clone()),
+            None => lease.leadership.clone(),
+        };
         let recorder = events::recorder(client.clone(), &identity, leadership.clone());
         let groups = settings.dns_endpoint_groups.value.clone();
         let desired = Arc::new(DesiredRecords {
@@ -240,6 +252,7 @@ impl Controller {
 impl Subscriber for Controller {
     fn commit(&mut self, commit: &Commit, state: &State) {
         self.gate.await_restore(state.engine().awaits_restore());
+        self.gate.await_probes(state.awaits_probes());
         let was_open = self.gate.is_open();
         while let Ok(event) = self.events.try_recv() {
             self.handle(event);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_api::Condition;
-use mcdns_model::{NamespacedName, RecordId, check::Diagnostic};
+use mcdns_model::{NamespacedName, RecordId, check::Diagnostic, report::DISCOVERY_CONDITION};
 use mcdns_publish::PublishedCondition;
 use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
@@ -33,10 +33,21 @@ impl DesiredRecords {
     pub(super) fn domain_conditions(&self, state: &State) -> BTreeMap<NamespacedName, Vec<Condition>> {
         let mut domains = domain_conditions(state.engine());
         for (name, conditions) in &mut domains {
+            let generation = conditions.first().and_then(|one| one.observed_generation);
+            if !state.lists().is_empty() {
+                conditions.push(Condition {
+                    kind: DISCOVERY_CONDITION.to_owned(),
+                    status: "True".to_owned(),
+                    reason: "SourcesEnabled".to_owned(),
+                    message: "the zone may have discovered names, which other servers take from the SiteReport"
+                        .to_owned(),
+                    observed_generation: generation,
+                    last_transition_time: None,
+                });
+            }
             let Some((apex, publishing)) = state.engine().apex_of(&name.name).zip(self.runtime.publishing()) else {
                 continue;
             };
-            let generation = conditions.first().and_then(|one| one.observed_generation);
             let published = publishing.zone_conditions(apex).into_iter().map(published_condition);
             conditions.extend(published.map(|one| Condition { observed_generation: generation, ..one }));
         }

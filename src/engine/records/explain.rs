@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_model::{
-    RecordId,
+    RecordId, ResourceKind,
     check::FindingCode,
     health::Health,
     steering::{Choice, Contribution},
@@ -22,7 +22,10 @@ use super::{
     status::RecordCondition,
     traffic::Coverage,
 };
-use crate::{adapters::NameTemplate, options::EmptyLevels};
+use crate::{
+    adapters::{NameTemplate, Workload},
+    options::EmptyLevels,
+};
 
 /// The conditions in the status of each record, as `Type=Status Reason: message`.
 pub type WrittenConditions = BTreeMap<RecordId, Vec<String>>;
@@ -422,7 +425,11 @@ impl Engine {
             reason = format!("{reason}; {problem}");
         }
         let state = self.clusters.states.get(&one.cluster).filter(|_| one.choice != Choice::NotPlaced);
-        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(workload?.member_kinds())) {
+        // Every discovered name depends on Services.
+        let kinds = workload
+            .map(Workload::member_kinds)
+            .map(|kinds| if kinds.is_empty() { &[ResourceKind::Service] } else { kinds });
+        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(kinds?)) {
             reason = format!("{reason}; {unreadable}");
         }
         reason.extend(workload.and_then(|it| it.exporters(&one.cluster)).map(|exporters| format!(" ({exporters})")));

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_model::{
     ClusterFact, Object, ObjectKey, Resource, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity},
+    health::Standing,
     report::{Entry, ListId, Shard, SiteReport, Substitution},
     traffic::TrafficPolicy,
 };
@@ -115,6 +116,10 @@ impl<'a> Context<'a> {
         let tier = |list: &ListId| {
             let Scope::Member(name) = &list.scope else { return Some(0) };
             let state = self.clusters.states.get(name)?;
+            // Without a check that vouches for it, a withdrawn cluster gets no traffic, whatever it has.
+            if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
+                return None;
+            }
             // Without Nodes the region may be unknown, and with it the tier.
             let Some(region) = &state.locality.region else { return Some(0) };
             Some(policy.failover.tier_of(name, Some(region), Some(&state.fact().labels)))

@@ -168,7 +168,10 @@ impl Engine {
 
     /// What is not settled yet about the record; none if everything is known.
     pub(super) fn unsettled(&self, key: &RecordId, computed: &Computed) -> Option<Unsettled> {
-        let (why, mut names) = match key.workload().and_then(|_| self.context().describe_unknown()) {
+        let unknown = key.workload().and_then(|_| self.context().describe_unknown());
+        // A standby is no known address while it waits for an unknown primary, and a failing address has gone.
+        let decided = computed.traffic.as_ref().filter(|_| unknown.is_some()).map(|traffic| &traffic.published.pools);
+        let (why, mut names) = match unknown {
             Some(why) => (why, self.all_names_of(computed)),
             None => self.unresolved(computed)?,
         };
@@ -178,7 +181,12 @@ impl Engine {
             }
         }
         let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
-        let known = ready.flat_map(|one| one.addresses.iter().copied()).collect();
+        let known = match decided {
+            Some(pools) => {
+                pools.iter().filter(|pool| pool.is_live()).flat_map(|pool| &pool.addresses).copied().collect()
+            }
+            None => ready.flat_map(|one| one.addresses.iter().copied()).collect(),
+        };
         Some(Unsettled { why: why.into(), names, known })
     }
 

@@ -228,13 +228,6 @@ macro_rules! convert_events {
             })
         }
 
-        impl From<$($from)::+::SourceStatus> for $($to)::+::SourceStatus {
-            fn from(status: $($from)::+::SourceStatus) -> Self {
-                let $($from)::+::SourceStatus { sync, lost, stale, unread, findings } = status;
-                Self { sync, lost, stale, unread, findings: convert(&findings) }
-            }
-        }
-
         impl From<$($from)::+::SourceEvent> for $($to)::+::SourceEvent {
             fn from(event: $($from)::+::SourceEvent) -> Self {
                 let $($from)::+::SourceEvent { source, changes, status, read_at, on_applied } = event;
@@ -247,6 +240,20 @@ macro_rules! convert_events {
 
 convert_events!(successor: super::input => internal);
 convert_events!(released: internal => super::input, without internal::Change::Lists(_) | internal::Change::Report(_));
+
+impl From<SourceStatus> for internal::SourceStatus {
+    fn from(SourceStatus { sync, lost, stale, unread, findings }: SourceStatus) -> Self {
+        Self { sync, lost, stale, unread, findings: convert(&findings), ..Self::default() }
+    }
+}
+
+impl From<internal::SourceStatus> for SourceStatus {
+    fn from(
+        internal::SourceStatus { sync, lost, stale, unread, unknown, findings, .. }: internal::SourceStatus,
+    ) -> Self {
+        Self { sync, lost, stale, unread: [unread, unknown].concat(), findings: convert(&findings) }
+    }
+}
 
 impl From<Input> for internal::Input {
     fn from(input: Input) -> Self {
@@ -293,6 +300,7 @@ impl From<Setup> for internal::Setup {
             overlay,
             replicated,
             expects_objects,
+            renews_state: false,
         }
     }
 }

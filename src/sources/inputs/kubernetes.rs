@@ -157,7 +157,8 @@ impl KubernetesSource {
         let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
         let unread = self.unread.iter().flatten().map(|name| format!("member {name}")).collect();
-        SourceStatus { sync, lost: report.host.is_lost(), stale, unread, findings: self.handle.findings() }
+        let (lost, findings) = (report.host.is_lost(), self.handle.findings());
+        SourceStatus { sync, lost, stale, unread, findings, ..SourceStatus::default() }
     }
 }
 

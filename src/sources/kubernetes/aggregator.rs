@@ -48,6 +48,7 @@ mod inbox;
 mod inventories;
 mod lists;
 mod members;
+mod outage;
 mod reporting;
 
 pub(super) use inbox::{Changes, Message, Sender, SenderId};
@@ -79,6 +80,7 @@ struct Pending {
     inventory: InventoryReport,
     report: Option<Version>,
     is_report_unusable: bool,
+    renewals: Vec<mpsc::Sender<()>>,
     /// Arrival time of the oldest change.
     since: Option<Instant>,
 }
@@ -131,12 +133,15 @@ pub(super) struct Aggregator {
     other_writer: Option<(Instant, String)>,
     /// The clusters whose verdict has been sent and not withdrawn.
     with_verdict: BTreeSet<ClusterName>,
+    outage: outage::Outage,
     pending: Pending,
     epoch: u64,
     started: Instant,
     /// When the required kinds of the host had been listed.
     host_ready_at: Option<Instant>,
     first_sent: bool,
+    /// [`Aggregator::host_ready_at`] as of the last batch. With saved objects, the first batch may come before that time.
+    host_ready_as_sent: Option<Instant>,
     inbox: mpsc::Sender<Message>,
     messages: mpsc::Receiver<Message>,
     _links: [watch::Sender<Link>; 2],
@@ -242,11 +247,13 @@ impl Aggregator {
             writers: BTreeMap::new(),
             other_writer: None,
             with_verdict: BTreeSet::new(),
+            outage: outage::Outage::default(),
             pending: Pending::default(),
             epoch: 0,
             started,
             host_ready_at: None,
             first_sent: false,
+            host_ready_as_sent: None,
             inbox,
             messages,
             _links: [link, karmada_link],
@@ -255,6 +262,11 @@ impl Aggregator {
         let observations = disabled.into_iter().map(|(key, object)| Observation { key, object }).collect();
         aggregator.apply_changes(&SenderId::default(), Changes { observations, ..Changes::default() });
         aggregator
+    }
+
+    /// Returns a sender of messages that are about no watch.
+    pub(super) fn sender(&self) -> Sender {
+        Sender::new(SenderId::default(), self.inbox.clone())
     }
 
     /// Sends batches until the receiver is dropped.
@@ -295,10 +307,12 @@ impl Aggregator {
 
     /// Whether a batch should be sent.
     fn is_ready(&self) -> bool {
-        if self.first_sent {
-            let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, since: _ } =
+        // A host that is listed late starts its members only then, and their saved objects may be old.
+        if self.first_sent && self.host_ready_as_sent == self.host_ready_at {
+            let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, renewals, .. } =
                 &self.pending;
             let is_empty = observations.is_empty() && standings.is_empty() && verdicts.is_empty() && report.is_none();
+            let is_empty = is_empty && renewals.is_empty();
             return !is_empty || *is_report_unusable || *inventory != InventoryReport::default() || self.has_progress;
         }
         let waited = self.started.elapsed() >= FIRST_BATCH_TIMEOUT;
@@ -321,7 +335,7 @@ impl Aggregator {
     fn batch(&mut self) -> KubernetesBatch {
         self.withdraw_verdicts();
         self.seed_from_status();
-        let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, since } =
+        let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, renewals, since } =
             std::mem::take(&mut self.pending);
         // Comparing the lists of all members would cost too much for a batch that has only objects of members.
         let is_routine = self.first_sent && !self.has_progress && inventory == InventoryReport::default();
@@ -330,7 +344,7 @@ impl Aggregator {
             watch.sent = Some(lists.clone());
         }
         self.expire_retained();
-        self.has_progress = false;
+        (self.has_progress, self.host_ready_as_sent) = (false, self.host_ready_at);
         let first = !std::mem::replace(&mut self.first_sent, true);
         KubernetesBatch {
             observations: observations.into_iter().map(|(key, object)| Observation { key, object }).collect(),
@@ -344,6 +358,7 @@ impl Aggregator {
             // The age of the first batch would only measure the API servers.
             since: since.filter(|_| !first),
             first,
+            renewals,
         }
     }
 
@@ -375,6 +390,11 @@ impl Aggregator {
             }
             Message::Missing(from) => self.missing(&from),
             Message::Recovered(from) => self.watch_recovered(&from),
+            Message::RenewHealth(done) => self.renew_health(done),
+            Message::HealthRenewed(from) => {
+                let name = self.member(&from).map(|(name, _)| name);
+                self.end_renewal(name.as_ref());
+            }
             Message::Secrets(names) => {
                 for name in &names {
                     self.members.values().for_each(|member| member.secret_changed(name));

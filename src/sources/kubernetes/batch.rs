@@ -5,6 +5,7 @@ use std::time::Instant;
 use mcdns_api::StandingChange;
 use mcdns_model::{ClusterName, InventoryReport, Observation, health::Verdict, report::Lists};
 use mcdns_report::Version;
+use tokio::sync::mpsc;
 
 use super::Progress;
 
@@ -34,4 +35,7 @@ pub struct KubernetesBatch {
     pub since: Option<Instant>,
     /// True only for the first batch.
     pub first: bool,
+    /// Dropping these completes [`Handle::renew_health`](super::Handle::renew_health).
+    #[expect(dead_code, reason = "they are only dropped")]
+    pub(crate) renewals: Vec<mpsc::Sender<()>>,
 }

@@ -1,17 +1,101 @@
 //! Probes a member: asks its API server whether it is ready.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_model::{check::said, health::ProbeOutcome};
+use mcdns_model::{ClusterName, check::said, health::ProbeOutcome};
+use tokio::{sync::watch, time::Instant};
 
 use super::{
+    HealthOptions,
+    aggregator::{Message, Sender},
     ask::{self, Form},
     fault::Fault,
+    keeper::Signals,
+    now,
+    watch::{Link, jittered},
 };
 
 /// Largest answer of a probe that is read, in octets.
 const MAX_ANSWER: u64 = 64 << 10;
+
+/// How long a renewal waits for an API server that answers but is not ready, as one that has just started does.
+const RENEWAL_LIMIT: Duration = Duration::from_secs(5);
+/// The pause between the probes of a renewal.
+const RENEWAL_PAUSE: Duration = Duration::from_millis(250);
+
+/// Probes a member once per period, starting at once, and again when its client changes or a renewal is asked for.
+pub(super) async fn follow(
+    name: ClusterName,
+    link: watch::Receiver<Link>,
+    options: HealthOptions,
+    sender: Sender,
+    signals: Arc<Signals>,
+) {
+    let mut prober = Prober { name, link, options, sender, signals: Arc::clone(&signals) };
+    while !prober.sender.is_closed() {
+        let epoch = prober.link.borrow().epoch;
+        let mut is_renewal = tokio::select! {
+            _ = prober.probe() => false,
+            // A probe in progress may have begun during the outage.
+            () = signals.renew_health.notified() => true,
+        };
+        loop {
+            if is_renewal {
+                prober.renew().await;
+            }
+            // The period varies by up to a tenth, so that members are not all probed at once.
+            let pause = options.period.mul_f32(0.8) + jittered(options.period.mul_f32(0.3));
+            is_renewal = tokio::select! {
+                changed = prober.link.wait_for(|link| link.epoch != epoch) => if changed.is_err() { return } else { break },
+                () = tokio::time::sleep(pause) => break,
+                () = signals.renew_health.notified() => true,
+            };
+        }
+    }
+}
+
+struct Prober {
+    name: ClusterName,
+    link: watch::Receiver<Link>,
+    options: HealthOptions,
+    sender: Sender,
+    signals: Arc<Signals>,
+}
+
+impl Prober {
+    /// Probes once and reports the outcome; `None` without a client.
+    async fn probe(&self) -> Option<ProbeOutcome> {
+        let client = self.link.borrow().client.clone();
+        let outcome = match &client {
+            Some(client) => Some(probe(&self.name, client, self.options.timeout).await),
+            None => None,
+        };
+        if matches!(outcome, Some(ProbeOutcome::Unauthorized(_))) {
+            // There may be a newer token.
+            self.signals.refused.notify_one();
+        }
+        self.sender.message(Message::Probed(self.sender.id(), outcome.clone(), now())).await;
+        outcome
+    }
+
+    /// Probes until the member is ready by its threshold, or clearly is not.
+    async fn renew(&self) {
+        let (end, mut successes) = (Instant::now() + RENEWAL_LIMIT, 0);
+        loop {
+            match self.probe().await {
+                Some(ProbeOutcome::Ready) => successes += 1,
+                Some(ProbeOutcome::NotReady(_) | ProbeOutcome::Unauthorized(_)) => successes = 0,
+                _ => break,
+            }
+            if successes >= self.options.success_threshold.max(1) || Instant::now() >= end {
+                break;
+            }
+            tokio::time::sleep(RENEWAL_PAUSE).await;
+        }
+        self.sender.message(Message::HealthRenewed(self.sender.id())).await;
+    }
+}
 
 /// Requests `/readyz`, and `/healthz` if there is no such path (before Kubernetes 1.16), both within `timeout`.
 #[tracing::instrument(level = "debug", skip(client, timeout))]

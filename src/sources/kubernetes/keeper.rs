@@ -88,6 +88,8 @@ pub(super) struct Signals {
     pub(super) secret_changed: Notify,
     /// It has refused the credentials.
     pub(super) refused: Notify,
+    /// Its health must be probed now.
+    pub(super) renew_health: Notify,
 }
 
 impl Keeper {

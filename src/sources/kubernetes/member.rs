@@ -20,15 +20,14 @@ use tokio::{
 
 use super::{
     Clients, Connect, HealthOptions,
-    aggregator::{Message, Sender},
+    aggregator::Sender,
     cache::{ObjectCache, ObjectSink, SharedCache},
     health,
     keeper::{Keeper, Signals},
     member_spec::{MemberSpec, Reach},
-    now,
     report::Meter,
     resource::{self, Subscription},
-    watch::{Link, Streaming, Watch, jittered},
+    watch::{Link, Streaming, Watch},
 };
 use crate::objects::{ResourceType, Role};
 
@@ -349,7 +348,7 @@ impl Member {
         cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);
         let keeper = Keeper::new(name, common, &link, sender);
         tasks.spawn(keeper.run(reaches, Arc::clone(&signals)));
-        tasks.spawn(probe(name.clone(), links, common.health, sender.clone(), Arc::clone(&signals)));
+        tasks.spawn(health::follow(name.clone(), links, common.health, sender.clone(), Arc::clone(&signals)));
         let thresholds =
             Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
         Self {
@@ -420,6 +419,15 @@ impl Member {
         self.link.send_modify(|_| {});
     }
 
+    /// Probes an unready member at once; false if it is not unready.
+    pub(super) fn renew_health(&self) -> bool {
+        let is_unready = self.monitor.outcome().is_some_and(|outcome| *outcome != ProbeOutcome::Ready);
+        if is_unready {
+            self.signals.renew_health.notify_one();
+        }
+        is_unready
+    }
+
     /// True if there is a client for the member.
     pub(super) fn has_client(&self) -> bool {
         self.link.borrow().client.is_some()
@@ -450,35 +458,5 @@ impl Member {
     /// Whether the first batch need not wait for this member.
     pub(super) fn is_settled(&self) -> bool {
         self.client_error().is_some() || (self.cluster.is_settled() && self.monitor.outcome().is_some())
-    }
-}
-
-/// Probes a member once per period, starting at once, and again when its client changes.
-async fn probe(
-    name: ClusterName,
-    mut link: watch::Receiver<Link>,
-    options: HealthOptions,
-    sender: Sender,
-    signals: Arc<Signals>,
-) {
-    loop {
-        let Link { client, epoch, server: _ } = link.borrow_and_update().clone();
-        let outcome = match &client {
-            Some(client) => Some(health::probe(&name, client, options.timeout).await),
-            None => None,
-        };
-        if matches!(outcome, Some(ProbeOutcome::Unauthorized(_))) {
-            // There may be a newer token.
-            signals.refused.notify_one();
-        }
-        if !sender.message(Message::Probed(sender.id(), outcome, now())).await {
-            return;
-        }
-        // The period varies by up to a tenth, so that members are not all probed at once.
-        let pause = options.period.mul_f32(0.8) + jittered(options.period.mul_f32(0.3));
-        tokio::select! {
-            changed = link.wait_for(|link| link.epoch != epoch) => if changed.is_err() { return },
-            () = tokio::time::sleep(pause) => {}
-        }
     }
 }

@@ -179,6 +179,7 @@ pub struct Handle {
     reports: channel::Receiver<Arc<Report>>,
     diagnostics: channel::Receiver<Vec<Diagnostic>>,
     clients: SharedClients,
+    inbox: aggregator::Sender,
     /// The lists before anything was read.
     pub(crate) first_lists: Lists,
 }
@@ -248,8 +249,9 @@ impl Kubernetes {
         let clients = Clients::default();
         let aggregator = aggregator::Aggregator::new(self, Arc::clone(&clients), report);
         let (diagnostics, first_lists) = (aggregator.diagnostics.subscribe(), aggregator.lists());
+        let inbox = aggregator.sender();
         let aggregator = tokio::spawn(aggregator.run(batches, message));
-        Handle { aggregator, reports, diagnostics, clients: SharedClients(clients), first_lists }
+        Handle { aggregator, reports, diagnostics, clients: SharedClients(clients), inbox, first_lists }
     }
 }
 
@@ -262,6 +264,15 @@ impl Handle {
     /// Returns [`Report::findings`] with their subjects and reasons. The result is never older than the latest report.
     pub fn findings(&self) -> Vec<Diagnostic> {
         self.diagnostics.borrow().clone()
+    }
+
+    /// Probes the unready members at once. Completes when the batch with the results is dropped.
+    pub fn renew_health(&self) -> impl Future<Output = ()> + Send + use<> {
+        let (inbox, (done, mut receiver)) = (self.inbox.clone(), mpsc::channel(1));
+        async move {
+            inbox.message(aggregator::Message::RenewHealth(done)).await;
+            receiver.recv().await;
+        }
     }
 
     /// The client of a member, with its current credentials; `None` while its connection settings cannot be used.

@@ -128,9 +128,11 @@ impl<'a> Context<'a> {
             self.add_exports(&mut evaluation, workload);
         }
 
-        // A standby must not answer only because the primary is unknown.
-        if let Some(best) = key.workload().and_then(|_| self.best_unknown_tier(&policy)) {
-            evaluation.pools.retain(|pool| pool.tier <= best);
+        // A standby must not answer only because the primary is unknown. It may if a known primary fails.
+        if let Some(best) = key.workload().and_then(|_| self.best_unknown_tier(&policy))
+            && evaluation.pools.iter().all(|pool| pool.tier > best)
+        {
+            evaluation.pools.clear();
         }
 
         let published = governing.as_ref().and_then(|governing| governing.published);
@@ -164,12 +166,31 @@ impl<'a> Context<'a> {
             Some(Governing { is_from_file: false, .. }) => published.cloned().unwrap_or_default(),
             _ => evaluation.view.clone(),
         };
-        evaluation.published =
-            decide(&evaluation.published_view, &applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn)));
+        let withdrawn = applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn));
+        evaluation.published = decide(&evaluation.published_view, &withdrawn);
+        // The leader's view may be as old as an outage of the host.
+        if let Some(own) = self.overrule(&evaluation, || decide(&evaluation.view, &withdrawn)) {
+            (evaluation.published, evaluation.published_view) = (own, evaluation.view.clone());
+        }
         if is_implied && evaluation.source.is_none() {
             evaluation.clients = self.evaluate_clients(&key, &evaluation, &by_stage);
         }
         Some(evaluation)
+    }
+
+    /// Returns this server's decision if the published one prefers an address that fails here to one that passes.
+    fn overrule(&self, evaluation: &Evaluation, own: impl FnOnce() -> Decision) -> Option<Decision> {
+        let check = evaluation.check.as_ref().filter(|_| evaluation.published_view != evaluation.view)?;
+        let has = |verdict, address: &IpAddr| {
+            let result = self.traffic.probes.result(&ProbeKey { address: *address, check: check.clone() });
+            result.is_some_and(|result| result.verdict == verdict)
+        };
+        let addresses = |decision: &Decision| -> BTreeSet<IpAddr> {
+            decision.pools.iter().filter(|pool| pool.is_live()).flat_map(|pool| &pool.addresses).copied().collect()
+        };
+        let published = addresses(&evaluation.published);
+        let own = published.iter().any(|address| has(AddressVerdict::Failing, address)).then(own)?;
+        addresses(&own).difference(&published).any(|address| has(AddressVerdict::Passing, address)).then_some(own)
     }
 
     /// Takes the evaluation of a record. One without a policy or a drain gets that of an empty policy.

@@ -39,6 +39,10 @@ pub(in crate::kubernetes) enum Message {
     Identified(SenderId, String),
     /// A probe ended; without an outcome if there is no client.
     Probed(SenderId, Option<ProbeOutcome>, Timestamp),
+    /// Asks for new probes of the unready members. The sender leaves with the batch that has the results.
+    RenewHealth(mpsc::Sender<()>),
+    /// The probes that a member was asked for have ended.
+    HealthRenewed(SenderId),
 }
 
 /// The changes that a watch has read.
@@ -68,7 +72,7 @@ impl Changes {
 }
 
 /// Sends messages to the aggregator.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(in crate::kubernetes) struct Sender {
     pub(super) from: SenderId,
     pub(super) inbox: mpsc::Sender<Message>,

@@ -7,7 +7,7 @@ use mcdns_model::{
     ObjectRef, ResourceKind, Scope, WorkloadRef,
     check::{Diagnostic, Reason, Severity},
     health::ProbeOutcome,
-    report::{ListId, ListState, Lists, SiteReport},
+    report::{DISCOVERY_CONDITION, ListId, ListState, Lists, SiteReport},
 };
 use mcdns_report::{Unusable, Version};
 
@@ -25,7 +25,7 @@ pub(super) struct ReportWatch {
     pub(super) is_settled: bool,
     /// Why the objects in the host are no usable report.
     problem: Option<Unusable>,
-    /// The host has the DNSEndpoint of a workload, so there are discovered names even if the settings here have none.
+    /// A Domain or the DNSEndpoint of a workload shows that there are discovered names even if the settings here have none.
     has_workloads: bool,
     /// The lists as last sent.
     pub(super) sent: Option<Lists>,
@@ -38,7 +38,9 @@ impl ReportWatch {
 
     pub(super) fn note_standings(&mut self, standings: &[StandingChange]) {
         let is_of_workload = |one: &StandingChange| {
-            one.standing.is_some() && one.key.kind.is_endpoint() && WorkloadRef::of_endpoint(&one.key.name).is_some()
+            let Some(standing) = &one.standing else { return false };
+            one.key.kind.is_endpoint() && WorkloadRef::of_endpoint(&one.key.name).is_some()
+                || standing.kept.conditions.iter().any(|condition| condition.kind == DISCOVERY_CONDITION)
         };
         self.has_workloads = self.has_workloads || standings.iter().any(is_of_workload);
     }
@@ -53,6 +55,7 @@ impl Aggregator {
 
     pub(super) fn apply_report(&mut self, result: Result<Option<Version>, Unusable>) {
         let Some(watch) = &mut self.site_report else { return };
+        self.has_progress |= watch.latest.is_none();
         self.pending.is_report_unusable |= result.is_err();
         watch.problem = result.as_ref().err().cloned();
         let Ok(Some(mut version)) = result else { return };
@@ -77,8 +80,14 @@ impl Aggregator {
         lists.states.extend(states(&self.host, Scope::Host, true, self.has_adopted));
         let kinds = self.common.resources.iter().map(|(row, _)| row.resource_kind);
         let mut kinds: Vec<ResourceKind> = kinds.filter(|kind| kind.reported_name().is_some()).collect();
-        if self.options.host_only && self.site_report.as_ref().is_some_and(|watch| watch.has_workloads) {
+        if let Some(watch) = self.site_report.as_ref().filter(|watch| self.options.host_only && watch.has_workloads) {
             kinds.push(ResourceKind::DiscoveredService);
+            // Only the report would name the members of other inventories.
+            if watch.latest.is_none() && self.entries.is_empty() {
+                lists
+                    .states
+                    .insert(ListId { scope: Scope::Host, kind: ResourceKind::DiscoveredService }, ListState::Unread);
+            }
         }
         for name in self.entries.keys() {
             let scope = Scope::Member(Arc::clone(name));

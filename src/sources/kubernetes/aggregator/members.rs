@@ -31,6 +31,7 @@ use crate::kubernetes::{
 impl Aggregator {
     /// Stops watching a member, and retains its objects.
     pub(super) fn remove(&mut self, name: &ClusterName) {
+        self.end_renewal(Some(name));
         self.writers.remove(name);
         self.nodes.remove(name);
         self.pending.verdicts.remove(name);

@@ -81,6 +81,7 @@ impl Aggregator {
                 changed.push((Arc::clone(name), unreadable));
             }
         }
+        self.report_uncontacted(&mut report);
         for (name, unreadable) in changed {
             if let Some(member) = self.members.get_mut(&name) {
                 member.unreadable = Some(unreadable);

@@ -1,0 +1,45 @@
+//! Keeps verdicts from the time of an outage of the host from being written once it returns.
+//!
+//! Members that failed together with the host usually return with it, but their next probe may be a period away. Writing
+//! that they have been unready for the whole outage would withdraw them on every server and at every provider.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use mcdns_runtime::RuntimeHandle;
+use tokio::{sync::watch, time::timeout};
+
+use crate::Leadership;
+
+/// The longest delay of writes.
+const LIMIT: Duration = Duration::from_secs(10);
+
+pub(super) type RenewHealth = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// Passes on the `lease`. After it could not be read, the first news waits for `renew`.
+pub(super) fn delay_after_outages(
+    mut lease: watch::Receiver<Leadership>,
+    renew: RenewHealth,
+    runtime: RuntimeHandle,
+) -> watch::Receiver<Leadership> {
+    let (sender, delayed) = watch::channel(lease.borrow_and_update().clone());
+    tokio::spawn(async move {
+        let (mut was_read, mut was_lost) = (false, false);
+        while lease.changed().await.is_ok() {
+            let next = lease.borrow_and_update().clone();
+            let is_read = !matches!(next, Leadership::Unknown(_));
+            if is_read && std::mem::take(&mut was_lost) {
+                if timeout(LIMIT, renew()).await.is_err() {
+                    tracing::warn!("unready members could not be probed in time; using their last verdicts");
+                }
+                // A view runs after the step, so the writer has the new verdicts too.
+                runtime.view(|_| ()).await;
+                lease.mark_changed();
+                continue;
+            }
+            (was_read, was_lost) = (was_read || is_read, was_read && !is_read);
+            sender.send_replace(next);
+        }
+    });
+    delayed
+}

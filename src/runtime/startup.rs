@@ -1,0 +1,134 @@
+//! What a server waits for after its start.
+//!
+//! A state directory, and a host that has just returned, hold verdicts and objects of any age. The server answers from
+//! them at once, because that is better than no answer. Until it has renewed them, it is not ready, does not publish and
+//! denies no name. Every wait has a limit, because a source or a target may never answer.
+
+use mcdns_model::Timestamp;
+
+use crate::InitialSync;
+
+/// Milliseconds that readiness waits for the sources, if there is a state directory to answer from.
+const SOURCES_LIMIT: i64 = 5000;
+/// Milliseconds that readiness and publishers wait for the first results of probes.
+const PROBES_LIMIT: i64 = 15_000;
+/// Milliseconds that unknown names fail while the sources are not read: they may have been created since the stop.
+const DENIALS_LIMIT: i64 = 60_000;
+
+/// The waits of a start. The default has none.
+#[derive(Debug, Default)]
+pub(crate) struct Startup {
+    /// The time of the last update.
+    now: Option<Timestamp>,
+    /// The end of each wait; `None` once it is over.
+    sources: Option<Timestamp>,
+    probes: Option<Timestamp>,
+    denials: Option<Timestamp>,
+    /// The sources have not named their zones yet. The probes that come with those get a wait of their own.
+    awaits_zones: bool,
+    awaits_probes: bool,
+    is_starting: bool,
+}
+
+impl Startup {
+    pub(crate) fn new(now: Timestamp) -> Self {
+        let after = |limit| Some(Timestamp(now.0 + limit));
+        Self {
+            now: Some(now),
+            sources: after(SOURCES_LIMIT),
+            probes: after(PROBES_LIMIT),
+            denials: after(DENIALS_LIMIT),
+            awaits_zones: true,
+            awaits_probes: true,
+            is_starting: true,
+        }
+    }
+
+    /// Ends the waits that are over. `has_zones` says whether there is anything to answer from.
+    pub(crate) fn update(
+        &mut self,
+        sync: InitialSync,
+        has_zones: bool,
+        has_pending_probes: impl FnOnce() -> bool,
+        now: Timestamp,
+    ) {
+        // A clock that was set back prolongs no wait.
+        let set_back = self.now.replace(now).map_or(0, |before| (before.0 - now.0).max(0));
+        for end in [&mut self.sources, &mut self.probes, &mut self.denials] {
+            *end = end.map(|end| Timestamp(end.0 - set_back)).filter(|end| now < *end);
+        }
+        if sync.zones && std::mem::take(&mut self.awaits_zones) {
+            (self.sources, self.probes) = (None, Some(Timestamp(now.0 + PROBES_LIMIT)));
+        }
+        self.awaits_probes = self.probes.is_some() && has_pending_probes();
+        if sync.names {
+            self.denials = None;
+            self.probes.take_if(|_| !self.awaits_probes);
+        }
+        self.is_starting &= self.awaits_probes || self.sources.is_some() || !(has_zones || sync.zones);
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
+        [self.sources, self.probes, self.denials].into_iter().flatten().min()
+    }
+
+    /// True while verdicts may be from before the start.
+    pub(crate) fn awaits_probes(&self) -> bool {
+        self.awaits_probes
+    }
+
+    /// True while a name that the server does not know must not be denied.
+    pub(crate) fn withholds_denials(&self) -> bool {
+        self.denials.is_some()
+    }
+
+    /// Returns why the server is not ready yet. A server that has been ready stays so.
+    pub(crate) fn unready_reason(&self) -> Option<&'static str> {
+        let reason = if self.awaits_probes {
+            "the first health checks have not ended"
+        } else {
+            "the saved state has not been compared with the sources yet"
+        };
+        self.is_starting.then_some(reason)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UNREAD: InitialSync = InitialSync { zones: false, names: false };
+    const READ: InitialSync = InitialSync { zones: true, names: true };
+
+    /// Returns whether the server is ready, may publish and may deny names.
+    fn at(startup: &mut Startup, seconds: i64, sync: InitialSync, is_pending: bool) -> [bool; 3] {
+        startup.update(sync, true, || is_pending, Timestamp(seconds * 1000));
+        [startup.unready_reason().is_none(), !startup.awaits_probes(), !startup.withholds_denials()]
+    }
+
+    #[test]
+    fn a_start_waits_once_for_the_sources_and_the_probes() {
+        let mut startup = Startup::new(Timestamp(0));
+        assert_eq!(at(&mut startup, 0, UNREAD, false), [false, true, false]);
+        assert_eq!(at(&mut startup, 1, READ, true), [false, false, true]);
+        assert_eq!(at(&mut startup, 2, READ, false), [true; 3]);
+        assert_eq!((at(&mut startup, 3, READ, true), startup.next_deadline()), ([true; 3], None));
+    }
+
+    #[test]
+    fn a_late_host_delays_publishing_again_but_not_readiness() {
+        let mut startup = Startup::new(Timestamp(0));
+        assert_eq!(at(&mut startup, 5, UNREAD, false), [true, true, false]);
+        assert_eq!(at(&mut startup, 60, UNREAD, false), [true; 3]);
+        assert_eq!(at(&mut startup, 100, READ, true), [true, false, true]);
+    }
+
+    #[test]
+    fn a_probe_without_a_result_is_awaited_for_a_limited_time_whatever_the_clock_does() {
+        let mut startup = Startup::new(Timestamp(0));
+        for seconds in [0, 10, -3600, -3596] {
+            assert_eq!(at(&mut startup, seconds, READ, true), [false, false, true]);
+        }
+        assert_eq!(at(&mut startup, -3595, READ, true), [true; 3]);
+    }
+}

@@ -1,0 +1,400 @@
+//! A site with two replicas, a host-only server, two members and a provider, under crashes, starts without state, stale
+//! and forbidden watches, silent members, lost objects and clock steps. `MCDNS_SEEDS` sets the number of runs.
+//!
+//! 1. A ready server never denies a name, or answers with a standby, because of something that it has not read.
+//! 2. Nothing is withdrawn at the provider or in a DNSEndpoint without a cause.
+//! 3. A server becomes ready only with verdicts of its own.
+//! 4. Once the faults stop, all servers, the DNSEndpoints and the provider are right within two rounds of writes.
+//!
+//! The keys of signed zones have a simulation of their own, in `mcdns-authority`.
+
+mod replica;
+mod world;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::RecordType;
+use mcdns_memory::Store;
+use mcdns_model::Timestamp;
+use mcdns_plan::Content;
+use mcdns_serve::Responder;
+use proptest::{collection::vec, prelude::*, sample::select};
+use replica::{Faults, Replica};
+use tempfile::TempDir;
+use world::{Addresses, MEMBERS, PRIMARY, Place, SERVICES, STANDBY, WEB, World, apex, member_of, name_of, places};
+
+const HOST_ONLY: usize = 2;
+
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    /// A Service is created, or gets another address.
+    Assign(Place),
+    Delete(Place),
+    /// The backends of a member die or recover.
+    Backends {
+        member: usize,
+        are_dead: bool,
+    },
+    HostDown(bool),
+    Silent {
+        server: usize,
+        member: usize,
+        is_silent: bool,
+    },
+    StaleWatch(usize, bool),
+    ForbidReport(usize, bool),
+    LoseReport {
+        is_whole: bool,
+    },
+    LoseEndpoints,
+    Stop(usize),
+    /// A server starts or restarts. It has read nothing until the next step.
+    Start {
+        server: usize,
+        has_state: bool,
+    },
+    /// The leader stops after this many objects of a report.
+    CrashInReport(usize),
+    Lead(usize),
+    Write,
+    /// Milliseconds pass, in which all probes have results.
+    Wait(i64),
+    StepClock(usize, i64),
+    /// The faults stop, and the running servers catch up.
+    Heal,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let (place, server, fault) = (|| select(places().collect::<Vec<_>>()), || 0..3_usize, || prop::bool::weighted(0.7));
+    prop_oneof![
+        4 => place().prop_map(Step::Assign),
+        1 => place().prop_map(Step::Delete),
+        1 => (0..2_usize, any::<bool>()).prop_map(|(member, are_dead)| Step::Backends { member, are_dead }),
+        2 => prop::bool::weighted(0.3).prop_map(Step::HostDown),
+        6 => (0..2_usize, 0..2_usize, fault())
+            .prop_map(|(server, member, is_silent)| Step::Silent { server, member, is_silent }),
+        1 => (server(), any::<bool>()).prop_map(|(server, is_stale)| Step::StaleWatch(server, is_stale)),
+        1 => (server(), fault()).prop_map(|(server, is_forbidden)| Step::ForbidReport(server, is_forbidden)),
+        1 => any::<bool>().prop_map(|is_whole| Step::LoseReport { is_whole }),
+        1 => Just(Step::LoseEndpoints),
+        1 => server().prop_map(Step::Stop),
+        5 => (server(), prop::bool::weighted(0.4)).prop_map(|(server, has_state)| Step::Start { server, has_state }),
+        1 => (0..3_usize).prop_map(Step::CrashInReport),
+        3 => (0..2_usize).prop_map(Step::Lead),
+        7 => Just(Step::Write),
+        6 => select(vec![100, 6000, 130_000]).prop_map(Step::Wait),
+        1 => (server(), select(vec![-3_600_000, 3_600_000])).prop_map(|(server, by)| Step::StepClock(server, by)),
+        1 => Just(Step::Heal),
+    ]
+}
+
+/// What has happened, and so may be the reason for an answer.
+#[derive(Default, Clone)]
+struct Causes {
+    deleted: BTreeSet<Place>,
+    moved: BTreeSet<Place>,
+    died: BTreeSet<usize>,
+}
+
+impl Causes {
+    /// Whether the address of a Service in a member may be missing.
+    fn explain(&self, place @ (service, member): Place) -> bool {
+        let has_failed = |member| self.died.contains(&member) || self.deleted.contains(&(WEB, member));
+        self.deleted.contains(&place) || service == WEB && (has_failed(member) || member == STANDBY)
+    }
+}
+
+struct Site {
+    world: World,
+    provider: Store,
+    servers: [Option<Replica>; 3],
+    faults: [Faults; 3],
+    directories: [Option<TempDir>; 3],
+    leader: usize,
+    now: Timestamp,
+    responder: Responder,
+    ever: Causes,
+    /// Since the servers last agreed. The report tells every server of the end of older ones.
+    recent: Causes,
+    has_lost_report: bool,
+}
+
+impl Site {
+    /// Returns a site in which everything is published.
+    fn new() -> Self {
+        let mut this = Self {
+            world: World::default(),
+            provider: Store::new([apex()]),
+            servers: Default::default(),
+            faults: Default::default(),
+            directories: Default::default(),
+            leader: 0,
+            now: Timestamp(1_800_000_000_000),
+            responder: replica::responder(),
+            ever: Causes::default(),
+            recent: Causes::default(),
+            has_lost_report: false,
+        };
+        places().for_each(|place| this.world.assign(place));
+        (0..3).for_each(|server| this.start(server, server != 0));
+        this.heal();
+        this
+    }
+
+    fn run(&mut self, steps: &[Step]) {
+        for step in steps {
+            self.apply(*step);
+            (0..3).for_each(|server| self.check_answers(server));
+        }
+    }
+
+    fn apply(&mut self, step: Step) {
+        match step {
+            Step::Assign(place) => {
+                self.world.assign(place);
+                self.note(|causes| causes.moved.insert(place));
+            }
+            Step::Delete(place) => {
+                self.world.services.remove(&place);
+                self.note(|causes| causes.deleted.insert(place));
+            }
+            Step::Backends { member, are_dead } => {
+                set(&mut self.world.dead, member, are_dead);
+                self.note(|causes| are_dead && causes.died.insert(member));
+            }
+            Step::HostDown(is_down) => self.world.is_host_down = is_down,
+            Step::Silent { server, member, is_silent } => {
+                set(&mut self.faults[server].silent_members, member, is_silent)
+            }
+            Step::StaleWatch(server, is_stale) => self.faults[server].has_stale_watch = is_stale,
+            Step::ForbidReport(server, is_forbidden) => {
+                self.faults[server].is_report_forbidden = is_forbidden;
+                self.has_lost_report |= is_forbidden;
+            }
+            Step::LoseReport { is_whole } => {
+                self.world.report.retain(|name, _| !is_whole && name == "mcdns");
+                self.has_lost_report = true;
+            }
+            Step::LoseEndpoints => self.world.endpoints.clear(),
+            Step::Stop(server) => self.stop(server),
+            Step::Start { server, has_state } => return self.start(server, has_state),
+            Step::CrashInReport(limit) => {
+                self.write_report(limit);
+                self.stop(self.leader);
+            }
+            Step::Lead(server) => self.leader = server,
+            Step::Write => self.write(),
+            Step::Wait(milliseconds) => {
+                self.deliver(true);
+                self.now.0 += milliseconds;
+            }
+            Step::StepClock(server, by) => {
+                // The waits of a start would end early.
+                self.deliver(true);
+                self.faults[server].clock_offset += by;
+            }
+            Step::Heal => self.heal(),
+        }
+        self.deliver(false);
+    }
+
+    fn note(&mut self, change: impl Fn(&mut Causes) -> bool) {
+        change(&mut self.ever);
+        change(&mut self.recent);
+    }
+
+    fn causes(&self, server: &Replica) -> &Causes {
+        if self.has_lost_report || !server.has_read_host { &self.ever } else { &self.recent }
+    }
+
+    fn stop(&mut self, server: usize) {
+        if let Some(mut replica) = self.servers[server].take() {
+            replica.state.release().unwrap();
+        }
+    }
+
+    fn start(&mut self, server: usize, has_state: bool) {
+        self.stop(server);
+        let directory = &mut self.directories[server];
+        *directory = has_state.then(|| directory.take().unwrap_or_else(|| tempfile::tempdir().unwrap()));
+        let path = directory.as_ref().map(|directory| directory.path().join("state"));
+        let now = Timestamp(self.now.0 + self.faults[server].clock_offset);
+        self.servers[server] = Some(Replica::start(path.as_deref(), server == HOST_ONLY, now));
+    }
+
+    /// Lets every running server read, and probe if `probes`.
+    fn deliver(&mut self, probes: bool) {
+        for (index, (server, faults)) in self.servers.iter_mut().zip(&self.faults).enumerate() {
+            let Some(server) = server else { continue };
+            server.now = Timestamp(self.now.0 + faults.clock_offset);
+            server.watch(&self.world, faults);
+            if probes {
+                server.probe(&self.world);
+            }
+            // Whoever can renew the Lease has a connection to the host.
+            server.set_leads(index == self.leader && !self.world.is_host_down && !faults.has_stale_watch);
+        }
+    }
+
+    fn writer(&self) -> Option<usize> {
+        let role = self.servers[self.leader].as_ref()?.state.role();
+        (role.leads && role.may_publish).then_some(self.leader)
+    }
+
+    fn write_report(&mut self, limit: usize) {
+        if let Some(leader) = self.writer().filter(|leader| !self.faults[*leader].is_report_forbidden) {
+            self.servers[leader].as_ref().unwrap().write_report(&mut self.world, limit);
+        }
+    }
+
+    fn write(&mut self) {
+        self.write_report(usize::MAX);
+        let Some(leader) = self.writer().and_then(|leader| self.servers[leader].as_ref()) else { return };
+        let before = [self.world.endpoints.clone(), self.published()];
+        leader.write_host(&mut self.world);
+        leader.publish(&self.provider);
+        let causes = self.causes(leader);
+        for (before, after) in before.iter().zip([self.world.endpoints.clone(), self.published()]) {
+            for place @ (service, member) in places() {
+                let has = |names: &BTreeMap<usize, Addresses>| {
+                    names.get(&service).into_iter().flatten().any(|address| member_of(*address) == member)
+                };
+                // A name whose known address has gone is not left as it is for ever, although a member is unknown.
+                let is_overdue = leader.state.unread().next().is_some()
+                    && causes.moved.contains(&(service, 1 - member))
+                    && after.get(&service).is_some_and(|addresses| !addresses.is_empty());
+                let is_explained = !has(before)
+                    || has(&after)
+                    || causes.explain(place)
+                    || is_overdue
+                    || service == WEB && causes.moved.contains(&place);
+                assert!(
+                    is_explained,
+                    "{} in {} was withdrawn: {before:?} {after:?}",
+                    SERVICES[service].0, MEMBERS[member]
+                );
+            }
+        }
+    }
+
+    /// The addresses of each Service at the provider.
+    fn published(&self) -> BTreeMap<usize, Addresses> {
+        let mut sets = self.provider.sets(&apex());
+        let addresses = |service| {
+            let set = sets.remove(&name_of(service))?.into_iter().find(|set| set.record_type == RecordType::A)?;
+            let Content::Data(data) = set.content else { panic!("no name is an alias") };
+            Some((service, data.iter().map(|data| <[u8; 4]>::try_from(&**data).unwrap().into()).collect()))
+        };
+        (0..SERVICES.len()).filter_map(addresses).collect()
+    }
+
+    fn query(&mut self, server: usize, service: usize) -> Option<Addresses> {
+        self.servers[server].as_ref().unwrap().query(&mut self.responder, service)
+    }
+
+    fn check_answers(&mut self, index: usize) {
+        let Some(server) = self.servers[index].as_ref().filter(|server| server.is_ready()) else { return };
+        // A new address gets no traffic before its first passing check.
+        let is_pending = server.state.engine().probes().any(|(_, result)| result.is_none());
+        let has_probes = server.state.engine().probes().next().is_some();
+        let (causes, is_unprobed) = (self.causes(server).clone(), has_probes && !server.has_probed);
+        assert!(!is_unprobed, "server {index} is ready with verdicts from before its start");
+        for (service, (name, members)) in SERVICES.iter().enumerate() {
+            let Some(answer) = self.query(index, service) else { continue };
+            let may_be_gone = members.iter().all(|member| causes.deleted.contains(&(service, *member)));
+            assert!(!answer.is_empty() || may_be_gone, "server {index} denies {name}");
+            let has_standby = service == WEB && answer.iter().any(|address| member_of(*address) == STANDBY);
+            let is_explained = causes.explain((WEB, PRIMARY)) || is_pending && causes.moved.contains(&(WEB, PRIMARY));
+            assert!(!has_standby || is_explained, "server {index} answers with the standby");
+        }
+    }
+
+    fn heal(&mut self) {
+        self.world.is_host_down = false;
+        self.faults =
+            self.faults.clone().map(|faults| Faults { clock_offset: faults.clock_offset, ..Faults::default() });
+        if self.servers[self.leader].is_none() {
+            self.start(self.leader, true);
+        }
+        for _ in 0..2 {
+            self.deliver(true);
+            self.write();
+            self.now.0 += 100;
+        }
+        self.deliver(true);
+        let mut right: BTreeMap<_, _> = (0..SERVICES.len()).map(|one| (one, self.world.answer(one))).collect();
+        for server in (0..3).filter(|server| self.servers[*server].is_some()).collect::<Vec<_>>() {
+            assert!(self.servers[server].as_ref().unwrap().is_ready());
+            for (service, addresses) in &right {
+                assert_eq!(self.query(server, *service).as_ref(), Some(addresses), "server {server} has not converged");
+            }
+        }
+        right.retain(|_, addresses| !addresses.is_empty());
+        assert_eq!([&self.published(), &self.world.endpoints], [&right; 2], "the outputs have not converged");
+        let deleted = places().filter(|place| !self.world.services.contains_key(place)).collect();
+        self.recent = Causes { deleted, died: self.world.dead.clone(), moved: BTreeSet::new() };
+    }
+}
+
+fn set(members: &mut BTreeSet<usize>, member: usize, is_in: bool) {
+    members.remove(&member);
+    members.extend(is_in.then_some(member));
+}
+
+fn seeds() -> u32 {
+    std::env::var("MCDNS_SEEDS").map_or(300, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: seeds(), failure_persistence: None, max_shrink_iters: 400, ..ProptestConfig::default() })]
+
+    #[test]
+    fn no_server_is_ready_and_wrong_and_all_converge(steps in vec(step(), 1..40)) {
+        let mut site = Site::new();
+        site.run(&steps);
+        site.run(&[Step::Start { server: HOST_ONLY, has_state: true }, Step::Heal]);
+    }
+}
+
+const DEAD_PRIMARY: Step = Step::Backends { member: PRIMARY, are_dead: true };
+
+#[test]
+fn a_restarted_server_denies_no_name_until_it_has_read_its_sources() {
+    let mut site = Site::new();
+    let east = (2, PRIMARY);
+    site.run(&[Step::Delete(east), Step::Heal, Step::Stop(1), Step::Assign(east), Step::HostDown(true)]);
+    site.run(&[Step::Start { server: 1, has_state: true }, Step::Wait(6000)]);
+    assert!(site.servers[1].as_ref().unwrap().is_ready());
+    assert_eq!((site.query(1, east.0), site.query(1, WEB)), (None, Some(site.world.answer(WEB))));
+    site.run(&[Step::HostDown(false)]);
+    assert_eq!(site.query(1, east.0), Some(site.world.answer(east.0)));
+}
+
+#[test]
+fn a_restarted_leader_publishes_no_verdict_from_before_its_start() {
+    let mut site = Site::new();
+    site.run(&[Step::Lead(1), Step::Stop(1), DEAD_PRIMARY, Step::Start { server: 1, has_state: true }, Step::Write]);
+    site.run(&[Step::Write]);
+    assert!(site.writer().is_none() && !site.servers[1].as_ref().unwrap().is_ready());
+    site.run(&[Step::Wait(100), Step::Write]);
+    assert_eq!(site.published()[&WEB], [site.world.services[&(WEB, STANDBY)]].into());
+}
+
+#[test]
+fn the_static_result_never_prefers_an_address_that_fails_here() {
+    let mut site = Site::new();
+    site.run(&[Step::HostDown(true), DEAD_PRIMARY, Step::Assign((WEB, STANDBY)), Step::Wait(100)]);
+    site.servers[1].as_ref().unwrap().publish(&site.provider);
+    assert_eq!(site.published()[&WEB], [site.world.services[&(WEB, STANDBY)]].into());
+}
+
+#[test]
+fn a_standby_does_not_answer_for_an_unknown_primary() {
+    for (silent, expected) in [(PRIMARY, None), (STANDBY, Some(PRIMARY))] {
+        let mut site = Site::new();
+        site.run(&[Step::ForbidReport(1, true), Step::Silent { server: 1, member: silent, is_silent: true }]);
+        site.run(&[Step::Start { server: 1, has_state: false }, Step::Wait(100)]);
+        let answer = site.query(1, WEB).map(|addresses| member_of(*addresses.first().unwrap()));
+        assert_eq!(answer, expected);
+    }
+}

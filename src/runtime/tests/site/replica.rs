@@ -1,0 +1,233 @@
+//! One server of the simulated site: the real state machine, responder, report and publishing code, with simulated
+//! watches and probes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::FutureExt as _;
+use hickory_proto::{
+    op::{Message, Query, ResponseCode},
+    rr::{Name, RData, RecordType},
+};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Options};
+use mcdns_memory::{Memory, Store};
+use mcdns_model::{
+    InventoryReport, NamespacedName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
+    discovery::{DiscoveryOptions, SourceKind},
+    report::{ListId, ListState, Lists},
+    traffic::{AddressVerdict, ProbeResult},
+};
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, WantedName};
+use mcdns_publish::{EngineView, PublishedZone, WantedSource};
+use mcdns_report::{Planner, Reader};
+use mcdns_runtime::{
+    InitialSync, Role, SourceId, State,
+    internal::{Change, Input, Setup, SourceEvent, SourceStatus, saved_report},
+};
+use mcdns_serve::{Answer, Client, Condition, ListenerOptions, Policy, Responder, SnapshotStore, Transport};
+use mcdns_state::{HistoryLimits, StateDirectory};
+use tokio::sync::watch;
+
+use super::world::{Addresses, MEMBERS, SERVICES, World, apex, name_of, record_of};
+
+/// What keeps a server from reading. It outlasts restarts.
+#[derive(Debug, Clone, Default)]
+pub struct Faults {
+    pub silent_members: BTreeSet<usize>,
+    /// The watches of the host deliver nothing, and show no error.
+    pub has_stale_watch: bool,
+    pub is_report_forbidden: bool,
+    /// The error of its clock, in milliseconds.
+    pub clock_offset: i64,
+}
+
+pub struct Replica {
+    pub state: State,
+    store: Arc<SnapshotStore>,
+    reader: Reader,
+    is_host_only: bool,
+    /// The objects as last given to the engine.
+    known: BTreeMap<ObjectKey, Arc<Object>>,
+    read_members: BTreeSet<usize>,
+    pub has_read_host: bool,
+    pub has_probed: bool,
+    pub now: Timestamp,
+}
+
+fn event(changes: Vec<Change>, is_synced: bool, lost: bool) -> SourceEvent {
+    let sync = Some(InitialSync { zones: is_synced, names: is_synced });
+    SourceEvent::new(SourceId("kubernetes"), changes, Some(SourceStatus { sync, lost, ..SourceStatus::default() }))
+}
+
+impl Replica {
+    pub fn start(directory: Option<&Path>, is_host_only: bool, now: Timestamp) -> Self {
+        let state = directory.map(|path| {
+            let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
+            (Arc::new(state), recovered)
+        });
+        let known: BTreeMap<_, _> = state.iter().flat_map(|(_, recovered)| recovered.objects.clone()).collect();
+        let is_saved = |member: &usize| known.contains_key(&ObjectKey::observed_member(&MEMBERS[*member].into()));
+        let (read_members, mut reader) = ((0..MEMBERS.len()).filter(is_saved).collect(), Reader::new("mcdns"));
+        let report = reader.read(&saved_report(state.as_ref())).ok().flatten().map(Change::Report);
+        let lists = Change::Lists(Lists { is_host_only, ..Lists::default() });
+        let sources = [SourceKind::Labels].into();
+        let setup = Setup {
+            options: Some(Options::default()),
+            discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
+            events: vec![event(report.into_iter().chain([lists]).collect(), false, true)],
+            state,
+            replicated: true,
+            renews_state: true,
+            ..Setup::default()
+        };
+        let store = Arc::<SnapshotStore>::default();
+        let state = State::from_setup(setup, store.clone(), now).0;
+        Self { state, store, reader, is_host_only, known, read_members, has_read_host: false, has_probed: false, now }
+    }
+
+    pub fn process(&mut self, input: Input) {
+        assert!(!self.state.process(input, self.now).failed);
+        assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
+    }
+
+    /// Delivers what its watches can read. Members are contacted only once the host has named them.
+    pub fn watch(&mut self, world: &World, faults: &Faults) {
+        let reads_host = !world.is_host_down && !faults.has_stale_watch;
+        self.has_read_host |= reads_host;
+        if !self.has_read_host {
+            return self.process(Input::Tick);
+        }
+        let mut observations = if reads_host { world.objects_in_host() } else { Vec::new() };
+        let mut states = BTreeMap::new();
+        for (member, name) in MEMBERS.into_iter().enumerate() {
+            let state = if !self.is_host_only && !faults.silent_members.contains(&member) {
+                self.read_members.insert(member);
+                let marker = ObjectKey::observed_member(&name.into());
+                observations.push(mcdns_model::Observation::new(marker, mcdns_model::Resource::Member));
+                observations.extend(world.objects_in(member));
+                ListState::Current
+            } else if self.read_members.contains(&member) {
+                ListState::Stale
+            } else {
+                ListState::Unread
+            };
+            states.insert(ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredService }, state);
+        }
+        observations.retain(|one| match &one.object {
+            Some(object) => self.known.insert(one.key.clone(), object.clone()).as_ref() != Some(object),
+            None => self.known.remove(&one.key).is_some(),
+        });
+        let report = (reads_host && !faults.is_report_forbidden).then(|| self.reader.read(&world.report).ok()?);
+        let changes = report.flatten().map(Change::Report).into_iter().chain([
+            Change::Lists(Lists { states, is_host_only: self.is_host_only }),
+            Change::Objects(observations, Some(InventoryReport::default())),
+        ]);
+        self.process(Input::Source(event(changes.collect(), true, world.is_host_down)));
+    }
+
+    pub fn probe(&mut self, world: &World) {
+        let verdict = |address| if world.passes(address) { AddressVerdict::Passing } else { AddressVerdict::Failing };
+        let results =
+            self.state.engine().probes().map(|(key, _)| (key.clone(), ProbeResult::new(verdict(key.address))));
+        let changes = vec![Change::Probes(results.collect())];
+        self.has_probed = true;
+        self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)));
+    }
+
+    pub fn set_leads(&mut self, leads: bool) {
+        let role = Role { leads, may_publish: self.has_read_host && !self.state.awaits_probes() };
+        if role != self.state.role() {
+            self.process(Input::Role(role));
+        }
+    }
+
+    pub fn is_ready(&self) -> bool {
+        self.state.unready_reason().is_none() && self.state.status(self.now).condition != Condition::NotReady
+    }
+
+    /// Queries the global name of a Service; `None` for SERVFAIL.
+    pub fn query(&self, responder: &mut Responder, service: usize) -> Option<Addresses> {
+        let mut request = Message::query();
+        request.add_query(Query::query(Name::from_ascii(name_of(service).fqdn().to_string()).unwrap(), RecordType::A));
+        let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
+        let (snapshot, request) = (self.store.load(), request.to_vec().unwrap());
+        let Answer::Message(reply) = responder.respond(&snapshot, &Policy::default(), &request, &client) else {
+            panic!("a query gets one message")
+        };
+        let reply = Message::from_vec(reply.octets).unwrap();
+        let addresses = reply.answers.iter().filter_map(|record| match &record.data {
+            RData::A(address) => Some(address.0),
+            _ => None,
+        });
+        (reply.metadata.response_code != ResponseCode::ServFail).then(|| addresses.collect())
+    }
+
+    /// Writes a version of the report, or only its first `limit` objects.
+    pub fn write_report(&self, world: &mut World, limit: usize) {
+        let (state, engine) = (&self.state, self.state.engine());
+        let mut planner = Planner::resume("mcdns", &world.report, state.report_sequence());
+        planner.set_lists(engine.discovery_domain().clone(), state.lists().clone());
+        planner.set_clusters(engine.report_clusters());
+        for key in engine.exporters() {
+            planner.set(key.clone(), engine.report_entry(&key));
+        }
+        world.report.extend(planner.plan(self.now, Duration::ZERO).unwrap().into_iter().take(limit));
+    }
+
+    /// Writes the status of the policy, and the DNSEndpoints by the rules of the controller.
+    pub fn write_host(&self, world: &mut World) {
+        let engine = self.state.engine();
+        world.policy_status = engine.policy_health(&NamespacedName::new("shop", "web"));
+        for service in 0..SERVICES.len() {
+            let (record, name) = (record_of(service), name_of(service).to_string());
+            match engine.endpoints_of(&record) {
+                Some(_) if engine.awaits_resolver(&record) && world.endpoints.contains_key(&service) => {}
+                Some(rrsets) => {
+                    let targets = rrsets.into_iter().filter(|one| one.owner == name).flat_map(|one| one.targets);
+                    world.endpoints.insert(service, targets.map(|target| target.parse().unwrap()).collect());
+                }
+                None if self.state.unread().next().is_some() => {}
+                None => drop(world.endpoints.remove(&service)),
+            }
+        }
+    }
+
+    pub fn publish(&self, provider: &Store) {
+        let manager: ManagerId = "simulation".parse().unwrap();
+        let publisher = Arc::new(Memory::new("memory", manager.clone(), provider.clone()));
+        // The guard would hide deletions from the assertions.
+        let (guard, leads) = (GuardOptions { percent: 100, ..GuardOptions::default() }, watch::channel(true));
+        let mut zone = PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, Arc::new(leads.1));
+        let names = EngineView(self.state.engine(), EmptyLevels::Omit).all(&apex());
+        let source = Desired(names, self.state.unread().next().map(str::to_owned));
+        let step = zone.converge(&source, mcdns_publish::Scope::Zone, self.now).now_or_never().unwrap();
+        assert!(step.error.is_none(), "{step:?}");
+    }
+}
+
+pub fn responder() -> Responder {
+    Responder::new(ListenerOptions::default())
+}
+
+/// The names of the zone, and why some may be missing.
+struct Desired(Option<Vec<WantedName>>, Option<String>);
+
+impl WantedSource for Desired {
+    fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {
+        self.0.clone()
+    }
+
+    fn wanted_name(&self, _: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
+        Some(self.0.as_ref()?.iter().find(|name| name.owner == *owner).cloned())
+    }
+
+    fn incomplete(&self) -> Option<String> {
+        self.1.clone()
+    }
+}
