@@ -45,6 +45,8 @@ pub(crate) enum Step {
     Deny,
     /// Build the API documentation.
     Documentation,
+    /// Run the simulations of a site and of its keys with many more seeds.
+    Simulation,
     /// Run the load tests, one at a time.
     Stress,
     /// Run the end-to-end tests with full-length outages and an upgrade from the last release.
@@ -120,6 +122,10 @@ impl Step {
                 run(&mut command(top, &tools::CARGO_DENY.provide()?.to_string_lossy(), &check))
             }
             Self::Tests => suite::unit_and_integration(top).map(add),
+            Self::Simulation => {
+                let targets = ["--lib", "--test", "simulation", "--", "site::no_server", "keeper::simulation"];
+                suite::count(suite::cargo_test(top, &targets, 2).env("MCDNS_SEEDS", "5000")).map(add)
+            }
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
             Self::Instructions => instructions::check(top, false),

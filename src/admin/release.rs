@@ -1,8 +1,9 @@
-//! Lists and releases holds of every kind: objects, SkyDNS keys and changes at publishers.
+//! Lists and releases holds of every kind: objects, dynamic records, SkyDNS keys and changes at publishers.
 
 use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
+use mcdns_authority::ActionError;
 use mcdns_engine::HoldSummary;
 use mcdns_model::{check::OneLine, stored};
 use mcdns_plan::HeldChanges;
@@ -27,11 +28,11 @@ const PATIENCE: Duration = Duration::from_secs(4);
 pub struct Hold {
     /// Releases this hold, once.
     pub checksum: String,
-    /// What is held: `objects`, `skydns` or `publisher`.
+    /// What is held: `objects`, `records`, `skydns` or `publisher`.
     pub kind: String,
     /// What happened.
     pub message: String,
-    /// The held objects or DNS names.
+    /// The held objects or DNS names. Dynamic records are lines of a master file.
     pub objects: Vec<String>,
 }
 
@@ -76,7 +77,11 @@ pub(crate) async fn list(admin: &Admin) -> Result<Vec<Hold>> {
         };
         state.holds().into_iter().map(hold).collect::<Vec<_>>()
     });
-    Ok(holds.await?.into_iter().chain(of_publishers(admin)).collect())
+    let with_records = |hold: Hold| match admin.authority.dynamic.values().find_map(|zone| zone.held(&hold.checksum)) {
+        Some(objects) => Hold { objects, ..hold },
+        None => hold,
+    };
+    Ok(holds.await?.into_iter().map(with_records).chain(of_publishers(admin)).collect())
 }
 
 pub(crate) async fn release(admin: Arc<Admin>, checksum: String) -> Result<ReleaseResponse> {
@@ -84,6 +89,7 @@ pub(crate) async fn release(admin: Arc<Admin>, checksum: String) -> Result<Relea
     let message = match holds.iter().find(|hold| hold.checksum == checksum).map(|hold| &*hold.kind) {
         Some("objects") => release_objects(&admin, checksum).await,
         Some("publisher") => release_changes(&admin, &checksum).await,
+        Some("records") => release_records(&admin, &checksum).await,
         Some(_) => release_keys(admin, checksum).await,
         None if holds.is_empty() => Err(not_held("no objects, no published records and no SkyDNS keys are held")),
         None => Err(no_match(&checksum)),
@@ -113,6 +119,19 @@ async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
     let message = reply.await.ok_or_else(ApiError::unavailable)??;
     admin.persist(&message).await?;
     Ok(message)
+}
+
+async fn release_records(admin: &Admin, checksum: &str) -> Result<String> {
+    let held = admin.authority.dynamic.iter().find_map(|(apex, zone)| Some((apex, zone, zone.held(checksum)?)));
+    let (apex, zone, records) = held.ok_or_else(|| no_match(checksum))?;
+    zone.release(checksum).await.map_err(|error| action_error(&error))?;
+    tracing::warn!(checksum, zone = %apex, records = records.len(), "hold released at the admin port");
+    Ok(format!("released the dynamic records of {apex}: it has none now, and accepts updates again"))
+}
+
+pub(crate) fn action_error(error: &ActionError) -> ApiError {
+    let is_refused = matches!(error, ActionError::Refused(_));
+    ApiError::new(if is_refused { StatusCode::CONFLICT } else { StatusCode::BAD_GATEWAY }, error)
 }
 
 async fn release_changes(admin: &Admin, checksum: &str) -> Result<String> {

@@ -22,7 +22,7 @@ pub struct Dnssec {
     #[arg(value_enum)]
     pub action: DnssecAction,
     /// The zone [default: all that are signed online]
-    #[arg(required_if_eq("action", "rollover"))]
+    #[arg(required_if_eq_any([("action", "rollover"), ("action", "new-key"), ("action", "adopt")]))]
     pub zone: Option<String>,
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
@@ -45,4 +45,8 @@ pub enum DnssecAction {
     Ds,
     /// Add a new key; the old one is removed once the parent has the new DS
     Rollover,
+    /// Replace lost keys; the zone fails validation until the parent has the new DS
+    NewKey,
+    /// End a conflict: make the stored keys those of the zone, and discard all others
+    Adopt,
 }

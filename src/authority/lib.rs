@@ -1,15 +1,17 @@
 //! What the replicas keep together for a zone: its dynamic records (RFC 2136) and its DNSSEC keys.
 //!
 //! Each is one document in the host, with a copy in the state directory for starts without the host. Without
-//! Kubernetes, that file is the document. One task for each document follows it, and hands it to the runtime.
+//! Kubernetes, that file is the document. A marker outlives each document, so that its loss differs from a new zone.
+//! One task for each document follows it, and hands it to the runtime.
 
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod dnssec;
+mod seal;
 mod store;
 mod update;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
@@ -22,7 +24,7 @@ use thiserror::Error;
 pub use dnssec::{DnssecStatus, KeyStatus, Phase, RolloverError, RolloverStatus, SignedZone};
 pub use update::DynamicZone;
 
-use store::{Document, Store};
+use store::{Document, Store, StoreError};
 
 /// The zones that accept updates or are signed online.
 #[derive(Debug, Default)]
@@ -40,6 +42,28 @@ pub struct Authority {
      help: set stateDir, or use --state-dir"
 )]
 pub struct NoStorage(OwnerName);
+
+/// Why a command for lost keys or records has no effect. The text may end with a help line.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ActionError {
+    /// It does not apply to the current state, or to this replica.
+    #[error("{0}")]
+    Refused(String),
+    /// The keys or records cannot be read or written.
+    #[error("{0}")]
+    Store(String),
+}
+
+impl ActionError {
+    fn read_only() -> Self {
+        Self::Refused("this replica is host-only, and writes nothing\n  help: ask a replica that writes".to_owned())
+    }
+
+    fn failed(store: &impl Display, error: &StoreError) -> Self {
+        Self::Store(format!("{store}: {error}"))
+    }
+}
 
 impl Authority {
     /// Adds what the state directory has to `setup`. Returns the tasks too, which end when the runtime does.
@@ -67,7 +91,9 @@ impl Authority {
         let (mut this, mut queue) = (Self::default(), UpdateQueue::default());
         let mut tasks: Vec<BoxFuture<'static, ()>> = Vec::new();
         for (apex, grants) in &settings.updates {
-            let zone = Arc::new(DynamicZone::open(store(Document::Records, apex)?, grants.clone(), setup));
+            // A lost file is damage, whatever the settings of the guard are.
+            let is_guarded = settings.deletion_guard.min_objects.value > 0 || host.is_none();
+            let zone = Arc::new(DynamicZone::open(store(Document::Records, apex)?, grants.clone(), is_guarded, setup));
             tasks.push(Box::pin(Arc::clone(&zone).run(queue.add_zone(apex.clone()))));
             this.dynamic.insert(apex.clone(), zone);
         }

@@ -1,4 +1,10 @@
 //! One document of a zone: an object in the host with a copy in the state directory, or only that file.
+//!
+//! | | With a host | Without |
+//! |---|---|---|
+//! | Document | A `ConfigMap` or a Secret | The main file |
+//! | Copy | The main file, whose existence the second file notes | The second file for records; keys have none |
+//! | Marker | An entry in the `ConfigMap` of all zones | The second file |
 
 use std::{
     fmt::{self, Write as _},
@@ -7,6 +13,7 @@ use std::{
 };
 
 use data_encoding::BASE64;
+use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::{
     Api,
@@ -25,7 +32,7 @@ use serde_json::json;
 use thiserror::Error;
 use tokio::time::{sleep, timeout};
 
-use crate::lock;
+use crate::{lock, seal};
 
 /// The time limit of one request to the host.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,6 +40,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_secs(1);
 /// How often a document is read again if it is only a file.
 const FILE_PERIOD: Duration = Duration::from_mins(1);
+/// How often the write of a marker is tried while other zones change the same object.
+const MARKER_ATTEMPTS: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Document {
@@ -51,18 +60,49 @@ pub(crate) enum StoreError {
     Refused(String),
     #[error("{0}")]
     Damaged(String),
+    /// The keys are missing, or are not those of the zone.
+    #[error("{0}")]
+    Lost(String),
+    /// The records are missing. The checksum releases the hold.
+    #[error("it was deleted or emptied")]
+    Held(String),
+    /// The document is in use, but its marker cannot be read or written.
+    #[error("{0}")]
+    Unmarked(Box<Self>),
+}
+
+/// The places of one document. The simulation of several replicas has its own implementation.
+pub(crate) trait Storage: fmt::Display {
+    /// False for a host-only replica.
+    fn may_write(&self) -> bool;
+
+    async fn read(&self) -> Result<Stored, StoreError>;
+
+    /// Replaces exactly the version that was read.
+    async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError>;
+
+    /// `None` only if there is no marker.
+    async fn read_marker(&self) -> Result<Option<String>, StoreError>;
+
+    /// Replaces the marker if it is still `before`.
+    async fn write_marker(&self, before: Option<&str>, text: &str) -> Result<(), StoreError>;
+
+    /// The last valid document at this server; `None` only if it never had one.
+    fn read_copy(&self) -> Result<Option<String>, StoreError>;
+
+    /// Keeps a valid document. After a failure the next call tries again.
+    fn write_copy(&self, text: &str);
 }
 
 pub(crate) struct Store {
     pub(crate) apex: OwnerName,
     pub(crate) runtime: RuntimeHandle,
-    /// False for a host-only replica.
-    pub(crate) may_write: bool,
     /// The name of the object in the host.
     pub(crate) name: String,
     pub(crate) source: SourceId,
+    may_write: bool,
     document: Document,
-    host: Option<NamedObject<DynamicObject>>,
+    host: Option<Host>,
     /// The state directory until the runtime has it.
     first_state: Option<Arc<StateDirectory>>,
     /// What the copy in the state directory is known to contain.
@@ -70,21 +110,93 @@ pub(crate) struct Store {
     problem: Mutex<Option<StoreError>>,
 }
 
+struct Host {
+    document: NamedObject<DynamicObject>,
+    markers: NamedObject<ConfigMap>,
+}
+
 /// A document as it was read.
-#[derive(Default)]
 pub(crate) struct Stored {
-    /// `None` if it does not exist.
-    pub(crate) text: Option<String>,
+    /// `None` if it does not exist, and an error if it exists without usable text.
+    text: Result<Option<String>, StoreError>,
     object: Option<DynamicObject>,
-    version: String,
+    pub(crate) version: String,
+}
+
+impl Stored {
+    pub(crate) fn new(text: Result<Option<String>, StoreError>, version: String) -> Self {
+        Self { text, object: None, version }
+    }
+
+    pub(crate) fn text(&self) -> Result<Option<&str>, StoreError> {
+        self.text.as_ref().map(Option::as_deref).map_err(Clone::clone)
+    }
+
+    /// The UID of the object in the host.
+    pub(crate) fn uid(&self) -> Option<&str> {
+        self.object.as_ref()?.metadata.uid.as_deref()
+    }
+}
+
+impl StoreError {
+    pub(crate) fn unmarked(self) -> Self {
+        Self::Unmarked(Box::new(self))
+    }
+
+    /// Names the place of the error, if that is not the document.
+    fn at(self, place: impl fmt::Display) -> Self {
+        match self {
+            Self::Unavailable(why) => Self::Unavailable(format!("{place}: {why}")),
+            Self::Refused(why) => Self::Refused(format!("{place}: {why}")),
+            Self::Damaged(why) => Self::Damaged(format!("{place}: {why}")),
+            other => other,
+        }
+    }
+
+    fn diagnose(&self, message: &str) -> Diagnostic {
+        let (reason, help) = match self {
+            Self::Refused(_) => (
+                Reason::ZoneStoreRefused,
+                "let mcdns create that kind in the system namespace, and list, watch and update this one",
+            ),
+            Self::Damaged(_) | Self::Lost(_) => {
+                (Reason::ZoneStoreDamaged, "correct it, or restore it from a backup; mcdns does not overwrite it")
+            }
+            Self::Unavailable(_) | Self::Conflict => {
+                (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume")
+            }
+            Self::Held(checksum) => {
+                let help = format!("restore it, or delete the records with `mcdns release {checksum}`");
+                return Diagnostic::new(Reason::DeletionHeld, message).help(help);
+            }
+            Self::Unmarked(cause) => return cause.diagnose(message),
+        };
+        Diagnostic::new(reason, message).help(help)
+    }
 }
 
 impl Document {
-    /// Part of the names of its object and its file.
+    /// Part of the names of its object and its main file.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Records => "records",
             Self::Keys => "dnssec",
+        }
+    }
+
+    /// Part of the name of its second file.
+    fn second_name(self) -> &'static str {
+        match self {
+            Self::Records => "dynamic",
+            Self::Keys => "signed",
+        }
+    }
+
+    /// The second file, if it is only a note.
+    fn note(self) -> &'static str {
+        match self {
+            Self::Records => "This zone has dynamic records.\n",
+            Self::Keys => "This zone has DNSSEC keys.\n",
         }
     }
 
@@ -113,10 +225,14 @@ impl Store {
         state: Option<Arc<StateDirectory>>,
         runtime: &RuntimeHandle,
     ) -> Self {
-        let name = object_name(&settings.kubernetes.lease_name.value, document, apex);
-        let host = host.map(|client| NamedObject {
-            api: Api::namespaced_with(client.clone(), &settings.system_namespace.value, &document.resource()),
-            name: name.clone(),
+        let (prefix, namespace) = (&settings.kubernetes.lease_name.value, &settings.system_namespace.value);
+        let name = object_name(prefix, document, apex);
+        let host = host.map(|client| Host {
+            document: NamedObject {
+                api: Api::namespaced_with(client.clone(), namespace, &document.resource()),
+                name: name.clone(),
+            },
+            markers: NamedObject { api: Api::namespaced(client.clone(), namespace), name: format!("{prefix}-zones") },
         });
         Self {
             apex: apex.clone(),
@@ -137,38 +253,64 @@ impl Store {
         self.host.is_some()
     }
 
-    pub(crate) fn state(&self) -> Option<Arc<StateDirectory>> {
+    fn state(&self) -> Option<Arc<StateDirectory>> {
         self.runtime.status().state.or_else(|| self.first_state.clone())
     }
 
-    /// Reads the file in the state directory.
-    pub(crate) fn read_file(&self) -> Result<Option<String>, StoreError> {
-        let text = self.state().map(|state| state.read_document(self.document.name(), &self.apex)).transpose();
+    fn path(&self, kind: &str) -> String {
+        self.state().map(|state| state.document_path(kind, &self.apex).display().to_string()).unwrap_or_default()
+    }
+
+    /// The file with the copy.
+    pub(crate) fn copy_path(&self) -> String {
+        self.path(if self.has_host() { self.document.name() } else { self.document.second_name() })
+    }
+
+    fn read_file(&self, kind: &str) -> Result<Option<String>, StoreError> {
+        let text = self.state().map(|state| state.read_document(kind, &self.apex)).transpose();
         text.map(Option::flatten).map_err(|error| StoreError::Damaged(error.to_string()))
     }
 
-    pub(crate) fn write_file(&self, text: &str) -> Result<(), StoreError> {
-        let written =
-            self.state().map(|state| state.write_document(self.document.name(), &self.apex, text)).transpose();
+    fn write_file(&self, kind: &str, text: &str) -> Result<(), StoreError> {
+        let written = self.state().map(|state| state.write_document(kind, &self.apex, text)).transpose();
         written.map(drop).map_err(|error| StoreError::Unavailable(error.to_string()))
     }
 
-    /// Copies a valid document of the host to the state directory. After a failure the next call tries again.
-    pub(crate) fn copy(&self, text: &str) {
-        let mut copied = lock(&self.copied);
-        if self.has_host() && copied.as_deref() != Some(text) {
-            match self.write_file(text) {
-                Ok(()) => *copied = Some(text.to_owned()),
-                Err(error) => tracing::warn!(%error, object = %self, "cannot keep a copy in the state directory"),
-            }
+    fn has_second_file(&self) -> bool {
+        self.state().is_some_and(|state| state.document_path(self.document.second_name(), &self.apex).exists())
+    }
+
+    fn read_main_file(&self) -> Result<Option<String>, StoreError> {
+        match (self.read_file(self.document.name())?, self.document) {
+            // Only older releases, which have no second file, write empty files.
+            (Some(file), Document::Records) if file.trim().is_empty() && self.has_second_file() => Ok(None),
+            (Some(file), Document::Records) => seal::verify(&file).map(|text| Some(text.to_owned())),
+            (file, _) => Ok(file),
         }
     }
 
-    pub(crate) async fn read(&self) -> Result<Stored, StoreError> {
-        let Some(host) = &self.host else { return Ok(Stored { text: self.read_file()?, ..Stored::default() }) };
-        let (object, version) = request(host.read()).await?;
-        let text = object.as_ref().map(|object| self.text_of(object)).transpose()?;
-        Ok(Stored { text, object, version })
+    fn write_main_file(&self, text: &str) -> Result<(), StoreError> {
+        match self.document {
+            Document::Records => self.write_file(self.document.name(), &seal::add(text)),
+            Document::Keys => self.write_file(self.document.name(), text),
+        }
+    }
+
+    fn write_copy_files(&self, text: &str) -> Result<(), StoreError> {
+        let (main, second) = (self.document.name(), self.document.second_name());
+        if self.has_host() {
+            self.write_main_file(text)?;
+            if !self.has_second_file() || lock(&self.copied).is_none() {
+                self.write_file(second, self.document.note())?;
+            }
+        } else if self.document == Document::Records {
+            // A file from an older release or an editor gets its checksum.
+            if self.read_file(main)?.is_some_and(|file| !seal::is_present(&file)) {
+                self.write_main_file(text)?;
+            }
+            self.write_file(second, &seal::add(text))?;
+        }
+        Ok(())
     }
 
     fn text_of(&self, object: &DynamicObject) -> Result<String, StoreError> {
@@ -181,22 +323,10 @@ impl Store {
         .ok_or_else(|| StoreError::Damaged(format!("its {key} is not text")))
     }
 
-    /// Replaces exactly the version that was read.
-    pub(crate) async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError> {
-        let Some(host) = &self.host else { return self.write_file(text) };
-        let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
-        let mut object = before.object.clone().unwrap_or_else(new);
-        object.data["data"][self.document.data_key()] = match self.document {
-            Document::Records => text.into(),
-            Document::Keys => BASE64.encode(text.as_bytes()).into(),
-        };
-        request(host.write(object)).await
-    }
-
     /// Waits until the document may differ from `seen`, or until a failed read is worth repeating.
     pub(crate) async fn changed(&self, seen: Option<&Stored>) {
         match (&self.host, seen) {
-            (Some(host), Some(seen)) if host.changed(&seen.version).await => {}
+            (Some(host), Some(seen)) if host.document.changed(&seen.version).await => {}
             (None, Some(_)) => sleep(FILE_PERIOD).await,
             _ => sleep(RETRY).await,
         }
@@ -209,11 +339,14 @@ impl Store {
     }
 
     /// Notes the outcome of the last attempt; true if it differs from the one before.
-    pub(crate) fn note(&self, problem: Option<&StoreError>) -> bool {
+    pub(crate) fn note(&self, problem: Option<StoreError>) -> bool {
         let mut known = lock(&self.problem);
-        let is_news = known.as_ref() != problem;
-        *known = problem.cloned();
-        is_news
+        std::mem::replace(&mut *known, problem) != *known
+    }
+
+    /// The checksum of the hold, if the last attempt has found one.
+    pub(crate) fn hold(&self) -> Option<String> {
+        if let Some(StoreError::Held(checksum)) = &*lock(&self.problem) { Some(checksum.clone()) } else { None }
     }
 
     pub(crate) fn problem(&self) -> Option<String> {
@@ -223,21 +356,98 @@ impl Store {
     /// The status for the last outcome. `meanwhile` says what is served.
     pub(crate) fn status(&self, meanwhile: &str) -> SourceStatus {
         let Some(error) = lock(&self.problem).clone() else { return SourceStatus::default() };
+        let is_in_use = matches!(error, StoreError::Unmarked(_));
+        let meanwhile = if is_in_use { "it is in use, but a new replica might not notice its loss" } else { meanwhile };
         let message = format!("{self}: {error}; {meanwhile}");
-        let (reason, help) = match error {
-            StoreError::Refused(_) => (
-                Reason::ZoneStoreRefused,
-                "let mcdns create that kind in the system namespace, and list, watch and update this one",
-            ),
-            StoreError::Damaged(_) => {
-                (Reason::ZoneStoreDamaged, "correct it, or restore it from a backup; mcdns does not overwrite it")
-            }
-            StoreError::Unavailable(_) | StoreError::Conflict => {
-                (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume")
-            }
+        let status = SourceStatus::with_findings([error.diagnose(&message)]);
+        // A hold has its own line in the readiness report.
+        SourceStatus { stale: self.hold().is_none().then_some(message).into_iter().collect(), ..status }
+    }
+}
+
+impl Storage for Store {
+    fn may_write(&self) -> bool {
+        self.may_write
+    }
+
+    async fn read(&self) -> Result<Stored, StoreError> {
+        let Some(host) = &self.host else { return Ok(Stored::new(self.read_main_file(), String::new())) };
+        let (object, version) = request(host.document.read()).await?;
+        Ok(Stored { text: object.as_ref().map(|object| self.text_of(object)).transpose(), object, version })
+    }
+
+    async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError> {
+        let Some(host) = &self.host else { return self.write_main_file(text) };
+        let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
+        let mut object = before.object.clone().unwrap_or_else(new);
+        object.data["data"][self.document.data_key()] = match self.document {
+            Document::Records => text.into(),
+            Document::Keys => BASE64.encode(text.as_bytes()).into(),
         };
-        let finding = Diagnostic::new(reason, &*message).help(help);
-        SourceStatus { stale: vec![message], ..SourceStatus::with_findings([finding]) }
+        request(host.document.write(object)).await
+    }
+
+    async fn read_marker(&self) -> Result<Option<String>, StoreError> {
+        let kind = self.document.second_name();
+        let Some(host) = &self.host else {
+            // A file that cannot be read still marks the zone.
+            return Ok(self.read_file(kind).unwrap_or(Some(String::new())));
+        };
+        Ok(host.read_markers().await?.data.and_then(|mut markers| markers.remove(&self.name)))
+    }
+
+    async fn write_marker(&self, before: Option<&str>, text: &str) -> Result<(), StoreError> {
+        let kind = self.document.second_name();
+        let Some(host) = &self.host else { return self.write_file(kind, text).map_err(|why| why.at(self.path(kind))) };
+        for _ in 0..MARKER_ATTEMPTS {
+            let mut markers = host.read_markers().await?;
+            match markers.data.get_or_insert_default().insert(self.name.clone(), text.to_owned()) {
+                Some(found) if found == text => return Ok(()),
+                found if found.as_deref() != before => break,
+                _ => {}
+            }
+            match request(host.markers.write(markers)).await {
+                Err(StoreError::Conflict) => back_off().await,
+                result => return result.map_err(|error| host.at_markers(error)),
+            }
+        }
+        Err(StoreError::Conflict)
+    }
+
+    fn read_copy(&self) -> Result<Option<String>, StoreError> {
+        let lost = || Err(StoreError::Damaged("it is missing or incomplete".to_owned()));
+        match (self.has_host(), self.document) {
+            (true, _) => match self.read_main_file()? {
+                None if self.has_second_file() => lost(),
+                text => Ok(text),
+            },
+            (false, Document::Records) => match self.read_file(self.document.second_name())? {
+                Some(file) if seal::is_present(&file) => seal::verify(&file).map(|text| Some(text.to_owned())),
+                Some(_) => lost(),
+                None => Ok(None),
+            },
+            (false, Document::Keys) => Ok(None),
+        }
+    }
+
+    fn write_copy(&self, text: &str) {
+        if lock(&self.copied).as_deref() != Some(text) {
+            match self.write_copy_files(text) {
+                Ok(()) => *lock(&self.copied) = Some(text.to_owned()),
+                Err(error) => tracing::warn!(%error, object = %self, "cannot keep a copy in the state directory"),
+            }
+        }
+    }
+}
+
+impl Host {
+    async fn read_markers(&self) -> Result<ConfigMap, StoreError> {
+        let (markers, _) = request(self.markers.read()).await.map_err(|error| self.at_markers(error))?;
+        Ok(markers.unwrap_or_default())
+    }
+
+    fn at_markers(&self, error: StoreError) -> StoreError {
+        error.at(format_args!("its marker in ConfigMap {}", self.markers.name))
     }
 }
 
@@ -257,17 +467,28 @@ impl fmt::Debug for Store {
     }
 }
 
-async fn request<T>(request: impl Future<Output = kube::Result<T>>) -> Result<T, StoreError> {
-    let result =
-        timeout(TIMEOUT, request).await.map_err(|_| StoreError::Unavailable("the host does not answer".into()))?;
-    result.map_err(|error| match error {
+/// Waits for a random moment, so that two writers do not keep colliding.
+pub(crate) async fn back_off() {
+    sleep(Duration::from_millis(getrandom::u64().unwrap_or_default() % 20)).await;
+}
+
+/// The request is boxed, because its future is large and would be part of every caller's.
+fn request<T>(request: impl Future<Output = kube::Result<T>>) -> impl Future<Output = Result<T, StoreError>> {
+    Box::pin(timeout(TIMEOUT, request)).map(|result| match result {
+        Ok(result) => result.map_err(classify),
+        Err(_) => Err(StoreError::Unavailable("the host does not answer".into())),
+    })
+}
+
+fn classify(error: kube::Error) -> StoreError {
+    match error {
         kube::Error::Api(status) if status.code == 409 => StoreError::Conflict,
         kube::Error::Api(status) if status.code == 403 => StoreError::Refused(status.message),
         kube::Error::Api(status) => StoreError::Unavailable(status.message),
         // The error of a parser may quote the response.
         kube::Error::SerdeError(_) => StoreError::Unavailable("the response of the host cannot be read".into()),
         error => StoreError::Unavailable(error_chain(&error)),
-    })
+    }
 }
 
 /// Characters that Kubernetes does not allow, such as `_`, become `x` and their hexadecimal code.

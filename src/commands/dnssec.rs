@@ -20,8 +20,14 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
     let parse = |zone: &String| OwnerName::parse(zone).with_context(|| format!("`{}` is not a zone", OneLine(zone)));
     let apex = arguments.zone.as_ref().map(parse).transpose()?.map(|apex| apex.to_string());
     let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
-    let zones = if arguments.action == DnssecAction::Rollover {
-        let route = format!("dnssec/{}/rollover", escape(&apex.context("name the zone whose key is to be replaced")?));
+    let change = match arguments.action {
+        DnssecAction::Status | DnssecAction::Ds => None,
+        DnssecAction::Rollover => Some("rollover"),
+        DnssecAction::NewKey => Some("new-key"),
+        DnssecAction::Adopt => Some("adopt"),
+    };
+    let zones = if let Some(change) = change {
+        let route = format!("dnssec/{}/{change}", escape(&apex.context("name the zone whose key is to be replaced")?));
         vec![port.ask(Method::POST, &route, &[], SLOW)?]
     } else {
         let mut zones: Vec<DnssecStatus> = port.ask(Method::GET, "dnssec", &[], QUICK)?;
@@ -40,9 +46,15 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
         _ => zones.iter().map(|status| render(status, output)).collect::<Vec<_>>().join("\n"),
     })?;
     if arguments.action == DnssecAction::Ds {
-        for DnssecStatus { zone, summary, problem, .. } in zones.iter().filter(|status| status.ds.is_none()) {
-            output.say(&format!("{zone} has no DS: {}", OneLine(problem.as_ref().unwrap_or(summary))));
+        for DnssecStatus { zone, summary, problem, ds, .. } in &zones {
+            if ds.is_none() {
+                output.say(&format!("{zone} has no DS: {}", OneLine(problem.as_ref().unwrap_or(summary))));
+            } else if let Some(problem) = problem {
+                output.say(&format!("warning: {zone}: {}", OneLine(problem)));
+            }
         }
+    } else if arguments.action == DnssecAction::NewKey {
+        output.say("give the parent the new DS now: until then, validating resolvers fail for the zone");
     }
     let is_bad = |status: &DnssecStatus| {
         status.ds.is_none() || arguments.action == DnssecAction::Status && status.problem.is_some()

@@ -61,6 +61,8 @@ fn every_operation_answers_as_the_openapi_document_says() {
         "{{apex: example.com, dnssec: {{enabled: true, parentServers: '{}'}}}}",
         support::free_address()
     )]);
+    site.start().stop().expect_code(0);
+    fs::remove_file(site.path("state/dnssec-example.com")).unwrap();
     let signing = site.start();
 
     let document = program.api("GET openapi.json");
@@ -87,6 +89,8 @@ fn every_operation_answers_as_the_openapi_document_says() {
         (&program, "get /plan", "output=json"),
         (&program, "post /plan", "checksum=0"),
         (&program, "post /holds/{checksum}/release", ""),
+        (&signing, "post /dnssec/{zone}/new-key", ""),
+        (&signing, "post /dnssec/{zone}/adopt", ""),
         (&signing, "get /dnssec", ""),
         (&signing, "post /dnssec/{zone}/rollover", ""),
     ] {

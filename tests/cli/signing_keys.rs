@@ -15,6 +15,7 @@ use crate::program::{
 };
 
 const KEY_FILE: &str = "state/dnssec-example.com";
+const MARKER: &str = "state/signed-example.com";
 const QUERY: &str = "www.example.com A";
 
 /// The demo federation, signed. Nothing listens at the address of its parent.
@@ -68,12 +69,14 @@ fn ds_cds_and_cdnskey_describe_the_key() {
 fn the_command_fails_for_an_unsigned_zone_and_without_a_server() {
     let site = signed_site();
     let program = site.start();
-    for action in ["status", "ds", "rollover"] {
+    for action in ["status", "ds", "rollover", "new-key", "adopt"] {
         let finished = program.dnssec(&[action, "example.org"]).expect_code(2);
         assert!(finished.stdout.is_empty() && finished.stderr.contains("example.org"), "{}", finished.told());
         run(&["dnssec", action, APEX, "--admin", &free_address().to_string()]).expect_code(2);
     }
-    program.dnssec(&["rollover"]).expect_code(2);
+    for action in ["rollover", "new-key", "adopt"] {
+        program.dnssec(&[action]).expect_code(2);
+    }
 }
 
 #[test]
@@ -134,6 +137,49 @@ fn an_unreadable_key_is_neither_replaced_nor_ignored(#[case] damage: fn(&str) ->
     site.write(KEY_FILE, &intact);
     until_equal("the restored key is read", &200, || second.page("/readyz").0);
     assert_eq!(delv(second.server, &anchor, QUERY).expect("a valid answer").0, Secure);
+}
+
+#[rstest]
+#[case::by_command(|_: &Site, program: &Program| drop(program.dnssec(&["new-key", APEX]).expect_code(0)))]
+#[case::by_deleting_the_marker(|site: &Site, _: &Program| fs::remove_file(site.path(MARKER)).expect("a marker"))]
+fn the_key_after_starting_over_is_protected_like_the_first(#[case] start_over: fn(&Site, &Program)) {
+    let site = signed_site();
+    let mut program = site.start();
+    let refused = program.dnssec(&["new-key", APEX]).expect_code(2);
+    assert!(refused.stderr.contains("dnssec rollover"), "{}", refused.told());
+    for _ in 0..2 {
+        let lost = program.ds(APEX);
+        program.kill();
+        fs::remove_file(site.path(KEY_FILE)).expect("a key file");
+        program = site.start();
+        assert!(program.dnssec(&["status"]).expect_code(1).stdout.contains("mcdns dnssec new-key example.com"));
+        assert!(!site.path(KEY_FILE).exists());
+
+        start_over(&site, &program);
+        until_equal("there is a new key", &Some(0), || program.dnssec(&["status"]).code);
+        assert_ne!(program.ds(APEX), lost);
+        until_equal("it signs", &Ok(Secure), || delv(program.server, &program.ds(APEX), QUERY).map(|reply| reply.0));
+    }
+}
+
+#[test]
+fn an_unrelated_key_file_is_used_only_after_it_is_adopted() {
+    let (site, other) = (signed_site(), signed_site());
+    let (first, unrelated) = (site.start(), other.start().ds(APEX));
+    let own = first.ds(APEX);
+    fs::copy(other.path(KEY_FILE), site.path(KEY_FILE)).expect("a key file");
+    // This reads the file at once.
+    first.dnssec(&["rollover", APEX]).expect_code(2);
+    until_equal("the conflict is reported", &Some(1), || first.dnssec(&["status"]).code);
+    assert_eq!(delv(first.server, &own, QUERY).expect("a valid answer").0, Secure);
+    first.kill();
+
+    let second = site.start();
+    assert!(second.dnssec(&["status"]).expect_code(1).stdout.contains("mcdns dnssec adopt example.com"));
+    assert_eq!(second.page("/readyz").0, 503);
+    second.dnssec(&["adopt", APEX]).expect_code(0);
+    second.dnssec(&["status"]).expect_code(0);
+    assert_eq!(delv(second.server, &unrelated, QUERY).expect("a valid answer").0, Secure);
 }
 
 #[test]

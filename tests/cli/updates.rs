@@ -10,6 +10,7 @@ use rstest::rstest;
 use support::free_address;
 
 use crate::program::{
+    Program, run,
     site::{ADMIN_GRANT, APEX, SECRET, Site, transfer},
     until_equal,
 };
@@ -19,6 +20,9 @@ const ADMIN: Option<(&str, &str)> = Some(("admin", SECRET));
 const ZONE: &str = "{apex: example.com, update: [{key: acme, names: ['_acme-challenge.*'], types: [TXT]}, \
                     {key: admin, names: ['*'], types: [ANY]}]}";
 const CHALLENGE: &str = "_acme-challenge.web.example.com.";
+const RECORDS: &str = "state/records-example.com";
+const COPY: &str = "state/dynamic-example.com";
+const DYNAMIC: &str = "dyn.example.com A";
 const WEB: &str = "web.shop.galactic.svc.example.com.";
 
 #[rstest]
@@ -123,6 +127,84 @@ fn a_damaged_file_of_records_is_not_overwritten() {
     assert_eq!(program.update_with("nsupdate", ACME, &format!("update add {CHALLENGE} 60 TXT two")), "SERVFAIL");
     assert_eq!(program.data(&format!("{CHALLENGE} TXT")), ["\"one\""]);
     assert_eq!(fs::read_to_string(file).expect("the file"), "not a record\n");
+}
+
+/// Stores one record and stops. Returns the serial and the intact file.
+fn store_a_record(site: &Site) -> (u32, String) {
+    let program = site.start();
+    program.update("update add dyn.example.com. 60 A 192.0.2.123");
+    let serial = program.serial(APEX);
+    program.stop().expect_code(0);
+    (serial, fs::read_to_string(site.path(RECORDS)).expect("the file"))
+}
+
+#[track_caller]
+fn assert_reported_and_updates_fail(program: &Program, reason: &str) {
+    let findings = program.api("GET findings").to_string();
+    assert!(findings.contains(reason) && findings.contains("records-example.com"), "{findings}");
+    assert_eq!(program.update_with("nsupdate", ACME, &format!("update add {CHALLENGE} 60 TXT two")), "SERVFAIL");
+}
+
+#[rstest]
+#[case::bad_line(|file: &str| Some(format!("{file}not a record\n")), "zone-store-damaged")]
+#[case::cut(|file: &str| Some(file[..file.len() - 2].to_owned()), "zone-store-damaged")]
+#[case::line_lost(|file: &str| file.split_inclusive('\n').next().map(str::to_owned), "zone-store-damaged")]
+#[case::emptied(|_: &str| Some(String::new()), "deletion-held")]
+#[case::removed(|_: &str| None, "deletion-held")]
+fn damage_gives_the_last_good_records_or_servfail(#[case] damage: fn(&str) -> Option<String>, #[case] reason: &str) {
+    let site = Site::new(&[ZONE]);
+    let (serial, intact) = store_a_record(&site);
+    let (file, damaged) = (site.path(RECORDS), damage(&intact));
+    damaged.as_ref().map_or_else(|| fs::remove_file(&file), |text| fs::write(&file, text)).expect("a damaged file");
+    let has_record = |program: &Program| transfer(program.server, APEX, "AXFR").concat().contains("192.0.2.123");
+
+    let program = site.start();
+    assert_reported_and_updates_fail(&program, reason);
+    assert_eq!((program.data(DYNAMIC), program.serial(APEX)), (vec!["192.0.2.123".to_owned()], serial));
+    assert!(has_record(&program));
+    program.stop().expect_code(0);
+
+    site.write(COPY, "");
+    let program = site.start();
+    assert_reported_and_updates_fail(&program, reason);
+    assert_eq!((program.dig(DYNAMIC).status.as_str(), program.serial(APEX)), ("SERVFAIL", serial));
+    assert!(has_record(&program) || transfer(program.server, APEX, "AXFR").is_empty());
+    assert_eq!(fs::read_to_string(&file).ok(), damaged);
+
+    site.write(RECORDS, &intact);
+    program.until_data(DYNAMIC, &["192.0.2.123"]);
+    until_equal("the zone is transferred", &true, || has_record(&program));
+    until_equal("names are denied again", &"NXDOMAIN".to_owned(), || program.dig("missing.example.com A").status);
+}
+
+#[test]
+fn a_file_without_a_checksum_is_read_and_gets_one() {
+    let site = Site::new(&[ZONE]);
+    let (_, intact) = store_a_record(&site);
+    fs::remove_file(site.path(COPY)).expect("a copy");
+    site.write(RECORDS, "dyn.example.com. 60 IN A 192.0.2.12");
+    assert_eq!(site.start().dig(DYNAMIC).status, "SERVFAIL");
+    site.write(RECORDS, "dyn.example.com. 60 IN A 192.0.2.123\n");
+    assert_eq!(site.start().data(DYNAMIC), ["192.0.2.123"]);
+    assert_eq!(fs::read_to_string(site.path(RECORDS)).expect("the file"), intact);
+}
+
+#[test]
+fn the_records_of_a_removed_file_are_held_until_they_are_released() {
+    let site = Site::new(&[ZONE]);
+    store_a_record(&site);
+    fs::remove_file(site.path(RECORDS)).expect("the file");
+    let program = site.start();
+    let release = |arguments: &[&str]| run(&[&["release", "--admin", &program.admin.to_string()], arguments].concat());
+    let listed = release(&[]).expect_code(0).stdout;
+    assert!(listed.contains("  records: ") && listed.contains("dyn.example.com. 60 IN A 192.0.2.123"), "{listed}");
+    let checksum = listed.split(' ').next().expect("a checksum");
+    assert!(program.page("/readyz").1.contains(checksum));
+
+    release(&[checksum]).expect_code(0);
+    assert_eq!(program.dig(DYNAMIC).status, "NXDOMAIN");
+    release(&[checksum]).expect_code(2);
+    program.update(&format!("update add {CHALLENGE} 60 TXT one"));
 }
 
 #[test]

@@ -114,6 +114,13 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ printf "%s-holds" $lease | quote }}]
     verbs: [list, watch, update]
+  {{- if or $zones.configmaps $zones.secrets }}
+  # One ConfigMap notes which zones have dynamic records or keys, so that a new replica notices their loss.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ printf "%s-zones" $lease | quote }}]
+    verbs: [list, update]
+  {{- end }}
   {{- with $zones.configmaps }}
   # Each zone that accepts updates keeps its dynamic records in a ConfigMap.
   - apiGroups: [""]
@@ -208,6 +215,10 @@ metadata:
   namespace: {{ $system }}
   labels: {{- include "mcdns.labels" . | nindent 4 }}
 rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ printf "%s-zones" $lease | quote }}]
+    verbs: [list]
   {{- range $resource, $names := $zones }}
   {{- if $names }}
   - apiGroups: [""]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use mcdns_authority::{DnssecStatus, RolloverError};
+use mcdns_authority::{DnssecStatus, RolloverError, SignedZone};
 use mcdns_control::delegate::Permission;
 use mcdns_dns::OwnerName;
 use mcdns_model::check::OneLine;
@@ -13,6 +13,7 @@ use crate::{
     Admin,
     access::Caller,
     error::{ApiError, NoParams, Params, Result},
+    release::action_error,
 };
 
 /// The zones that are signed online, with their public keys and rollovers.
@@ -32,12 +33,7 @@ pub(super) async fn rollover(
     Segment(apex): Segment,
     _: Params<NoParams>,
 ) -> Result<Json<DnssecStatus>> {
-    let name = OwnerName::parse(&apex).map_err(|error| ApiError::invalid("zone", error))?;
-    let zone = admin.authority.signed.get(&name).cloned().ok_or_else(|| {
-        let error = ApiError::new(StatusCode::NOT_FOUND, format!("{} is not signed online", OneLine(&apex)));
-        error.about("zone").help("`mcdns dnssec status` lists the zones that are")
-    })?;
-    let permission = Permission::Rollover(zone.secret_name().to_owned());
+    let (zone, permission) = find(&admin, &apex)?;
     let action = async move {
         zone.start_rollover().await.map_err(|error| match error {
             RolloverError::InProgress => ApiError::new(StatusCode::CONFLICT, error).help(&zone.status().summary),
@@ -47,4 +43,45 @@ pub(super) async fn rollover(
         Ok(zone.status())
     };
     admin.act(&caller, permission, action).await.map(Json)
+}
+
+/// Replaces the lost keys of a zone with a new one.
+#[utoipa::path(post, path = "/dnssec/{zone}/new-key",
+    params(("zone" = String, Path, description = "The apex.")),
+    responses((status = OK, description = "The new key is stored.", body = DnssecStatus)))]
+pub(super) async fn new_key(
+    State(admin): State<Arc<Admin>>,
+    caller: Caller,
+    Segment(apex): Segment,
+    _: Params<NoParams>,
+) -> Result<Json<DnssecStatus>> {
+    let (zone, permission) = find(&admin, &apex)?;
+    let action = async move { zone.new_key().await.map(|()| zone.status()).map_err(|error| action_error(&error)) };
+    admin.act(&caller, permission, action).await.map(Json)
+}
+
+/// Makes the stored keys those of the zone, although they conflict with the known ones.
+#[utoipa::path(post, path = "/dnssec/{zone}/adopt",
+    params(("zone" = String, Path, description = "The apex.")),
+    responses((status = OK, description = "The keys are in use.", body = DnssecStatus)))]
+pub(super) async fn adopt(
+    State(admin): State<Arc<Admin>>,
+    caller: Caller,
+    Segment(apex): Segment,
+    _: Params<NoParams>,
+) -> Result<Json<DnssecStatus>> {
+    let (zone, permission) = find(&admin, &apex)?;
+    let action = async move { zone.adopt().await.map(|()| zone.status()).map_err(|error| action_error(&error)) };
+    admin.act(&caller, permission, action).await.map(Json)
+}
+
+/// Returns a zone, and the permission to change its keys.
+fn find(admin: &Admin, apex: &str) -> Result<(Arc<SignedZone>, Permission)> {
+    let name = OwnerName::parse(apex).map_err(|error| ApiError::invalid("zone", error))?;
+    let zone = admin.authority.signed.get(&name).cloned().ok_or_else(|| {
+        let error = ApiError::new(StatusCode::NOT_FOUND, format!("{} is not signed online", OneLine(apex)));
+        error.about("zone").help("`mcdns dnssec status` lists the zones that are")
+    })?;
+    let permission = Permission::Rollover(zone.secret_name().to_owned());
+    Ok((zone, permission))
 }

@@ -72,6 +72,8 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
         .routes(routes!(actions::release))
         .routes(routes!(dnssec::zones))
         .routes(routes!(dnssec::rollover))
+        .routes(routes!(dnssec::new_key))
+        .routes(routes!(dnssec::adopt))
         .split_for_parts();
     add_errors_and_security(&mut document);
     let document = Arc::new(document);

@@ -7,8 +7,9 @@ use std::fmt;
 
 use data_encoding::BASE64;
 use hickory_proto::dnssec::{
-    Algorithm, SigningKey,
+    Algorithm, PublicKey as _, SigningKey,
     crypto::{EcdsaSigningKey, Ed25519SigningKey},
+    rdata::DNSKEY,
 };
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
@@ -38,6 +39,17 @@ pub(super) struct Key {
     /// PKCS #8 in Base64.
     #[serde(rename = "privateKey")]
     private: String,
+    #[serde(skip)]
+    pub(super) id: KeyId,
+}
+
+/// The public part of a key.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct KeyId {
+    pub(super) tag: u16,
+    /// In Base64.
+    public_key: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,7 +91,19 @@ impl Key {
         };
         let generated =
             generated.map_err(|error| StoreError::Unavailable(format!("no key can be generated: {error}")))?;
-        Ok(Self { algorithm, created: now, private: BASE64.encode(generated.secret_pkcs8_der()) })
+        let private = BASE64.encode(generated.secret_pkcs8_der());
+        let mut key = Self { algorithm, created: now, private, id: KeyId::default() };
+        key.identify()?;
+        Ok(key)
+    }
+
+    /// Checks the private key, and derives the ID from it.
+    fn identify(&mut self) -> Result<(), StoreError> {
+        let invalid = || StoreError::Damaged("a privateKey is not a valid key of its algorithm".to_owned());
+        let public = self.load().and_then(|key| key.to_public_key().ok()).ok_or_else(invalid)?;
+        let tag = DNSKEY::from_key(&public).calculate_key_tag().map_err(|_| invalid())?;
+        self.id = KeyId { tag, public_key: BASE64.encode(public.public_bytes()) };
+        Ok(())
     }
 
     pub(super) fn load(&self) -> Option<Box<dyn SigningKey>> {
@@ -104,7 +128,7 @@ impl Keys {
 
     /// The message of an error never quotes the text.
     pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<Self, StoreError> {
-        let keys: Self = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+        let mut keys: Self = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
             StoreError::Damaged(format!(
                 "line {} column {}: this is not a key file of mcdns",
                 error.line(),
@@ -114,6 +138,8 @@ impl Keys {
         if keys.zone != *apex {
             return Err(StoreError::Damaged(format!("it has the keys of {}", keys.zone)));
         }
+        keys.key.identify()?;
+        keys.rollover.iter_mut().try_for_each(|rollover| rollover.key.identify())?;
         Ok(keys)
     }
 
@@ -124,6 +150,18 @@ impl Keys {
     /// The current key, then the new one.
     pub(super) fn all(&self) -> impl Iterator<Item = &Key> {
         std::iter::once(&self.key).chain(self.rollover.as_ref().map(|rollover| &rollover.key))
+    }
+
+    pub(super) fn ids(&self) -> Vec<KeyId> {
+        self.all().map(|key| key.id.clone()).collect()
+    }
+
+    /// Ends the rollover if its new key is known to be the only one by now, as in a backup from its start.
+    pub(super) fn without_retired_key(&self, current: &[KeyId]) -> Self {
+        match (&self.rollover, current) {
+            (Some(Rollover { key, .. }), [only]) if key.id == *only => Self::new(self.zone.clone(), key.clone()),
+            _ => self.clone(),
+        }
     }
 
     /// True if the parent should have the DS of the new key.

@@ -1,9 +1,11 @@
 //! The keys of a zone that is signed online.
 //!
-//! The first replica that finds no keys anywhere creates them; only the leader advances a rollover. Keys that cannot be
-//! read are never replaced: the last ones stay in use, and without any the zone fails for validating resolvers.
+//! The [`keeper`] decides which keys are used; only the leader advances a rollover. Without keys, the zone fails for
+//! validating resolvers.
 
+mod keeper;
 mod keys;
+mod marker;
 mod parent;
 mod signer;
 mod status;
@@ -16,6 +18,7 @@ use std::{
     time::Duration,
 };
 
+use futures::FutureExt as _;
 use mcdns_config::DnssecSettings;
 use mcdns_runtime::internal::{Change, Setup, SourceEvent, SourceStatus};
 use thiserror::Error;
@@ -25,27 +28,26 @@ pub use keys::Phase;
 pub use status::{DnssecStatus, KeyStatus, RolloverStatus};
 
 use crate::{
-    lock,
-    store::{Store, StoreError, Stored},
+    ActionError, lock,
+    store::{Storage as _, Store, StoreError},
 };
-use keys::{Key, Keys};
+use keeper::{Current, Keeper};
+use keys::Keys;
 use signer::Signer;
 
-/// The kind of the file which records that the zone has had keys.
-const MARKER: &str = "signed";
 /// The longest time between two looks at a rollover, in seconds.
 const ROLLOVER_PERIOD: u32 = 60;
 
 /// A zone that is signed online.
 #[derive(Debug)]
 pub struct SignedZone {
-    store: Store,
+    keeper: Keeper<Store>,
     settings: DnssecSettings,
-    /// The keys in use.
+    /// The keys that the runtime has.
     loaded: Mutex<Option<(Keys, Arc<Signer>)>>,
     signatures: Arc<AtomicU64>,
     parent_problem: Mutex<Option<String>>,
-    /// Held from a read of the keys to their write, because a file has no compare-and-swap.
+    /// Held during each operation of the keeper.
     turn: tokio::sync::Mutex<()>,
     wake: Notify,
 }
@@ -67,18 +69,24 @@ pub enum RolloverError {
 impl SignedZone {
     pub(crate) fn open(store: Store, settings: DnssecSettings, setup: &mut Setup) -> Self {
         let (loaded, signatures, parent_problem, turn, wake) = Default::default();
-        let this = Self { store, settings, loaded, signatures, parent_problem, turn, wake };
-        let signer = this.first_keys().and_then(|keys| keys.map(|keys| this.load(keys)).transpose());
-        this.store.note(signer.as_ref().err().filter(|_| !this.store.has_host()));
-        let signer = signer.ok().flatten().unwrap_or_else(|| Arc::new(this.empty_signer()));
-        let changes = vec![Change::Signer(this.store.apex.clone(), signer)];
-        setup.events.push(SourceEvent::new(this.store.source, changes, Some(this.source_status())));
+        let apex = store.apex.clone();
+        let keeper = Keeper::open(store, apex.clone(), settings.algorithm);
+        let this = Self { keeper, settings, loaded, signatures, parent_problem, turn, wake };
+        // Files are read without waiting, so that the first answer is signed.
+        if !this.store().has_host()
+            && let Some(result) = this.keeper.refresh(now()).now_or_never()
+        {
+            this.note(&result);
+        }
+        let signer = this.load().unwrap_or_else(|| Arc::new(this.empty_signer()));
+        let changes = vec![Change::Signer(apex, signer)];
+        setup.events.push(SourceEvent::new(this.store().source, changes, Some(this.source_status())));
         this
     }
 
     /// The name of the Secret with the keys.
     pub fn secret_name(&self) -> &str {
-        &self.store.name
+        &self.store().name
     }
 
     /// The number of signatures made so far.
@@ -86,46 +94,47 @@ impl SignedZone {
         self.signatures.load(Ordering::Relaxed)
     }
 
-    /// False while the keys cannot be read or written.
+    /// False while the keys cannot be read or written, are lost, or conflict with those in use.
     pub fn is_readable(&self) -> bool {
-        self.store.problem().is_none()
+        self.store().problem().is_none()
     }
 
     /// Adds a new key. The leader takes the further steps when they are due.
     pub async fn start_rollover(&self) -> Result<(), RolloverError> {
-        let failed = |error: StoreError| RolloverError::Store(format!("{}: {error}", self.store));
-        if !self.store.may_write {
-            return Err(RolloverError::ReadOnly);
-        }
+        self.command(self.keeper.start_rollover(self.settings.max_ttl, now())).await
+    }
+
+    /// Replaces lost keys with a new one. The zone fails validation until the parent has its DS.
+    pub async fn new_key(&self) -> Result<(), ActionError> {
+        self.command(self.keeper.new_key(now())).await
+    }
+
+    /// Ends a conflict in favour of the stored keys or, if there are none, those of this server.
+    pub async fn adopt(&self) -> Result<(), ActionError> {
+        self.command(self.keeper.adopt()).await
+    }
+
+    async fn command<E>(&self, operation: impl Future<Output = Result<(), E>>) -> Result<(), E> {
         let _turn = self.turn.lock().await;
-        let (stored, keys) = self.refresh().await.map_err(failed)?;
-        if keys.rollover.is_some() {
-            return Err(RolloverError::InProgress);
+        let result = operation.await;
+        if result.is_ok() {
+            self.report(&self.keeper.refresh(now()).await).await;
         }
-        let rolling = loop {
-            let key = Key::generate(self.settings.algorithm, now()).map_err(failed)?;
-            let rolling = keys.with_rollover(key, self.settings.max_ttl, now());
-            // People and some validators tell keys apart by their tags.
-            let signer = self.empty_signer().with_keys(&rolling).map_err(failed)?;
-            if signer.keys[0].ds.key_tag() != signer.keys[1].ds.key_tag() {
-                break rolling;
-            }
-        };
-        self.save(&stored, rolling).await.map_err(failed)?;
         self.wake.notify_one();
-        Ok(())
+        result
     }
 
     pub(crate) async fn run(self: Arc<Self>) {
-        while self.store.runtime.is_running() {
+        while self.store().runtime.is_running() {
+            let turn = self.turn.lock().await;
             let result = self.step().await;
-            if !matches!(result, Err(StoreError::Conflict)) && self.store.note(result.as_ref().err()) {
-                self.store.runtime.report_status(self.store.source, self.source_status());
-            }
+            self.report(&result).await;
+            drop(turn);
+            let seen = result.ok().filter(|current| current.unmarked.is_none()).map(|current| current.stored);
             let is_rolling = self.loaded().is_some_and(|(keys, _)| keys.rollover.is_some());
             let period = Duration::from_secs((self.settings.max_ttl / 2).clamp(1, ROLLOVER_PERIOD).into());
             tokio::select! {
-                () = self.store.changed(result.as_ref().ok()) => {}
+                () = self.store().changed(seen.as_ref()) => {}
                 () = self.wake.notified() => {}
                 () = tokio::time::sleep(period), if is_rolling => {}
             }
@@ -133,109 +142,64 @@ impl SignedZone {
     }
 
     /// Reads the keys, and advances a rollover.
-    async fn step(&self) -> Result<Stored, StoreError> {
-        let _turn = self.turn.lock().await;
-        let (stored, keys) = self.refresh().await?;
-        *lock(&self.parent_problem) = match self.loaded().filter(|_| keys.rollover.is_some()) {
+    async fn step(&self) -> Result<Current, StoreError> {
+        let current = self.keeper.refresh(now()).await?;
+        self.serve().await;
+        *lock(&self.parent_problem) = match self.loaded().filter(|_| current.keys.rollover.is_some()) {
             Some((_, signer)) if self.leads().await => {
                 let parent = parent::ask(&signer, &self.settings.parent_servers).await;
-                let next = keys.advance(parent.as_ref().ok().copied(), self.settings.max_ttl, now());
-                if next != keys {
-                    self.save(&stored, next).await?;
+                let next = current.keys.advance(parent.as_ref().ok().copied(), self.settings.max_ttl, now());
+                if next != current.keys {
+                    self.keeper.save(&current, next, now()).await?;
                 }
                 parent.err()
             }
             _ => None,
         };
-        Ok(stored)
+        Ok(current)
     }
 
     async fn leads(&self) -> bool {
-        let has_host = self.store.has_host();
-        let leads = self.store.runtime.view(move |state| !state.is_paused() && (state.role().leads || !has_host));
-        self.store.may_write && leads.await.unwrap_or(false)
+        let has_host = self.store().has_host();
+        let leads = self.store().runtime.view(move |state| !state.is_paused() && (state.role().leads || !has_host));
+        self.store().may_write() && leads.await.unwrap_or(false)
     }
 
-    /// Reads the keys and signs with them. If the document is missing, it is written first.
-    async fn refresh(&self) -> Result<(Stored, Keys), StoreError> {
-        let mut stored = self.store.read().await?;
-        if stored.text.is_none() && self.store.may_write {
-            let keys = match self.loaded() {
-                Some((keys, _)) => {
-                    tracing::warn!(object = %self.store, "the keys are missing, and are restored from those in use");
-                    keys
-                }
-                None => self.local_keys()?.map_or_else(|| self.new_keys(), Ok)?,
-            };
-            match self.store.write(&stored, &keys.to_text()).await {
-                Ok(()) | Err(StoreError::Conflict) => stored = self.store.read().await?,
-                Err(error) => return Err(error),
-            }
+    /// Hands the outcome of a refresh, and the keys in use, to the runtime.
+    async fn report(&self, result: &Result<Current, StoreError>) {
+        let is_news = self.note(result);
+        if self.serve().await || is_news {
+            self.store().runtime.report_status(self.store().source, self.source_status());
         }
-        let missing =
-            || StoreError::Unavailable("it does not exist, and a host-only replica cannot create it".to_owned());
-        let keys = Keys::parse(stored.text.as_deref().ok_or_else(missing)?, &self.store.apex)?;
-        self.adopt(keys.clone()).await?;
-        Ok((stored, keys))
     }
 
-    async fn save(&self, before: &Stored, keys: Keys) -> Result<(), StoreError> {
-        self.store.write(before, &keys.to_text()).await?;
-        self.adopt(keys).await
-    }
-
-    async fn adopt(&self, keys: Keys) -> Result<(), StoreError> {
-        let text = keys.to_text();
-        if self.loaded().is_none_or(|(known, _)| known != keys) {
-            let signer = self.load(keys)?;
-            self.store.serve(Change::Signer(self.store.apex.clone(), signer)).await;
-            let DnssecStatus { zone, summary, ds, .. } = self.status();
-            tracing::info!(zone, state = summary, ds, "DNSSEC keys changed");
+    fn note(&self, result: &Result<Current, StoreError>) -> bool {
+        match result {
+            Ok(current) => self.store().note(current.unmarked.clone().map(StoreError::unmarked)),
+            Err(StoreError::Conflict) => false,
+            Err(error) => self.store().note(Some(error.clone())),
         }
-        self.store.copy(&text);
-        Ok(())
     }
 
-    fn load(&self, keys: Keys) -> Result<Arc<Signer>, StoreError> {
+    /// Signs with the keys of the keeper; true if they have changed.
+    async fn serve(&self) -> bool {
+        let Some(signer) = self.load() else { return false };
+        self.store().serve(Change::Signer(self.store().apex.clone(), signer)).await;
+        let DnssecStatus { zone, summary, ds, .. } = self.status();
+        tracing::info!(zone, state = summary, ds, "DNSSEC keys changed");
+        true
+    }
+
+    /// Returns a signer for the keys of the keeper, if they have changed.
+    fn load(&self) -> Option<Arc<Signer>> {
+        let keys = self.keeper.in_use().filter(|keys| self.loaded().is_none_or(|(known, _)| known != *keys))?;
         let signer = Arc::new(self.empty_signer().with_keys(&keys)?);
         *lock(&self.loaded) = Some((keys, Arc::clone(&signer)));
-        Ok(signer)
+        Some(signer)
     }
 
-    /// The keys to start with. Without a host they are created at once, so that the first answer is signed.
-    fn first_keys(&self) -> Result<Option<Keys>, StoreError> {
-        let mut keys = self.local_keys()?;
-        if let (false, Some(state)) = (self.store.has_host(), self.store.state()) {
-            if keys.is_none() {
-                self.store.write_file(&keys.insert(self.new_keys()?).to_text())?;
-            }
-            let marked = state.write_document(MARKER, &self.store.apex, "This zone has DNSSEC keys.\n");
-            marked.unwrap_or_else(
-                |error| tracing::warn!(%error, "cannot note in the state directory that there are keys"),
-            );
-        }
-        Ok(keys)
-    }
-
-    /// The keys in the state directory; `None` only if there never were any.
-    fn local_keys(&self) -> Result<Option<Keys>, StoreError> {
-        let (apex, text) = (&self.store.apex, self.store.read_file());
-        let keys = text.and_then(|text| text.map(|text| Keys::parse(&text, apex)).transpose());
-        let marker = self.store.state().map(|state| state.document_path(MARKER, apex)).filter(|path| path.exists());
-        match (keys, marker) {
-            (Ok(None), Some(marker)) => Err(StoreError::Damaged(format!(
-                "it is missing, although the zone had keys (to start over with a new key, delete {})",
-                marker.display()
-            ))),
-            (Err(error), _) if self.store.has_host() => Err(StoreError::Damaged(format!(
-                "it is missing, and its copy in the state directory is damaged: {error}"
-            ))),
-            (keys, _) => keys,
-        }
-    }
-
-    fn new_keys(&self) -> Result<Keys, StoreError> {
-        Ok(Keys::new(self.store.apex.clone(), Key::generate(self.settings.algorithm, now())?))
+    fn store(&self) -> &Store {
+        &self.keeper.store
     }
 
     fn loaded(&self) -> Option<(Keys, Arc<Signer>)> {
@@ -243,11 +207,11 @@ impl SignedZone {
     }
 
     fn empty_signer(&self) -> Signer {
-        Signer::empty(&self.store.apex, self.settings.max_ttl, Arc::clone(&self.signatures))
+        Signer::empty(&self.store().apex, self.settings.max_ttl, Arc::clone(&self.signatures))
     }
 
     fn source_status(&self) -> SourceStatus {
-        self.store.status(match self.loaded() {
+        self.store().status(match self.loaded() {
             Some(_) => "the keys that were read last stay in use",
             None => "queries that ask for signatures get SERVFAIL",
         })

@@ -20,7 +20,6 @@ use mcdns_answer::ZoneSigner;
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 
 use super::keys::{Key, Keys};
-use crate::store::StoreError;
 
 /// How long before and after its making a signature is valid, in seconds. Validators' clocks may be wrong.
 const BACKDATING: u64 = 86_400;
@@ -74,10 +73,9 @@ impl Signer {
         Self { keys: Vec::new(), apex, apex_rrsets: Vec::new(), max_ttl, identity, signatures }
     }
 
-    pub(super) fn with_keys(self, keys: &Keys) -> Result<Self, StoreError> {
-        let invalid = || StoreError::Damaged("a privateKey is not a valid key of its algorithm".to_owned());
-        let loaded: Vec<_> =
-            keys.all().map(|key| LoadedKey::new(key, &self.apex)).collect::<Option<_>>().ok_or_else(invalid)?;
+    /// `None` if a key is invalid, which [`Keys::parse`] rules out.
+    pub(super) fn with_keys(self, keys: &Keys) -> Option<Self> {
+        let loaded: Vec<_> = keys.all().map(|key| LoadedKey::new(key, &self.apex)).collect::<Option<_>>()?;
         let wanted = &loaded[usize::from(keys.wants_new_ds())];
         let ttl = KEY_TTL.min(self.max_ttl);
         let apex_rrsets = vec![
@@ -85,7 +83,7 @@ impl Signer {
             Rrset::new(RecordType::CDS, ttl, vec![encode(&wanted.ds)]),
             Rrset::new(RecordType::CDNSKEY, ttl, vec![encode(&wanted.dnskey)]),
         ];
-        Ok(Self { keys: loaded, apex_rrsets, ..self })
+        Some(Self { keys: loaded, apex_rrsets, ..self })
     }
 
     pub(super) fn apex(&self) -> &Name {

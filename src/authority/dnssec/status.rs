@@ -25,7 +25,7 @@ pub struct DnssecStatus {
     pub rollover: Option<RolloverStatus>,
     /// What happens next, or what an operator has to do.
     pub summary: String,
-    /// Why the keys cannot be read or written, or the parent cannot be asked.
+    /// Why the keys cannot be read, written or used, or the parent cannot be asked.
     pub problem: Option<String>,
 }
 
@@ -60,13 +60,13 @@ impl SignedZone {
     /// The state of its keys, as this replica last read them.
     pub fn status(&self) -> DnssecStatus {
         let mut status = DnssecStatus {
-            zone: self.store.apex.to_string(),
-            storage: self.store.to_string(),
+            zone: self.store().apex.to_string(),
+            storage: self.store().to_string(),
             keys: Vec::new(),
             ds: None,
             rollover: None,
             summary: "there are no keys, so validating resolvers get SERVFAIL".to_owned(),
-            problem: self.store.problem().or_else(|| lock(&self.parent_problem).clone()),
+            problem: self.store().problem().or_else(|| lock(&self.parent_problem).clone()),
         };
         let Some((keys, signer)) = self.loaded() else { return status };
         status.keys.extend(keys.all().zip(&signer.keys).map(|(key, loaded)| KeyStatus {
@@ -77,7 +77,7 @@ impl SignedZone {
             ds: display_rdata(RecordType::DS, &encode(&loaded.ds)),
         }));
         let wanted = &status.keys[usize::from(keys.wants_new_ds())];
-        status.ds = Some(format!("{} IN DS {}", self.store.apex.fqdn(), wanted.ds));
+        status.ds = Some(format!("{} IN DS {}", self.store().apex.fqdn(), wanted.ds));
         status.rollover = keys.rollover.as_ref().map(|rollover| RolloverStatus {
             phase: rollover.phase,
             started: rollover.key.created,

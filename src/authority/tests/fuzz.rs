@@ -92,7 +92,7 @@ fn an_update_changes_only_what_its_key_may_and_nothing_if_it_fails() {
         // What was stored can be read again, and a long run starts afresh before it reaches the size limit.
         assert_eq!(server.send("all", update("", "")), "NOERROR");
         if after.len() > 2000 {
-            std::fs::write(server.file(), "").expect("emptied");
+            std::fs::write(server.file(), "; no records\n").expect("emptied");
             assert_eq!(server.send("all", update("", "")), "NOERROR");
         }
     });

@@ -187,7 +187,7 @@ impl Server {
     pub(crate) fn stored(&self) -> String {
         let text =
             fs::read_to_string(self.file()).unwrap_or_default().replace(".example.com.", "").replace(" IN ", " ");
-        text.replace("example.com.", "@").lines().collect::<Vec<_>>().join(", ")
+        text.replace("example.com.", "@").lines().filter(|line| !line.starts_with(';')).collect::<Vec<_>>().join(", ")
     }
 
     /// The number of served records of a type at a name.

@@ -4,6 +4,7 @@
 //! this replica serves the result; the others follow through their watch.
 
 mod handler;
+mod loss;
 mod message;
 mod rules;
 mod text;
@@ -14,13 +15,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures::FutureExt as _;
 use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
 use mcdns_dns::OwnerName;
-use mcdns_engine::DynamicRecords;
+use mcdns_engine::{DynamicRecords, HoldSummary};
+use mcdns_model::check::{Diagnostic, Reason};
 use mcdns_runtime::{
     InitialSync,
-    internal::{Change, Setup, SourceEvent, SourceStatus},
+    internal::{Change, Input, Setup, SourceEvent, SourceStatus},
 };
 use mcdns_serve::UpdateRequest;
 use tokio::sync::mpsc;
@@ -29,7 +32,7 @@ use message::Update;
 
 use crate::{
     lock,
-    store::{Store, StoreError, Stored},
+    store::{Storage as _, Store, StoreError, Stored, back_off},
 };
 
 /// No attempt starts later than this after an update has arrived: its client has probably given up.
@@ -42,6 +45,14 @@ pub struct DynamicZone {
     grants: Vec<Grant>,
     /// The served records and the size of their document; `None` until they have been read.
     served: Mutex<Option<(Arc<DynamicRecords>, usize)>>,
+    /// Why the copy in the state directory was of no use at the start.
+    damaged_copy: Option<StoreError>,
+    /// False if deleting the document deletes the records.
+    is_guarded: bool,
+    /// The UID that the marker was seen with, and when.
+    marked: Mutex<Option<(String, Instant)>>,
+    /// Held from a read of the records to their write, because a file has no compare-and-swap.
+    turn: tokio::sync::Mutex<()>,
     counts: Mutex<BTreeMap<u16, u64>>,
 }
 
@@ -62,17 +73,21 @@ impl DynamicZone {
     /// The size limit of the document, in bytes.
     pub const MAX_BYTES: usize = text::MAX_BYTES;
 
-    pub(crate) fn open(store: Store, grants: Vec<Grant>, setup: &mut Setup) -> Self {
-        let text = store.read_file().map(|text| text.or_else(|| (!store.has_host()).then(String::new)));
+    pub(crate) fn open(store: Store, grants: Vec<Grant>, is_guarded: bool, setup: &mut Setup) -> Self {
         let parse = |text: String| Ok((Arc::new(text::parse(&text, &store.apex)?), text.len()));
-        let served = text.and_then(|text| text.map(parse).transpose());
-        // A damaged copy is replaced as soon as the host has been read.
-        store.note(served.as_ref().err().filter(|_| !store.has_host()));
-        let served = served.ok().flatten();
-        let records = served.as_ref().map(|(records, _)| Arc::clone(records));
-        setup.dynamic_records.insert(store.apex.clone(), records.unwrap_or_default());
-        let this = Self { store, grants, served: Mutex::new(served), counts: Mutex::default() };
-        setup.events.push(SourceEvent::new(this.store.source, Vec::new(), Some(this.status())));
+        let copy = store.read_copy().and_then(|text| text.map(parse).transpose());
+        let (damaged_copy, served) = (copy.clone().err(), Mutex::new(copy.ok().flatten()));
+        let (marked, turn, counts) = Default::default();
+        let this = Self { store, grants, served, damaged_copy, is_guarded, marked, turn, counts };
+        // Files are read without waiting, so that the first answers have the records.
+        if !this.store.has_host() {
+            match this.read().now_or_never() {
+                Some(Ok((_, records, text))) => drop(this.remember(&records, &text)),
+                result => drop(this.store.note(result.and_then(Result::err))),
+            }
+        }
+        setup.dynamic_records.insert(this.store.apex.clone(), this.records().unwrap_or_default());
+        setup.events.push(this.event());
         this
     }
 
@@ -93,9 +108,12 @@ impl DynamicZone {
 
     pub(crate) async fn run(self: Arc<Self>, mut requests: mpsc::Receiver<UpdateRequest>) {
         while self.store.runtime.is_running() {
-            let stored = self.refresh().await.ok().map(|(stored, _)| stored);
+            let turn = self.turn.lock().await;
+            let stored = self.refresh().await.ok().filter(|_| self.is_readable()).map(|(stored, _)| stored);
+            drop(turn);
             tokio::select! {
                 Some(first) = requests.recv() => {
+                    let _turn = self.turn.lock().await;
                     for request in std::iter::once(first).chain(std::iter::from_fn(|| requests.try_recv().ok())) {
                         let code = handler::handle(&self, &request).await;
                         *lock(&self.counts).entry(code.into()).or_default() += 1;
@@ -109,38 +127,70 @@ impl DynamicZone {
 
     /// Reads the document and serves it.
     async fn refresh(&self) -> Result<(Stored, Arc<DynamicRecords>), StoreError> {
-        let was_unread = lock(&self.served).is_none();
-        let result = async {
-            let stored = self.store.read().await?;
-            let text = stored.text.as_deref().unwrap_or_default();
-            let records = Arc::new(text::parse(text, &self.store.apex)?);
-            self.serve(&records, text).await;
-            Ok((stored, records))
+        let was_unread = self.records().is_none();
+        let result = self.read().await;
+        let problem = match &result {
+            Ok((stored, records, text)) => {
+                self.serve(records, text).await;
+                self.mark(stored).await.err().map(StoreError::unmarked)
+            }
+            Err(error) => Some(error.clone()),
         };
-        let result = result.await;
-        if self.store.note(result.as_ref().err()) || was_unread && result.is_ok() {
-            self.store.runtime.report_status(self.store.source, self.status());
+        if self.store.note(problem) || was_unread && result.is_ok() {
+            self.store.runtime.execute(Input::Source(self.event()), |_, _| ()).await;
         }
-        result
+        result.map(|(stored, records, _)| (stored, records))
+    }
+
+    /// Returns the document with its records and its text. It is empty if the zone never had one.
+    async fn read(&self) -> Result<(Stored, Arc<DynamicRecords>, String), StoreError> {
+        let stored = self.read_unless_lost().await?;
+        let text = stored.text()?.unwrap_or_default().to_owned();
+        Ok((stored, Arc::new(text::parse(&text, &self.store.apex)?), text))
     }
 
     async fn serve(&self, records: &Arc<DynamicRecords>, text: &str) {
-        let before = lock(&self.served).replace((Arc::clone(records), text.len()));
-        if before.is_none_or(|(before, _)| before != *records) {
+        if self.remember(records, text) {
             self.store.serve(Change::DynamicRecords(self.store.apex.clone(), Arc::clone(records))).await;
         }
-        self.store.copy(text);
+    }
+
+    /// Keeps valid records, also in the copy; true if they have changed.
+    fn remember(&self, records: &Arc<DynamicRecords>, text: &str) -> bool {
+        self.store.write_copy(text);
+        lock(&self.served).replace((Arc::clone(records), text.len())).is_none_or(|(before, _)| before != *records)
+    }
+
+    fn records(&self) -> Option<Arc<DynamicRecords>> {
+        lock(&self.served).as_ref().map(|(records, _)| Arc::clone(records))
+    }
+
+    /// The status and the hold.
+    fn event(&self) -> SourceEvent {
+        let status = self.status();
+        let hold = self.store.hold().zip(status.findings.first());
+        let hold = hold.map(|(checksum, finding)| HoldSummary::new("records", &checksum, finding.message.clone()));
+        SourceEvent::new(self.store.source, vec![Change::Holds(hold.into_iter().collect())], Some(status))
     }
 
     fn status(&self) -> SourceStatus {
-        if lock(&self.served).is_some() {
-            return self.store.status("the dynamic records that were read last are served, and updates fail");
+        if self.records().is_some() {
+            let copy = Some(self.store.copy_path()).filter(|_| self.damaged_copy.is_none() && !self.store.has_host());
+            let copy = copy.map(|path| format!(" (as in {path})")).unwrap_or_default();
+            let meanwhile = format!("the dynamic records that were read last{copy} are served, and updates fail");
+            return self.store.status(&meanwhile);
         }
+        let mut status = self.store.status("its dynamic records are unknown, so unknown names and updates fail");
+        status.findings.extend(self.damaged_copy.iter().map(|error| {
+            Diagnostic::new(Reason::ZoneStoreDamaged, format!("{}: {error}", self.store.copy_path()))
+                .help(format!("mcdns writes this copy again once it has read {}", self.store))
+        }));
+        let awaits_host = self.store.has_host() && self.store.hold().is_none();
         SourceStatus {
-            // Until then, unknown names get SERVFAIL.
-            sync: self.store.has_host().then_some(InitialSync { zones: true, names: false }),
-            unread: vec![format!("dynamic records of {}", self.store.apex)],
-            ..self.store.status("its dynamic records are not served, and updates fail")
+            sync: awaits_host.then_some(InitialSync { zones: true, names: false }),
+            unknown: vec![format!("dynamic records of {}", self.store.apex)],
+            unknown_zone: Some(self.store.apex.clone()),
+            ..status
         }
     }
 
@@ -148,7 +198,7 @@ impl DynamicZone {
     async fn apply(&self, update: &Update, key: &OwnerName, received: Instant) -> Result<usize, Rejection> {
         let failed = |error: StoreError| Rejection::new(ResponseCode::ServFail, format!("{}: {error}", self.store));
         let grants: Vec<_> = self.grants.iter().filter(|grant| grant.key == *key).collect();
-        if !self.store.may_write {
+        if !self.store.may_write() {
             return Err(Rejection::new(ResponseCode::Refused, "this replica is host-only, and writes nothing"));
         } else if grants.is_empty() {
             return Err(Rejection::new(ResponseCode::Refused, "serve.zones[].update grants nothing to the key"));
@@ -163,13 +213,14 @@ impl DynamicZone {
             match self.store.write(&stored, &text).await {
                 Ok(()) => {
                     self.serve(&after, &text).await;
+                    if stored.text() == Ok(None) {
+                        // The new document is marked before its first update is acknowledged.
+                        let _ = self.refresh().await;
+                    }
                     let changed = after.iter().filter(|(name, rrsets)| before.get(name) != Some(rrsets));
                     return Ok(changed.count() + before.keys().filter(|name| !after.contains_key(name)).count());
                 }
-                // Two replicas must not keep colliding.
-                Err(StoreError::Conflict) => {
-                    tokio::time::sleep(Duration::from_millis(getrandom::u64().unwrap_or_default() % 20)).await;
-                }
+                Err(StoreError::Conflict) => back_off().await,
                 Err(error) => return Err(failed(error)),
             }
         }

@@ -1,0 +1,281 @@
+//! Decides which keys a server uses, and when it writes keys. It reads no clock, and does its I/O through [`Storage`].
+//!
+//! * A first key is created only if the [`Marker`] was read and shows that none was ever used.
+//! * Stored keys are used only if they follow from the marker, and from the keys that this server has.
+//! * Only a command overwrites stored keys that cannot be used. Until then, the keys in use stay in use.
+
+#[cfg(test)]
+mod simulation;
+#[cfg(test)]
+mod tests;
+#[cfg(test)]
+mod world;
+
+use std::sync::Mutex;
+
+use mcdns_config::KeyType;
+use mcdns_dns::{OwnerName, Ttl};
+
+use super::{
+    RolloverError,
+    keys::{Key, KeyId, Keys},
+    marker::{Marker, follows},
+};
+use crate::{
+    ActionError, lock,
+    store::{Storage, StoreError, Stored},
+};
+
+/// How often one refresh reads the keys: a write, or a race with another replica, needs another read.
+const READS: usize = 4;
+
+/// The keys of one zone at one server. Its operations must not overlap.
+#[derive(Debug)]
+pub(super) struct Keeper<S> {
+    pub(super) store: S,
+    apex: OwnerName,
+    algorithm: KeyType,
+    in_use: Mutex<Option<Keys>>,
+}
+
+/// Stored keys that are in use.
+pub(super) struct Current {
+    pub(super) stored: Stored,
+    pub(super) keys: Keys,
+    /// Why the marker does not name them.
+    pub(super) unmarked: Option<StoreError>,
+}
+
+/// The text of the marker, or why access to it is refused.
+type MarkerText = Result<Option<String>, StoreError>;
+
+impl<S: Storage> Keeper<S> {
+    /// Starts with the copy in the state directory.
+    pub(super) fn open(store: S, apex: OwnerName, algorithm: KeyType) -> Self {
+        let this = Self { store, apex, algorithm, in_use: Mutex::default() };
+        // A damaged copy matters only if the stored keys are missing too.
+        let _ = this.own_keys();
+        this
+    }
+
+    pub(super) fn in_use(&self) -> Option<Keys> {
+        lock(&self.in_use).clone()
+    }
+
+    /// Reads the stored keys and uses them. If there are none, restores them or creates the first one.
+    pub(super) async fn refresh(&self, now: u64) -> Result<Current, StoreError> {
+        for _ in 0..READS {
+            // In this order, the marker is never newer than the keys.
+            let marker = self.read_marker().await?;
+            let stored = self.store.read().await?;
+            let result = match self.parse(&stored)? {
+                // Keys without a marker are from an older release, unless their creation has only just begun.
+                Some(_) if marker == Ok(None) && self.read_marker().await? != marker => continue,
+                Some(keys) => self.accept(&marker, stored, keys).await,
+                None => self.supply(&marker, &stored, now).await.map(|()| None),
+            };
+            match result {
+                Ok(Some(current)) => return Ok(current),
+                Ok(None) | Err(StoreError::Conflict) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Err(StoreError::Conflict)
+    }
+
+    /// Adds a second key.
+    pub(super) async fn start_rollover(&self, max_ttl: Ttl, now: u64) -> Result<(), RolloverError> {
+        let failed = |error: StoreError| RolloverError::Store(format!("{}: {error}", self.store));
+        if !self.store.may_write() {
+            return Err(RolloverError::ReadOnly);
+        }
+        let current = self.refresh(now).await.map_err(failed)?;
+        if current.keys.rollover.is_some() {
+            return Err(RolloverError::InProgress);
+        }
+        let key = loop {
+            let key = Key::generate(self.algorithm, now).map_err(failed)?;
+            // People and some validators tell keys apart by their tags.
+            if key.id.tag != current.keys.key.id.tag {
+                break key;
+            }
+        };
+        self.save(&current, current.keys.with_rollover(key, max_ttl, now), now).await.map_err(failed)
+    }
+
+    /// Stores the next step of a rollover. The marker must have the last one, or other servers could not follow.
+    pub(super) async fn save(&self, current: &Current, next: Keys, now: u64) -> Result<(), StoreError> {
+        current.unmarked.clone().map_or(Ok(()), Err)?;
+        self.store.write(&current.stored, &next.to_text()).await?;
+        self.take(next);
+        // This updates the marker. If it fails, the next refresh of any replica does that.
+        let _ = self.refresh(now).await;
+        Ok(())
+    }
+
+    /// Replaces lost keys with a new one.
+    pub(super) async fn new_key(&self, now: u64) -> Result<(), ActionError> {
+        if !self.store.may_write() {
+            return Err(ActionError::read_only());
+        }
+        let failed = |error| ActionError::failed(&self.store, &error);
+        match self.refresh(now).await {
+            Err(StoreError::Damaged(_) | StoreError::Lost(_)) => {}
+            Err(error) => return Err(failed(error)),
+            Ok(_) => {
+                let text = "the keys are not lost\n  help: `mcdns dnssec rollover` replaces a key without an outage";
+                return Err(ActionError::Refused(text.to_owned()));
+            }
+        }
+        let marker = parse_marker(&Ok(self.store.read_marker().await.map_err(failed)?));
+        if self.in_use().is_some_and(|own| marker.admits(&own.ids())) {
+            return Err(ActionError::Refused(format!(
+                "this server still has the keys\n  help: delete {}, and it restores them",
+                self.store
+            )));
+        }
+        let stored = self.store.read().await.map_err(failed)?;
+        let keys = Keys::new(self.apex.clone(), Key::generate(self.algorithm, now).map_err(failed)?);
+        self.store.write(&stored, &keys.to_text()).await.map_err(failed)?;
+        self.declare(keys, self.parse(&stored).ok().flatten()).await.map_err(failed)
+    }
+
+    /// Makes the stored keys those of the zone or, if there are none, the keys of this server.
+    pub(super) async fn adopt(&self) -> Result<(), ActionError> {
+        let failed = |error| ActionError::failed(&self.store, &error);
+        let marker = parse_marker(&Ok(self.store.read_marker().await.map_err(failed)?));
+        let stored = self.store.read().await.map_err(failed)?;
+        let keys = match (self.parse(&stored).map_err(failed)?, self.store.may_write()) {
+            (Some(keys), true) => keys,
+            (Some(keys), false) if !marker.creating && marker.admits(&keys.ids()) => {
+                self.take(keys);
+                return Ok(());
+            }
+            (_, false) => return Err(ActionError::read_only()),
+            (None, true) => {
+                let none = || ActionError::Refused(format!("{} is missing, and this server has no keys", self.store));
+                let keys = self.in_use().ok_or_else(none)?;
+                self.store.write(&stored, &keys.to_text()).await.map_err(failed)?;
+                keys
+            }
+        };
+        self.declare(keys, None).await.map_err(failed)
+    }
+
+    /// Tells all servers that a command has replaced every other key with `keys`.
+    async fn declare(&self, keys: Keys, overwritten: Option<Keys>) -> Result<(), StoreError> {
+        let text = self.store.read_marker().await?;
+        let mut marker = text.as_deref().map(Marker::parse).unwrap_or_default();
+        marker.retired.extend(self.in_use().iter().chain(&overwritten).flat_map(Keys::ids));
+        self.store.write_marker(text.as_deref(), &marker.with_current(&keys.ids()).to_text()).await?;
+        self.take(keys);
+        Ok(())
+    }
+
+    /// Uses stored keys unless they conflict with what is known. `None` if they must be read again.
+    async fn accept(&self, text: &MarkerText, stored: Stored, found: Keys) -> Result<Option<Current>, StoreError> {
+        let (marker, own) = (parse_marker(text), self.own_keys().ok().flatten().map(|own| own.ids()));
+        let known = Some(&marker.current).filter(|current| !current.is_empty()).or(own.as_ref());
+        let keys = found.without_retired_key(known.map_or(&[], Vec::as_slice));
+        let ids = keys.ids();
+        let next = marker.with_current(&ids);
+        // An older release advances a rollover without updating the marker.
+        if !marker.admits(&ids) && !own.as_ref().is_some_and(|own| marker.admits(own) && follows(own, &ids)) {
+            return Err(self.conflict(&ids, "the zone has", &marker.current));
+        }
+        let is_replaced = |own: &[KeyId]| {
+            !marker.current.is_empty() && own.iter().all(|key| ids.contains(key) || next.retired.contains(key))
+        };
+        if let Some(own) = own.filter(|own| !follows(own, &ids) && !is_replaced(own)) {
+            return Err(self.conflict(&ids, "this server has", &own));
+        }
+        if keys != found && self.store.may_write() {
+            return self.store.write(&stored, &keys.to_text()).await.map(|()| None);
+        }
+        let marked = match text {
+            Ok(text) if next != marker && self.store.may_write() => {
+                self.store.write_marker(text.as_deref(), &next.to_text()).await
+            }
+            Ok(_) if marker.creating => Err(StoreError::Unavailable("its first key is being created".to_owned())),
+            Ok(_) => Ok(()),
+            Err(error) => Err(error.clone()),
+        };
+        match marked {
+            Err(error) if marker.creating || error == StoreError::Conflict => Err(error),
+            marked => {
+                self.take(keys.clone());
+                Ok(Some(Current { stored, keys, unmarked: marked.err() }))
+            }
+        }
+    }
+
+    /// Writes keys where there are none: those of this server, or the first ones of the zone.
+    async fn supply(&self, text: &MarkerText, stored: &Stored, now: u64) -> Result<(), StoreError> {
+        let (marker, own) = (parse_marker(text), self.own_keys());
+        let is_first = matches!(own, Ok(None)) && (text.clone()?.is_none() || marker.creating);
+        let own = own.ok().flatten().map(|own| own.without_retired_key(&marker.current));
+        let keys = match (own.filter(|own| marker.admits(&own.ids())), self.store.may_write()) {
+            (Some(own), true) => {
+                tracing::warn!(object = %self.store, "the keys are missing, and are restored from those in use");
+                own
+            }
+            (None, true) if is_first => {
+                let creating = Marker { creating: true, ..Marker::default() };
+                self.store.write_marker(text.clone()?.as_deref(), &creating.to_text()).await?;
+                Keys::new(self.apex.clone(), Key::generate(self.algorithm, now)?)
+            }
+            _ if is_first => {
+                let why = "it does not exist, and a host-only replica cannot create it";
+                return Err(StoreError::Unavailable(why.to_owned()));
+            }
+            _ => {
+                return Err(StoreError::Lost(format!(
+                    "it is missing, although the zone had keys (restore it, or start over with `mcdns dnssec new-key {}`)",
+                    self.apex
+                )));
+            }
+        };
+        self.store.write(stored, &keys.to_text()).await
+    }
+
+    fn conflict(&self, stored: &[KeyId], who: &str, expected: &[KeyId]) -> StoreError {
+        let tags = |keys: &[KeyId]| keys.iter().map(|key| key.tag.to_string()).collect::<Vec<_>>().join(" and ");
+        StoreError::Lost(format!(
+            "it has key {}, but {who} key {}, and no rollover leads there (restore the right keys, or accept the \
+             stored ones with `mcdns dnssec adopt {}`)",
+            tags(stored),
+            tags(expected),
+            self.apex
+        ))
+    }
+
+    /// Roles of older releases lack the right to read the marker, which must not stop a server from signing.
+    async fn read_marker(&self) -> Result<MarkerText, StoreError> {
+        match self.store.read_marker().await {
+            Err(error @ (StoreError::Unavailable(_) | StoreError::Conflict)) => Err(error),
+            text => Ok(text),
+        }
+    }
+
+    fn parse(&self, stored: &Stored) -> Result<Option<Keys>, StoreError> {
+        stored.text()?.map(|text| Keys::parse(text, &self.apex)).transpose()
+    }
+
+    /// The keys in use, or else those of the copy; `None` only if this server never had any.
+    fn own_keys(&self) -> Result<Option<Keys>, StoreError> {
+        let mut in_use = lock(&self.in_use);
+        if in_use.is_none() {
+            *in_use = self.store.read_copy()?.map(|text| Keys::parse(&text, &self.apex)).transpose()?;
+        }
+        Ok(in_use.clone())
+    }
+
+    fn take(&self, keys: Keys) {
+        self.store.write_copy(&keys.to_text());
+        *lock(&self.in_use) = Some(keys);
+    }
+}
+
+fn parse_marker(text: &MarkerText) -> Marker {
+    text.iter().flatten().next().map(|text| Marker::parse(text)).unwrap_or_default()
+}

@@ -1,0 +1,47 @@
+//! Which keys a zone has and has had. The marker outlives the keys, and contains only their public parts.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::keys::KeyId;
+
+/// The default says only that the zone has had keys.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Marker {
+    /// The first key is being created, and no server may use it yet. So a crash at that time loses nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) creating: bool,
+    /// The current key, then the new one of a rollover. Empty if they are unknown.
+    pub(super) current: Vec<KeyId>,
+    /// The keys that a rollover or a command has replaced.
+    pub(super) retired: BTreeSet<KeyId>,
+}
+
+impl Marker {
+    /// Any other text, such as that of older releases, still shows that there were keys.
+    pub(super) fn parse(text: &str) -> Self {
+        serde_json::from_str(text).unwrap_or_default()
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        format!("{:#}\n", serde_json::json!(self))
+    }
+
+    /// False if the zone has other keys. Keys are written before their marker, so they may be a step ahead of it.
+    pub(super) fn admits(&self, keys: &[KeyId]) -> bool {
+        self.current.is_empty() || follows(&self.current, keys)
+    }
+
+    /// The marker once `keys` have replaced the current ones.
+    pub(super) fn with_current(&self, keys: &[KeyId]) -> Self {
+        let retired = self.retired.iter().chain(&self.current).filter(|key| !keys.contains(key));
+        Self { creating: false, current: keys.to_vec(), retired: retired.cloned().collect() }
+    }
+}
+
+/// True if the keys are the same, or if a rollover has ended, started, or both.
+pub(super) fn follows(before: &[KeyId], after: &[KeyId]) -> bool {
+    before == after || before.last() == after.first()
+}

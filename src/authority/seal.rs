@@ -1,0 +1,58 @@
+//! The checksum line of a file with dynamic records. It is a comment, so every release can read the file.
+
+use crate::store::StoreError;
+
+const PREFIX: &str = "; mcdns checksum ";
+
+/// The content of the file for `text`.
+pub(crate) fn add(text: &str) -> String {
+    format!("{PREFIX}{} (delete this line if you edit the file)\n{text}", checksum(text))
+}
+
+pub(crate) fn is_present(file: &str) -> bool {
+    file.starts_with(PREFIX)
+}
+
+/// Returns the text of a file. One from an older release or an editor has no checksum, and must end with a whole line.
+pub(crate) fn verify(file: &str) -> Result<&str, StoreError> {
+    let damaged = |why: &str| Err(StoreError::Damaged(why.to_owned()));
+    match file.strip_prefix(PREFIX).map(|rest| rest.split_once('\n')) {
+        Some(Some((line, text))) if line.starts_with(&checksum(text)) => Ok(text),
+        Some(_) => damaged("it does not match the checksum in line 1 (delete that line if you have edited the file)"),
+        None if file.is_empty() || file.ends_with('\n') => Ok(file),
+        None => damaged("its last line has no line break, so it may be truncated"),
+    }
+}
+
+/// Eight hexadecimal digits, which do not depend on the kind of line breaks.
+pub(crate) fn checksum(text: &str) -> String {
+    let mut hasher = crc32fast::Hasher::new();
+    for line in text.lines() {
+        hasher.update(line.as_bytes());
+        hasher.update(b"\n");
+    }
+    format!("{:08x}", hasher.finalize())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = "a.example.com. 60 IN A 192.0.2.123\nb.example.com. 60 IN A 192.0.2.124\n";
+
+    #[test]
+    fn every_truncation_that_loses_data_is_noticed() {
+        let file = add(TEXT);
+        assert_eq!(verify(&file), Ok(TEXT));
+        assert!(verify(&file.replace('\n', "\r\n")).is_ok());
+        for length in 1..file.len() - 1 {
+            assert!(verify(&file[..length]).is_err(), "{length}");
+        }
+    }
+
+    #[test]
+    fn a_file_without_a_checksum_must_end_with_a_whole_line() {
+        assert_eq!(verify(TEXT), Ok(TEXT));
+        assert!(verify(&TEXT[..TEXT.len() - 2]).is_err());
+    }
+}

@@ -1,0 +1,83 @@
+//! Tells a lost document from one that never existed, and holds its records until it returns or is released.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use super::{DynamicZone, text};
+use crate::{
+    ActionError, lock, seal,
+    store::{Storage as _, StoreError, Stored},
+};
+
+/// How long updates rely on a marker without reading it again.
+const MARKER_PERIOD: Duration = Duration::from_secs(30);
+/// The marker of a `ConfigMap` whose UID no replica knows.
+const UNKNOWN_UID: &str = "unknown";
+
+impl DynamicZone {
+    /// The held records as lines of a master file, if the hold with this checksum belongs to this zone.
+    pub fn held(&self, checksum: &str) -> Option<Vec<String>> {
+        let records = self.store.hold().filter(|own| own == checksum).map(|_| self.records().unwrap_or_default())?;
+        Some(text::write(&records).lines().map(str::to_owned).collect())
+    }
+
+    /// Accepts the loss of the records by storing an empty document, which all replicas follow.
+    pub async fn release(&self, checksum: &str) -> Result<(), ActionError> {
+        let failed = |error| ActionError::failed(&self.store, &error);
+        let _turn = self.turn.lock().await;
+        match self.refresh().await {
+            Err(StoreError::Held(own)) if own == checksum => {}
+            Ok(_) | Err(StoreError::Held(_)) => return Err(ActionError::Refused("the hold has ended".to_owned())),
+            Err(error) => return Err(failed(error)),
+        }
+        if self.store.may_write() {
+            self.store.write(&Stored::new(Ok(None), String::new()), "").await.map_err(failed)?;
+        } else if self.store.read_marker().await.map_err(failed)?.is_some() {
+            return Err(ActionError::read_only());
+        } else {
+            // Only this server remembers the records.
+            self.serve(&Arc::default(), "").await;
+        }
+        self.refresh().await.map(drop).map_err(failed)
+    }
+
+    /// Reads the document. It is missing only if there is evidence that no records are lost.
+    pub(super) async fn read_unless_lost(&self) -> Result<Stored, StoreError> {
+        let stored = self.store.read().await?;
+        if stored.text()?.is_some() || !self.is_guarded {
+            return Ok(stored);
+        }
+        let records = self.records();
+        let has_records = records.as_ref().is_some_and(|records| !records.is_empty());
+        let mut marker = self.store.read_marker().await;
+        // Another replica may have created the document and its marker meanwhile.
+        let stored = self.store.read().await?;
+        // Without a host, the marker is the copy, and has all records.
+        let is_known_empty = !self.store.has_host() && records.is_some();
+        if stored.text()?.is_some() || !has_records && (is_known_empty || marker.clone()?.is_none()) {
+            return Ok(stored);
+        }
+        // Replicas without a copy learn of the loss from the marker. After a failure, the next read tries again.
+        if marker == Ok(None) && self.store.has_host() && self.store.may_write() {
+            marker = self.store.write_marker(None, UNKNOWN_UID).await.map(|()| Some(UNKNOWN_UID.to_owned()));
+        }
+        let marker = marker.ok().flatten().unwrap_or_default();
+        Err(StoreError::Held(seal::checksum(&self.store.name) + &seal::checksum(&marker)))
+    }
+
+    /// Notes in the host that the `ConfigMap` exists. Its UID gives each deletion another checksum.
+    pub(super) async fn mark(&self, stored: &Stored) -> Result<(), StoreError> {
+        let is_known = |uid: &&str| {
+            lock(&self.marked).as_ref().is_some_and(|(known, at)| known == uid && at.elapsed() < MARKER_PERIOD)
+        };
+        let Some(uid) = stored.uid().filter(|uid| self.store.may_write() && !is_known(uid)) else { return Ok(()) };
+        let marker = self.store.read_marker().await?;
+        if marker.as_deref() != Some(uid) {
+            self.store.write_marker(marker.as_deref(), uid).await?;
+        }
+        *lock(&self.marked) = Some((uid.to_owned(), Instant::now()));
+        Ok(())
+    }
+}
