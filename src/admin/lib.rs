@@ -51,6 +51,7 @@ use std::{
     net::TcpListener,
     sync::{Arc, Mutex, PoisonError},
     thread,
+    time::Duration,
 };
 
 use axum::http::StatusCode;
@@ -93,6 +94,8 @@ pub struct Admin {
     pub host: Option<Delegate>,
     /// The zones that accept updates or are signed online.
     pub authority: Arc<Authority>,
+    /// The time that probes take to make a failed member unready, for simulations.
+    pub until_unready: Duration,
     shared_index: index::SharedIndex,
     events: events::Events,
     /// Lets one simulation run at a time.
@@ -117,6 +120,7 @@ impl Admin {
             access: Access::default(),
             host: None,
             authority: Arc::default(),
+            until_unready: Duration::ZERO,
             shared_index: index::SharedIndex::default(),
             events: events::Events::default(),
             simulations: Arc::new(Semaphore::new(1)),

@@ -102,9 +102,10 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
         Ok::<_, ApiError>((state.engine().simulator_for(&scenario), scenario))
     });
     let (simulator, scenario) = prepared.await??;
+    let until_unready = admin.until_unready;
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        simulator.run(&scenario)
+        simulator.simulate(&scenario, until_unready)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

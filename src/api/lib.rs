@@ -9,9 +9,13 @@
 //! what mcdns prints can be compared with it line by line. Only types are checked here; whether a value makes sense is
 //! decided in the core.
 
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 pub mod crd;
 pub mod dns;
 pub mod federation;
+#[doc(hidden)]
+pub mod internal;
 pub mod meta;
 pub mod report;
 pub mod standing;

@@ -9,6 +9,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::TrafficPolicySpec;
 use crate::{
     federation::LabelSelector,
     meta::{Condition, LoadBalancerStatus, Metadata},
@@ -16,35 +18,6 @@ use crate::{
 
 /// Group and version of both kinds.
 pub const API_VERSION: &str = "mcdns.io/v1alpha1";
-
-/// `spec` of a TrafficPolicy.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-pub struct TrafficPolicySpec {
-    /// `ClientSubnet` keeps each client's /24 or /56 on one pool. The default is `None`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub affinity: Option<String>,
-    /// Pools outside clusters, such as virtual machines.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub external_targets: Vec<ExternalTarget>,
-    /// The order in which pools take over.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failover: Option<Failover>,
-    /// How each address is probed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub health_check: Option<HealthCheck>,
-    /// Most addresses in one answer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_addresses: Option<i64>,
-    /// Write `{}` to prefer the pools that are nearest to the client.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub proximity: Option<Proximity>,
-    /// The records that the policy applies to, in its own namespace. If several policies name a record, the oldest wins.
-    pub target_refs: Vec<TargetRef>,
-    /// Picks one pool per answer, in proportion to the weights.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub weights: Option<Weights>,
-}
 
 /// A record object or a workload in the policy's namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

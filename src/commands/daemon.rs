@@ -45,6 +45,7 @@ impl Builder {
         let components = Components { setup, ..Components::default() };
         let mut admin = Admin::new(runtime.clone())?;
         admin.access = access;
+        admin.until_unready = settings.kubernetes.until_unready();
         admin.metrics.add(|families| {
             let labels = [("version", env!("CARGO_PKG_VERSION")), ("commit", env!("SOURCE_COMMIT"))];
             families.gauge("mcdns_build_info", "Always 1; the labels identify the build").value(&labels, 1);

@@ -65,7 +65,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
             }
             let plan = request.plan(&target.cluster, &engine, &DrainSource::Host).map_err(anyhow::Error::msg)?;
             if request.dry_run {
-                return preview(&engine.simulator().drain(&plan.name, &plan.spec), target, output);
+                return preview(&engine.simulator().simulate_drain(&plan.name, &plan.spec), target, output);
             }
             let stored = runtime.block_on(objects::apply(client, namespace, &plan.name, &plan.spec))?;
             let drain = DrainSummary::stored(&stored).map_err(anyhow::Error::msg)?;
@@ -124,7 +124,7 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
 
 fn preview(simulation: &Simulation, target: &DrainTarget, output: Output) -> Result<Outcome> {
     simulate::print(simulation, "dry run of draining", target.output, output)?;
-    Ok(if simulation.unread_workloads.is_empty() { Outcome::Fine } else { Outcome::Findings })
+    Ok(if simulation.has_all_workloads() { Outcome::Fine } else { Outcome::Findings })
 }
 
 /// Follows a drain until it is complete, removed or late. An outage of the server or the host does not end the wait.

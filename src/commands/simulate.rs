@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use http::Method;
-use mcdns_engine::{SimulatedName, SimulatedOutcome, Simulation};
+use mcdns_engine::{Scenario, SimulatedName, SimulatedOutcome, Simulation};
 use mcdns_model::{ClusterName, check::OneLine};
 
 use super::{
@@ -28,7 +28,9 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
         if Outcome::of(&loaded.findings) == Outcome::Findings {
             output.say("warning: the federation has errors, which may affect the result; `mcdns records` lists them");
         }
-        loaded.engine.simulator().fail(&arguments.fail_cluster, &arguments.fail_region)
+        let scenario =
+            Scenario::Fail { clusters: arguments.fail_cluster.clone(), regions: arguments.fail_region.clone() };
+        loaded.engine.simulator().simulate(&scenario, settings.kubernetes.until_unready())
     };
     let simulation = match (&arguments.directory, &arguments.admin) {
         (Some(path), _) => compute(load::load(path, settings, output)?)?,
@@ -39,7 +41,7 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
         },
     };
     print(&simulation, "without", arguments.output, output)?;
-    let is_complete = simulation.unresolved_hosts.is_empty() && simulation.unread_workloads.is_empty();
+    let is_complete = simulation.unresolved_hosts.is_empty() && simulation.has_all_workloads();
     let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0 && is_complete;
     Ok(if is_safe { Outcome::Fine } else { Outcome::Findings })
 }
@@ -54,13 +56,16 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             }
             _ => output.paint(Paint::Bad, "no healthy target"),
         };
-        vec![one.name.to_string(), list(&one.before), list(&one.after), result]
+        let ttl = one.ttl.map_or_else(|| "-".to_owned(), |ttl| ttl.to_string());
+        vec![one.name.to_string(), list(&one.before), list(&one.after), result, ttl, one.timing()]
     };
     let rows: Vec<_> = simulation.names.iter().map(row).collect();
     match format {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(simulation)? + "\n"))?,
         args::Output::Text if rows.is_empty() => {}
-        args::Output::Text => output.print(&output.table(&["NAME", "BEFORE", "AFTER", "RESULT"], &rows))?,
+        args::Output::Text => {
+            output.print(&output.table(&["NAME", "BEFORE", "AFTER", "RESULT", "TTL", "WITHIN"], &rows))?;
+        }
     }
     let mut summary = vec![format!("{} would move", plural(simulation.count(SimulatedOutcome::Moved), "name"))];
     for (outcome, what) in
@@ -70,6 +75,12 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             .extend(Some(simulation.count(outcome)).filter(|count| *count > 0).map(|count| format!("{count} {what}")));
     }
     output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary.join(", ")));
+    for warning in simulation.unchecked_warnings() {
+        output.say(&format!(
+            "warning: {}\n  help: give the names a TrafficPolicy with a healthCheck that may probe their addresses",
+            OneLine(&warning)
+        ));
+    }
     if !simulation.unresolved_hosts.is_empty() {
         output.say(&format!(
             "warning: the result is incomplete, because these load balancers do not resolve: {}\n  \
@@ -82,6 +93,13 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             "warning: the result leaves out {}, because this command does not read members\n  \
              help: a replica knows them; name one with --admin ADDR:PORT",
             plural(simulation.unread_workloads.len(), "discovered workload")
+        ));
+    }
+    if !simulation.unknown_lists.is_empty() {
+        output.say(&format!(
+            "warning: the result may leave out names, because these have not been read: {}\n  \
+             help: `mcdns status` says why",
+            OneLine(&simulation.unknown_lists.join(", "))
         ));
     }
     Ok(())

@@ -57,6 +57,14 @@ pub struct KubernetesSettings {
     pub lease_duration: Setting<Duration>,
 }
 
+impl KubernetesSettings {
+    /// The longest time that probes take to make a failed member unready. It is no interface.
+    #[doc(hidden)]
+    pub fn until_unready(&self) -> Duration {
+        self.period.value.saturating_mul(self.failure_threshold.value).saturating_add(self.timeout.value)
+    }
+}
+
 /// Reads what [`KubernetesSettings`] holds.
 pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>, flags: &Flags) -> KubernetesSettings {
     let (health, lease) = (&section.health, &section.lease);

@@ -127,11 +127,11 @@ pub mod records {
         DeletionGuard, DrainCheckpoint, DrainedNames, DynamicRecords, EmptyLevels, EndpointRrset, Engine, Explanation,
         HoldSummary, Holds, INFRASTRUCTURE_TTL, LevelRouting, Memory, NameChange, NamePolicy, NameRouting, NameServer,
         NameState, Options, PoolExplanation, PoolSplit, PoolUsage, RELEASE_ANNOTATION, RecordCondition,
-        RecordExplanation, RecordStatus, RecordSummary, RecordUsage, RoutedPool, Scenario, SharedHolds, SimulatedName,
-        SimulatedOutcome, Simulation, Simulator, SoaOptions, StaticZone, StatusEntries, StepExplanation, TrafficCounts,
+        RecordExplanation, RecordStatus, RecordSummary, RecordUsage, RoutedPool, Scenario, SharedHolds,
+        SimulatedOutcome, Simulator, SoaOptions, StaticZone, StatusEntries, StepExplanation, TrafficCounts,
         TrafficEvent, TrafficEventKind, TrafficExplanation, TrafficMemory, TrafficOptions, UnknownLocation,
         UpdateTarget, WaitingNames, ZoneDigests, ZoneOptions,
-        compat::{ClusterState, DrainReport, PolicyReport, TrafficChanges, Update},
+        compat::{ClusterState, DrainReport, PolicyReport, SimulatedName, Simulation, TrafficChanges, Update},
         zone_digest,
     };
     pub use mcdns_model::endpoint::{foreign_rrset, why_not_updatable};

@@ -6,6 +6,7 @@ use std::{
 };
 
 use ipnet::IpNet;
+use mcdns_dns::Ttl;
 
 use crate::{
     ClusterFact, ClusterName, DomainFact, DomainRules, EndpointEntry, EndpointsFact, HostAddressesFact,
@@ -100,6 +101,8 @@ pub struct Object {
     pub uid: Option<Arc<str>>,
     /// Its place in a file.
     pub origin: Option<Origin>,
+    /// The value of [`TTL_ANNOTATION`](crate::discovery::TTL_ANNOTATION), if it is valid.
+    pub ttl: Option<Ttl>,
 }
 
 /// The change of one object. An object that could not be read is not observed.
@@ -147,7 +150,7 @@ impl Resource {
 impl Object {
     /// An object without metadata.
     pub fn new(resource: Resource) -> Self {
-        Self { resource, created: None, object_generation: None, uid: None, origin: None }
+        Self { resource, created: None, object_generation: None, uid: None, origin: None, ttl: None }
     }
 
     /// Returns the same object with other contents.

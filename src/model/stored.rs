@@ -1,15 +1,17 @@
 //! Version 1 of the stored form of keys and objects, which is their released form.
 //!
 //! The state directory and the `ConfigMap` of holds use it. Replicas of different releases share that `ConfigMap`, and a
-//! rollback reads both, so the format does not follow the types of the program.
+//! rollback reads both, so the format does not follow the types of the program. It only gains optional fields, which
+//! older releases ignore.
 
 #![allow(deprecated, reason = "the stored format consists of the released types")]
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use mcdns_dns::Ttl;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Object, ObjectKey, Observation, RecordId, RecordKey, ResourceKind, compat};
+use crate::{Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp, compat};
 
 macro_rules! stored_as {
     ($($own:ty => $stored:ty),+) => {$(
@@ -27,23 +29,73 @@ macro_rules! stored_as {
     )+};
 }
 
-stored_as!(ObjectKey => compat::ObjectKey, Observation => compat::Observation, RecordId => RecordKey);
+stored_as!(ObjectKey => compat::ObjectKey, Observation => StoredObservation, RecordId => RecordKey);
 
-/// The stored form of an object.
+#[derive(Serialize, Deserialize)]
+struct StoredObservation {
+    key: ObjectKey,
+    object: Option<StoredObject>,
+}
+
+/// The stored form of an object: the fields of the released one, and those that were added since.
 #[derive(Debug, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct StoredObject(compat::Object);
+pub struct StoredObject {
+    fact: compat::Fact,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    created: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    object_generation: Option<i64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    uid: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ttl: Option<Ttl>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    policy_ttl: Option<Ttl>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_host: bool,
+}
+
+impl From<&Observation> for StoredObservation {
+    fn from(Observation { key, object }: &Observation) -> Self {
+        Self { key: key.clone(), object: object.as_deref().map(Into::into) }
+    }
+}
+
+impl From<&StoredObservation> for Observation {
+    fn from(StoredObservation { key, object }: &StoredObservation) -> Self {
+        Self { key: key.clone(), object: object.as_ref().map(|object| object.open(key)) }
+    }
+}
 
 impl StoredObject {
     /// Parses the object that is stored under a key.
     pub fn open(&self, key: &ObjectKey) -> Arc<Object> {
-        self.0.successor(key)
+        let Self { ref fact, created, object_generation, ref uid, ref origin, ttl, policy_ttl, is_host } = *self;
+        let mut resource = fact.successor(key);
+        match &mut resource {
+            Resource::TrafficPolicy(policy) => Arc::make_mut(policy).ttl = policy_ttl,
+            Resource::Cluster(cluster) => cluster.is_host = is_host,
+            _ => {}
+        }
+        Arc::new(Object { resource, created, object_generation, uid: uid.clone(), origin: origin.clone(), ttl })
     }
 }
 
 impl From<&Object> for StoredObject {
     fn from(object: &Object) -> Self {
-        Self(object.into())
+        let Object { ref resource, created, object_generation, ref uid, ref origin, ttl } = *object;
+        Self {
+            fact: resource.into(),
+            created,
+            object_generation,
+            uid: uid.clone(),
+            origin: origin.clone(),
+            ttl,
+            policy_ttl: if let Resource::TrafficPolicy(policy) = resource { policy.ttl } else { None },
+            is_host: matches!(resource, Resource::Cluster(cluster) if cluster.is_host),
+        }
     }
 }
 

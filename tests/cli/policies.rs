@@ -1,8 +1,8 @@
-//! Policies and drains in a federation directory.
+//! Policies, drains and TTLs in a federation directory.
 
 use std::path::{Path, PathBuf};
 
-use crate::program::{Program, Scratch, replace, run, text};
+use crate::program::{Program, Scratch, edit, finish, mcdns, replace, run, text};
 
 const WEB: &str = "web.shop.galactic.svc.example.com";
 const ALL: [&str; 4] = ["192.0.2.11", "192.0.2.12", "192.0.2.21", "198.51.100.31"];
@@ -43,6 +43,7 @@ fn bad_input_names_its_field_and_removes_no_answer() {
         ("weights: {clusters: {ohio-1: 0}}", "spec.weights.clusters: all weights are 0"),
         ("failovr: {tiers: [{clusters: [tokyo-1]}]}", "spec.failovr: is not a known field"),
         ("failover: {tiers: [{clusters: [tokio-1]}]}", "spec.failover.tiers[0].clusters: there is no cluster"),
+        ("ttl: 0", "spec.ttl: 0 is out of range"),
         ("healthCheck: {protocol: TCP}", "spec.healthCheck.port: is missing"),
     ] {
         let scratch = Scratch::new();
@@ -81,4 +82,94 @@ fn the_last_valid_version_outlasts_an_invalid_edit_and_a_restart() {
     assert_eq!(second.data(WEB), ["198.51.100.31"]);
     write_policy(&directory, "failover: {tiers: [{clusters: [ohio-2]}]}");
     second.until_data(WEB, &["192.0.2.21"]);
+}
+
+/// Runs a command in a demo of a source.
+fn in_demo(demo: &Path, command: &str) -> String {
+    finish(mcdns(&[command, ".", "--settings", "settings.yaml"]).current_dir(demo)).told()
+}
+
+/// The TTL of a name's first address in a demo of a source.
+fn ttl_in(demo: &Path, name: &str) -> String {
+    let zone = in_demo(demo, "records");
+    let ttl = zone.lines().find_map(|line| Some(line.strip_prefix(&format!("{name}. "))?.split_once(" IN A ")?.0));
+    ttl.unwrap_or_else(|| panic!("{zone}")).to_owned()
+}
+
+#[test]
+fn the_annotation_sets_the_ttl_of_every_discovered_kind() {
+    let flow = |kind: &str| format!("kind: {kind}\nmetadata: {{");
+    for (demo, file, before, name) in [
+        ("labels", "members/ohio/blog.yaml", "  name: blog\n".to_owned(), "blog.example.com"),
+        ("labels", "members/ohio/web.yaml", "kind: Service\nmetadata:\n".to_owned(), WEB),
+        ("gateway-api", "members/ohio/web.yaml", flow("HTTPRoute"), "www.example.com"),
+        ("service-exports", "members/ohio/web.yaml", flow("ServiceExport"), WEB),
+        ("service-exports", "members/ohio/web.yaml", flow("Service"), WEB),
+        ("eriecanal", "members/cluster-2/web.yaml", flow("ServiceImport"), WEB),
+    ] {
+        let scratch = Scratch::new();
+        let demo = scratch.copy_of(&format!("deploy/demo/sources/{demo}"));
+        let annotations = "annotations: {mcdns.io/ttl: 1m30s}";
+        let added = if before.ends_with('{') { format!("{annotations}, ") } else { format!("  {annotations}\n") };
+        edit(&demo.join(file), &before, &format!("{before}{added}"));
+        assert_eq!(ttl_in(&demo, name), "90", "{before} in {}", demo.display());
+    }
+
+    let scratch = Scratch::new();
+    let demo = scratch.copy_of("deploy/demo/sources/karmada");
+    let template = "{apiVersion: v1, kind: Service, spec: {type: LoadBalancer, selector: {app: web}},
+        metadata: {name: web, namespace: shop, annotations: {mcdns.io/ttl: 15}}}";
+    replace(&demo.join("host/template.yaml"), template);
+    assert_eq!(ttl_in(&demo, WEB), "15");
+}
+
+#[test]
+fn the_annotation_overrides_that_of_external_dns_unless_it_is_invalid() {
+    for (value, ttl) in [("'500'", "500"), ("'0'", "20"), ("1500ms", "20"), ("5min", "20"), ("[]", "20")] {
+        let scratch = Scratch::new();
+        let demo = scratch.copy_of("deploy/demo/sources/annotations");
+        let service = format!(
+            "{{apiVersion: v1, kind: Service, spec: {{}}, metadata: {{name: vm, namespace: shop, annotations: {{
+              external-dns.kubernetes.io/hostname: vm.example.com, external-dns.kubernetes.io/target: 192.0.2.9,
+              external-dns.kubernetes.io/ttl: '20', mcdns.io/ttl: {value}}}}}}}"
+        );
+        replace(&demo.join("members/ohio/vm.yaml"), &service);
+        assert_eq!(ttl_in(&demo, "vm.example.com"), ttl, "{value}");
+        let findings = in_demo(&demo, "records");
+        assert_eq!(findings.contains("metadata.annotations[mcdns.io/ttl]"), ttl == "20", "{findings}");
+    }
+}
+
+#[test]
+fn the_lowest_ttl_that_is_set_applies_and_a_high_one_defeats_a_check() {
+    for (annotated, of_policy, ttl, warns) in [
+        (None, None, "180", true),
+        (None, Some(300), "300", true),
+        (None, Some(60), "60", false),
+        (Some(61), Some(300), "61", true),
+        (Some(30), Some(10), "10", false),
+        (Some(30), None, "30", false),
+    ] {
+        let scratch = Scratch::new();
+        let demo = scratch.copy_of("deploy/demo/sources/labels");
+        if let Some(ttl) = annotated {
+            let head = "kind: Service\nmetadata:\n";
+            edit(
+                &demo.join("members/ohio/web.yaml"),
+                head,
+                &format!("{head}  annotations: {{mcdns.io/ttl: '{ttl}'}}\n"),
+            );
+        }
+        // `records` probes nothing.
+        let policy = format!(
+            "{{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {{name: web, namespace: shop}}, spec: {{
+              {}targetRefs: [{{kind: Service, name: web}}], healthCheck: {{protocol: HTTP}}}}}}",
+            of_policy.map(|ttl| format!("ttl: {ttl}, ")).unwrap_or_default()
+        );
+        replace(&demo.join("host/policy.yaml"), &policy);
+        assert_eq!(ttl_in(&demo, WEB), ttl);
+        let (findings, warning) =
+            (in_demo(&demo, "records"), format!("for up to {ttl} s after it fails its health check"));
+        assert_eq!(findings.contains(&warning), warns, "{findings}");
+    }
 }

@@ -103,7 +103,7 @@ fn explain_locates_a_client_in_a_directory_and_at_a_server() {
 #[test]
 fn simulate_lists_moves_and_names_without_a_healthy_target() {
     let safe = run(&["simulate", "--fail-cluster", "tokyo-1", DEMO]).expect_code(0);
-    assert!(safe.stdout.contains("www.example.com\tohio-1,tokyo-1\tohio-1\tmoves\n"), "{}", safe.told());
+    assert!(safe.stdout.contains("www.example.com\tohio-1,tokyo-1\tohio-1\tmoves\t"), "{}", safe.told());
     assert!(!safe.stdout.contains("checkout"), "{}", safe.told());
 
     // The last known addresses of checkout stay in its answers, but are not healthy.
@@ -135,6 +135,58 @@ fn simulate_follows_policies() {
         let simulation = parsed(&run(&[&["simulate", text(&federation), "-o", "json"], failure].concat()));
         assert_eq!(outcome(&simulation, WEB), expected, "{fields:?} {failure:?}");
     }
+}
+
+#[test]
+fn simulate_says_how_soon_a_name_moves_and_what_notices_the_failure() {
+    let vm = "externalTargets: [{name: vm-1, addresses: [192.0.2.90], region: us-east-2}]";
+    for (fields, host, ports, expected, warning) in [
+        // Three intervals of 2 s, a timeout of 1 s and the TTL.
+        (&[CHECK, "ttl: 10"][..], "ohio-1", 443, json!([10, "HealthCheck", 17]), "the host ohio-1 fails too"),
+        // Three periods of 10 s, a timeout of 3 s, the grace period of 60 s and the TTL.
+        (&[TIERS], "tokyo-1", 443, json!([60, "ClusterStatus", 153]), "only the readiness of the cluster"),
+        (&[CHECK], "tokyo-1", 80, json!([60, "ClusterStatus", 153]), "only the readiness of the cluster"),
+        (&[TIERS], "ohio-1", 443, json!([60, "Undetected", null]), "the host ohio-1 fails too"),
+        (&[vm], "tokyo-1", 443, json!([60, "Undetected", null]), "nothing withdraws a failed external target"),
+    ] {
+        let scratch = Scratch::new();
+        let (federation, settings) = (federation(&scratch, fields), scratch.path("settings.yaml"));
+        let name = format!("  name: {host}\n");
+        let annotated = format!("{name}  annotations: {{mcdns.io/in-cluster: 'true'}}\n");
+        edit(&federation.join("host/clusters.yaml"), &name, &annotated);
+        fs::write(&settings, format!("version: 1\nprobes: {{allowedPorts: [{ports}]}}\n")).unwrap();
+        let finished = run(&[
+            "simulate",
+            text(&federation),
+            "--fail-region",
+            "us-east-2",
+            "-o",
+            "json",
+            "--settings",
+            text(&settings),
+        ]);
+        let simulation = parsed(&finished);
+        let web = item(&simulation["names"], "name", WEB);
+        assert_eq!(json!([web["ttl"], web["detection"], web["moveSeconds"]]), expected, "{fields:?} {host}");
+        assert!(finished.stderr.contains(warning), "{}", finished.told());
+    }
+}
+
+#[test]
+fn the_api_and_the_console_give_the_times_of_failures_and_actions() {
+    let program = Program::run(DEMO.as_ref());
+    for (query, detection, seconds) in [
+        ("cluster=ohio-1", json!("ClusterStatus"), 153),
+        ("cluster=ohio-1&action=cordon", Value::Null, 60),
+        // The longest TTL among the cluster's names, the move and the lowered TTL.
+        ("cluster=ohio-1&action=drain&over=1m&ttl=5&records=shop/web&namespaces=shop", Value::Null, 125),
+    ] {
+        let simulation = program.api(&format!("GET simulate?{query}"));
+        let web = item(&simulation["names"], "name", WEB);
+        assert_eq!((&web["detection"], &web["moveSeconds"]), (&detection, &json!(seconds)), "{query}");
+    }
+    let (_, page) = program.page("/ui/what-if?cluster=ohio-1");
+    assert!(page.contains("2m33s (no check)") && page.contains("no health check would notice"), "{page}");
 }
 
 #[test]

@@ -75,30 +75,43 @@ spec:
             properties:
               cluster:
                 description: The cluster or external target that loses its traffic.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                 type: string
               namespaces:
                 description: Limits the drain to records in these namespaces.
                 items:
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                   type: string
+                maxItems: 1000
                 type: array
               over:
                 description: How long the traffic takes to move. The default is `10m`.
+                maxLength: 64
                 type: string
               records:
                 description: >-
                   Limits the drain to these records, each written as `name` or `namespace/name`,
                   optionally after a kind, as in `HTTPRoute/shop/web`.
                 items:
+                  pattern: >-
+                    ^((Service|Ingress|HTTPRoute|GRPCRoute|TLSRoute)/)?([a-z0-9]([-a-z0-9]*[a-z0-9])?/)?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                   type: string
+                maxItems: 1000
                 type: array
               to:
                 description: >-
                   The cluster or external target that takes its place. By default, each record's
                   other pools do.
+                maxLength: 253
+                pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                 type: string
               ttl:
                 description: Upper limit of the TTL during the drain, in seconds. The default is 5.
                 format: int64
+                maximum: 86400
+                minimum: 1
                 type: integer
             required:
             - cluster
@@ -158,6 +171,20 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastValid:
+                description: >-
+                  The last version that the leader has accepted. Every server uses it while
+                  `spec` is invalid.
+                properties:
+                  generation:
+                    description: Its `metadata.generation`.
+                    format: int64
+                    type: integer
+                  spec:
+                    description: Its `spec`, with defaults filled in.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
               moveEndTime:
                 description: When all traffic has moved.
                 type: string
@@ -187,6 +214,21 @@ spec:
         required:
         - spec
         type: object
+        x-kubernetes-validations:
+        - message: spec.to must not be the cluster that is drained
+          rule: has(self.status) || !has(self.spec.to) || self.spec.to != self.spec.cluster
+        - message: spec.to must not be the cluster that is drained
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.to) || self.spec.to !=
+            self.spec.cluster
+        - message: >-
+            spec.over must be a duration of at most 30d, in whole numbers with units, such
+            as 500ms, 30s, 5m or 1h30m
+          rule: "has(self.status) || !has(self.spec.over) || self.spec.over.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.over.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.over.matches('^[0-9]+d') ? int(self.spec.over.split('d')[0]) : 0) <= 30 * 86400"
+        - message: >-
+            spec.over must be a duration of at most 30d, in whole numbers with units, such
+            as 500ms, 30s, 5m or 1h30m
+          rule: "self.spec == oldSelf.spec || !has(self.spec.over) || self.spec.over.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.over.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.over.matches('^[0-9]+d') ? int(self.spec.over.split('d')[0]) : 0) <= 30 * 86400"
     served: true
     storage: true
     subresources:

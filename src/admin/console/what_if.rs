@@ -112,6 +112,8 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 td { (tone.badge(label)) }
                 td { (pools(&name.before)) }
                 td { (pools(&name.after)) @if **tone == Tone::Bad && !name.after.is_empty() { " (down)" } }
+                td { @if let Some(ttl) = name.ttl { (ttl) " s" } }
+                td { (name.timing()) }
             }
         }
     };
@@ -129,9 +131,19 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 (abridged(&simulation.unresolved_hosts, POOLS, ", "))
             }
         }
+        @if !simulation.has_all_workloads() {
+            p.banner.warn {
+                (Tone::Warn.icon())
+                "The preview is incomplete, because these have not been read: "
+                (abridged(simulation.unknown_lists.iter().chain(&simulation.unread_workloads), POOLS, ", "))
+            }
+        }
+        @for warning in simulation.unchecked_warnings() {
+            p.banner.warn { (Tone::Warn.icon()) "Warning: " (warning) "." }
+        }
         (card(&format!("Names affected by {}", abridged(&simulation.pools, POOLS, ", ")), &html! {
             @if page.total == 0 { (widgets::empty("No name changes", "Every name keeps the pools that it has now.")) }
-            @else { div.tall tabindex="0" { (widgets::table(&["Name", "Result", "Now", "Then"], &rows)) } }
+            @else { div.tall tabindex="0" { (widgets::table(&["Name", "Result", "Now", "Then", "TTL", "Within"], &rows)) } }
             (widgets::pager(&page, offset, PAGE, PATH, query))
         }))
     }

@@ -4,6 +4,8 @@
 //! server estimates the cost of a rule beforehand from the bounds, so each string with a rule has a `maxLength` and
 //! each list a `maxItems`, far above what fits into one object. A test checks the estimate.
 
+mod traffic;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -36,7 +38,7 @@ const NAME_PATTERN: &str = r"^([*][.])?([-\w]|[{]namespace[}])+([.]([-\w]|[{]nam
 /// Puts the limits of a kind into its schema.
 pub(super) fn put(kind: &str, schema: &mut Value) {
     for (path, members) in of(kind) {
-        let pointer: String = path.split('.').map(step).collect();
+        let pointer: String = path.split_terminator('.').map(step).collect();
         let Some(Value::Object(place)) = schema.pointer_mut(&pointer) else { continue };
         if let Value::Object(members) = members {
             for (name, value) in members {
@@ -51,7 +53,8 @@ pub(super) fn put(kind: &str, schema: &mut Value) {
     }
 }
 
-/// Paths of fields, with what is added to their schemas. `[]` stands for the items of a list.
+/// Paths of fields, with what is added to their schemas. `[]` stands for the items of a list, `{}` for the values of a
+/// map, and the empty path for the object.
 pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
     let ttl = json!({"minimum": 0, "maximum": LARGEST_TTL});
     let mut limits = match kind {
@@ -140,8 +143,8 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
             ("status.conditions.[].lastProbeTime", json!({"format": "date-time"})),
             ("status.conditions.[].lastTransitionTime", json!({"format": "date-time"})),
         ],
-        "TrafficPolicy" => traffic_policy(),
-        "Drain" => vec![("spec", json!({"required": ["cluster"]}))],
+        "TrafficPolicy" => traffic::policy(),
+        "Drain" => traffic::drain(),
         _ => Vec::new(),
     };
     if matches!(kind, "Domain" | "ServiceDNSRecord" | "IngressDNSRecord" | "TrafficPolicy" | "Drain") {
@@ -162,25 +165,6 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
         limits.push(("status.dns.[].loadBalancer.ingress.[]", json!({"x-kubernetes-preserve-unknown-fields": true})));
     }
     limits
-}
-
-/// The structure of a policy. Its values are validated by the reader, which files go through as well.
-fn traffic_policy() -> Vec<(&'static str, Value)> {
-    vec![
-        ("spec", json!({"required": ["targetRefs"]})),
-        ("spec.targetRefs.[]", json!({"required": ["kind", "name"]})),
-        (
-            "spec.targetRefs.[].kind",
-            json!({"enum": ["ServiceDNSRecord", "IngressDNSRecord", "Service", "Ingress", "HTTPRoute", "GRPCRoute", "TLSRoute"]}),
-        ),
-        ("spec.healthCheck", json!({"required": ["protocol"]})),
-        ("spec.healthCheck.protocol", json!({"enum": ["TCP", "HTTP", "HTTPS", "GRPC"]})),
-        // A number, a string or a list of both.
-        ("spec.healthCheck.expectedStatuses", json!({"x-kubernetes-preserve-unknown-fields": true})),
-        ("spec.weights.from", json!({"enum": ["Static", "ReadyEndpoints"]})),
-        ("spec.affinity", json!({"enum": ["None", "ClientSubnet"]})),
-        ("spec.externalTargets.[]", json!({"required": ["name", "addresses"]})),
-    ]
 }
 
 fn host() -> Value {
@@ -206,7 +190,11 @@ fn rule(rule: &str, message: &str) -> Value {
     json!({"rule": rule, "message": message})
 }
 
-/// `/properties/NAME` or `/items`.
+/// Converts one part of a path to a part of a JSON pointer.
 fn step(part: &str) -> String {
-    if part == "[]" { "/items".to_owned() } else { format!("/properties/{part}") }
+    match part {
+        "[]" => "/items".to_owned(),
+        "{}" => "/additionalProperties".to_owned(),
+        _ => format!("/properties/{part}"),
+    }
 }

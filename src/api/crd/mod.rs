@@ -23,7 +23,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{dns, federation, report, traffic};
+use crate::{dns, federation, internal, report, traffic};
 
 /// Version of the schemas; incremented with every change of one.
 pub const VERSION: u32 = 5;
@@ -57,6 +57,15 @@ struct RecordStatus<Status> {
     status: Status,
     #[serde(flatten)]
     pools: traffic::PoolsStatus,
+}
+
+/// The whole status of a TrafficPolicy or a Drain.
+#[derive(JsonSchema, Serialize)]
+struct TrafficStatus<Status> {
+    #[serde(flatten)]
+    status: Status,
+    #[serde(flatten)]
+    last_valid: internal::LastValidStatus,
 }
 
 /// A column of `kubectl get`. A path can select but not count, so counts are in the messages of conditions.
@@ -134,7 +143,7 @@ const KINDS: &[Kind] = &[
             wide("Message", DRAINED_MESSAGE, "What the drain is waiting for"),
             AGE,
         ],
-        fields: || (shape::spec_and_status::<traffic::DrainSpec, traffic::DrainStatus>(), &["spec"]),
+        fields: || (shape::spec_and_status::<traffic::DrainSpec, TrafficStatus<traffic::DrainStatus>>(), &["spec"]),
     },
     Kind {
         group: "mcdns.io",
@@ -168,7 +177,9 @@ const KINDS: &[Kind] = &[
             wide("Validation", ACCEPTED_MESSAGE, "Why the spec is invalid"),
             AGE,
         ],
-        fields: || (shape::spec_and_status::<traffic::TrafficPolicySpec, traffic::TrafficPolicyStatus>(), &["spec"]),
+        fields: || {
+            (shape::spec_and_status::<internal::PolicySpec, TrafficStatus<traffic::TrafficPolicyStatus>>(), &["spec"])
+        },
     },
     Kind {
         group: "multiclusterdns.kubefed.io",

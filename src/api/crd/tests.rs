@@ -116,7 +116,10 @@ fn every_schema_is_structural_and_changes_no_object() {
         "minimum",
         "maximum",
         "maxLength",
+        "minItems",
         "maxItems",
+        "maxProperties",
+        "anyOf",
         "x-kubernetes-list-type",
         "x-kubernetes-list-map-keys",
         "x-kubernetes-validations",
@@ -194,7 +197,8 @@ fn ttls_and_lists_have_their_bounds() {
 }
 
 /// The estimate of apiextensions-apiserver for `matches`: a tenth of the octets of the longest string (up to four for
-/// each character) times a quarter of the pattern, for each possible item.
+/// each character) times a quarter of the pattern, for each possible item. Only an API server can estimate the rules
+/// about whole objects, which the end-to-end tests install.
 #[test]
 fn no_rule_costs_more_than_an_api_server_allows() {
     let mut rules = 0;
@@ -202,7 +206,8 @@ fn no_rule_costs_more_than_an_api_server_allows() {
         let mut items: BTreeMap<String, u64> = BTreeMap::new();
         walk("", &schema, &mut |path, schema| {
             items.insert(path.to_owned(), schema["maxItems"].as_u64().unwrap_or(0));
-            for rule in schema["x-kubernetes-validations"].as_array().into_iter().flatten() {
+            for rule in schema["x-kubernetes-validations"].as_array().filter(|_| !path.is_empty()).into_iter().flatten()
+            {
                 let text = rule["rule"].as_str().expect("a rule");
                 assert!(!rule["message"].as_str().expect("a message").is_empty());
                 let length = schema["maxLength"].as_u64().or(schema["maxItems"].as_u64()).expect("a bound");

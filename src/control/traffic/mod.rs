@@ -1,13 +1,14 @@
 //! The statuses of TrafficPolicies and Drains, rendered from the engine, and the Events about failovers.
 //!
 //! These statuses carry the leader's verdicts and the schedule of a drain to every replica. The leader itself acts on
-//! them only once its watch has returned them.
+//! them only once its watch has returned them. They also carry the last valid spec, for servers that have not read it.
 
+mod spec;
 pub(crate) mod wire;
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use mcdns_api::Condition;
+use mcdns_api::{Condition, internal::LastValid};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
 use mcdns_model::{
     NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
@@ -47,8 +48,9 @@ pub struct TrafficStatus {
 #[derive(Debug, Clone)]
 struct Report {
     object: Arc<Object>,
-    /// The status without its conditions.
+    /// The status without its conditions and `lastValid`.
     fields: Value,
+    spec: Value,
     conditions: Vec<Condition>,
     /// Whether the watch has returned these fields.
     is_published: bool,
@@ -155,6 +157,7 @@ impl Report {
         report.conditions.push(RecordCondition { condition_type: "Expressed", status, reason, message });
         Some(Self {
             fields: wire::policy_status(&report.status, report.object.object_generation),
+            spec: spec::policy_spec(&report.policy),
             conditions: report.conditions.iter().map(|one| condition(one, &report.object)).collect(),
             is_published: is_published(engine, name, &report.status),
             schedule: None,
@@ -171,6 +174,7 @@ impl Report {
         };
         Some(Self {
             fields: report.status.as_ref().map_or_else(|| json!({}), wire::drain_status),
+            spec: wire::drain_spec(&report.spec),
             conditions: report.conditions.iter().map(|one| condition(one, &object)).collect(),
             is_published: schedule == report.status,
             schedule,
@@ -193,7 +197,9 @@ impl TrafficStatus {
         let is_drain = matches!(object, TrafficObject::Drain(_));
         let Some(report) = self.report.as_ref().filter(|one| one.object.uid.as_deref() == metadata["uid"].as_str())
         else {
-            let outcome = unmet(if is_drain { "Drained" } else { "Healthy" }, "NotAccepted", "see condition Accepted");
+            let message =
+                "the spec is invalid and no valid version is known, so it has no effect; see condition Accepted";
+            let outcome = unmet(if is_drain { "Drained" } else { "Healthy" }, "NotAccepted", message);
             // Replicas that know a valid version still follow the schedule. Verdicts would only go stale.
             let mut status =
                 stored.get("status").filter(|one| is_drain && one.is_object()).cloned().unwrap_or_default();
@@ -216,8 +222,22 @@ impl TrafficStatus {
         }
         let mut status = report.fields.clone();
         status["conditions"] = json!(conditions);
+        status[LastValid::FIELD] =
+            json!(LastValid { generation: report.object.object_generation, spec: report.spec.clone() });
         status
     }
+}
+
+/// Returns what to write in place of a stored status. If that lacks `lastValid`, an older CRD may have pruned the field,
+/// so a condition repeats it.
+pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
+    let (mut status, field) = (status.clone(), &status[LastValid::FIELD]);
+    let is_pruned = field.is_object() && stored.is_object() && stored[LastValid::FIELD].is_null();
+    if let Some(conditions) = status["conditions"].as_array_mut().filter(|_| is_pruned) {
+        let condition = unmet(LastValid::CONDITION, "OutdatedCRD", &field.to_string());
+        conditions.push(json!(Condition { status: "True".to_owned(), ..condition }));
+    }
+    status
 }
 
 /// Returns every TrafficPolicy and Drain, refused ones included. `findings` are those of the host's source.

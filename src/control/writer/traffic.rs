@@ -18,7 +18,7 @@ use super::{
 use crate::{
     Notice,
     host::{ApiError, Place},
-    traffic::TrafficObject,
+    traffic::{TrafficObject, for_any_crd},
 };
 
 /// Pause while the watch lags behind the host. What the watch reports ends it earlier.
@@ -69,14 +69,18 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<End, A
     };
     let Some(wanted) = shared.desired.traffic_status(object) else { return nothing };
     let Some(status) = wanted.for_stored(object, &stored) else { return Ok(End::Later(UNTIL_WATCHED)) };
-    let written = identity(&uid, &status);
-    if identity(&uid, &stored["status"]) != written {
+    let (adapted, mut is_final) = (for_any_crd(&status, &stored["status"]), true);
+    if digest(&stored["status"]) != digest(&adapted) {
         // Any kind of status keeps its conditions alike.
         let before = Standing::of(StandingKind::DomainStatus, &stored);
-        stored["status"] = status;
+        stored["status"] = adapted.clone();
         stamp_transitions(&mut stored, Some(&before));
         match shared.host.replace(place, &stored, shared.limit()?).await {
-            Ok(_) => shared.state().count(label(object), "written"),
+            Ok(response) => {
+                shared.state().count(label(object), "written");
+                // Only the response shows which fields the CRD has.
+                is_final = for_any_crd(&status, &response["status"]) == adapted;
+            }
             Err(ApiError::NotFound) => return nothing,
             Err(error @ ApiError::Conflict { .. }) => {
                 shared.state().count(label(object), error.label());
@@ -88,7 +92,10 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<End, A
             shared.recorder.tell(notice);
         }
     }
-    shared.state().traffic.insert(object.clone(), written);
+    if !is_final {
+        return Ok(End::Later(REST));
+    }
+    shared.state().traffic.insert(object.clone(), identity(&uid, &status));
     Ok(End::Done(REST))
 }
 

@@ -1,8 +1,10 @@
-//! Reads the annotations of external-dns, and reports those that have no effect.
+//! Applies `mcdns.io/ttl` and the annotations of external-dns, and reports those that have no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mcdns_dns::Ttl;
 use mcdns_model::{
+    ResourceKind, Scope, WorkloadKind,
     check::{Diagnostic, Reason, Severity, nearest, shorten},
     discovery::{Annotations, SourceKind},
     units::TimeSpan,
@@ -24,6 +26,28 @@ const KEYS: [&str; 9] = [
 ];
 
 impl View<'_> {
+    /// Applies `mcdns.io/ttl` to all exports of an adapter. It takes precedence over the annotation of external-dns.
+    pub(super) fn apply_ttl(&mut self) {
+        let Some(ttl) = self.object.ttl.or_else(|| self.ttl_of_workload()) else { return };
+        for (_, export) in &mut self.output.exports {
+            export.ttl = ttl.into();
+        }
+    }
+
+    /// Returns the annotated TTL of the Service or Ingress that a ServiceExport or a binding stands for.
+    fn ttl_of_workload(&mut self) -> Option<Ttl> {
+        let workload = self.output.exports.first()?.0.workload()?;
+        let (kind, scope) = match (self.key.kind, workload.kind) {
+            (ResourceKind::ServiceExport | ResourceKind::FlomeshExport, _) => {
+                (ResourceKind::DiscoveredService, &self.key.scope)
+            }
+            (ResourceKind::KarmadaBinding, WorkloadKind::Service) => (ResourceKind::KarmadaService, &Scope::Host),
+            (ResourceKind::KarmadaBinding, _) => (ResourceKind::KarmadaIngress, &Scope::Host),
+            _ => return None,
+        };
+        self.get_object(kind, scope, &workload.name)?.ttl
+    }
+
     /// Returns the TTL in seconds, or 0 for the default.
     pub(super) fn ttl(&mut self, annotations: &Annotations) -> i64 {
         let Some((key, value)) = annotations.entry("ttl") else { return 0 };

@@ -51,6 +51,7 @@ fn derive(view: &mut view::View<'_>, fact: &Resource) {
         Resource::Nacos(fact) => nacos::derive(view, fact),
         _ => {}
     }
+    view.apply_ttl();
     if view.options.has(SourceKind::Karmada) {
         karmada::restrict(view);
     }

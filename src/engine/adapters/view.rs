@@ -71,8 +71,18 @@ impl<'a> View<'a> {
 
     /// Reads one fact.
     pub(super) fn get(&mut self, kind: ResourceKind, scope: &Scope, name: &NamespacedName) -> Option<&'a Resource> {
+        Some(&self.get_object(kind, scope, name)?.resource)
+    }
+
+    /// Reads one fact with its metadata.
+    pub(super) fn get_object(
+        &mut self,
+        kind: ResourceKind,
+        scope: &Scope,
+        name: &NamespacedName,
+    ) -> Option<&'a Object> {
         self.output.dependencies.push(Dependency::Object(kind, scope.clone(), name.clone()));
-        Some(self.model.resource(kind, scope, name)?.1)
+        Some(self.model.resource(kind, scope, name)?.0)
     }
 
     /// Reads the facts that belong to `parent`, such as the slices of a Service.

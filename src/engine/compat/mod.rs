@@ -5,5 +5,6 @@
 mod engine;
 mod model;
 mod results;
+mod simulation;
 
-pub use self::{model::*, results::*};
+pub use self::{model::*, results::*, simulation::*};

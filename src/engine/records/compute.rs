@@ -187,7 +187,7 @@ impl Context<'_> {
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
-        computed.take_ttl(claim.ttl);
+        computed.take_ttl(claim.ttl, self.policy_ttl(&computed));
         if let (Some(domain), true) = (domain, computed.in_force()) {
             self.level_names(claim, template, domain, &mut computed);
         }
@@ -307,7 +307,7 @@ impl Context<'_> {
     }
 
     fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: Computed) -> Computed {
-        computed.take_ttl(claim.ttl);
+        computed.take_ttl(claim.ttl, self.policy_ttl(&computed));
         if !computed.in_force() {
             return computed;
         }
@@ -484,11 +484,11 @@ impl Computed {
         claimed.chain(self.wanted.keys())
     }
 
-    /// Reads `recordTTL`: 0 means the default, and a value out of range refuses the record.
-    fn take_ttl(&mut self, written: i64) {
+    /// Takes the lower of the record's TTL and its policy's. 0 means unset, and a value out of range refuses the record.
+    fn take_ttl(&mut self, written: i64, of_policy: Option<Ttl>) {
         self.ttl = match Ttl::try_from(written) {
-            Ok(0) => DEFAULT_TTL,
-            Ok(ttl) if written <= MAX_TTL => ttl,
+            Ok(0) => of_policy.unwrap_or(DEFAULT_TTL),
+            Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
             _ => {
                 self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
                 DEFAULT_TTL

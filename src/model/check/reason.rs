@@ -89,9 +89,9 @@ reasons! {
         NacosServiceUnreadable = "nacos-service-unreadable",
     }
     WrongObject {
-        /// An external-dns annotation has an invalid value.
+        /// `mcdns.io/ttl` or an external-dns annotation has an invalid value.
         InvalidAnnotation = "invalid-annotation",
-        /// An external-dns annotation is unsupported, overridden, or on the wrong kind of object.
+        /// An annotation is unsupported, overridden, or on the wrong kind of object.
         IgnoredAnnotation = "ignored-annotation",
         /// The `namespaceRules` or `reserveServiceNames` of a Domain are invalid.
         InvalidDomainRules = "invalid-domain-rules",
@@ -103,6 +103,8 @@ reasons! {
         PolicyTargetMissing = "policy-target-missing",
         /// The settings do not allow probes of an address or a port.
         ProbeForbidden = "probe-forbidden",
+        /// A name with a health check has a TTL above 60 seconds, so clients keep a failed address for that long.
+        TtlDefeatsCheck = "ttl-defeats-check",
         /// An entry of a Drain's `records` matches no record.
         DrainRecordMissing = "drain-record-missing",
         /// A field has the wrong type or an invalid value.

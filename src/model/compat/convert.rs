@@ -86,6 +86,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
             secret: secret.map(|(namespace, name)| NamespacedName::new(namespace, name)),
             is_under_traffic_control: labels.remove(TRAFFIC_CONTROL_LABEL).is_some(),
             unreadable: unreadable.into_iter().map(|(kind, why)| (kind.into(), why)).collect(),
+            is_host: false,
             inventory,
             ready,
             offline,
@@ -157,7 +158,7 @@ impl From<&Resource> for Fact {
 
 impl Fact {
     /// The key decides whether this is an envelope, so that no DNSEndpoint can pose as one.
-    fn successor(&self, key: &crate::ObjectKey) -> Resource {
+    pub(crate) fn successor(&self, key: &crate::ObjectKey) -> Resource {
         match self {
             Self::Domain(fact) => Resource::Domain(fact.clone().into()),
             Self::Cluster(fact) => Resource::Cluster(Box::new(fact.into())),
@@ -189,7 +190,7 @@ impl Extension {
         match self {
             Self::TrafficPolicy(spec) => {
                 let targets = spec.target_refs.iter().map(|target| target.record(namespace)).collect();
-                Resource::TrafficPolicy(Policy { targets, spec }.into())
+                Resource::TrafficPolicy(Policy { targets, ttl: None, spec }.into())
             }
             Self::PolicyStatus(PolicyStatus { records }) => {
                 let records = records.into_iter();
@@ -222,7 +223,7 @@ impl Extension {
 
 impl From<&crate::Object> for Object {
     fn from(object: &crate::Object) -> Self {
-        let crate::Object { ref resource, created, object_generation, ref uid, ref origin } = *object;
+        let crate::Object { ref resource, created, object_generation, ref uid, ref origin, .. } = *object;
         Self { fact: resource.into(), created, object_generation, uid: uid.clone(), origin: origin.clone() }
     }
 }
@@ -232,7 +233,14 @@ impl Object {
     pub fn successor(&self, key: &crate::ObjectKey) -> Arc<crate::Object> {
         let Self { ref fact, created, object_generation, ref uid, ref origin } = *self;
         let resource = fact.successor(key);
-        Arc::new(crate::Object { resource, created, object_generation, uid: uid.clone(), origin: origin.clone() })
+        Arc::new(crate::Object {
+            resource,
+            created,
+            object_generation,
+            uid: uid.clone(),
+            origin: origin.clone(),
+            ttl: None,
+        })
     }
 
     /// Returns the released form of a shared object.

@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     EndpointEntry, EndpointFamily, EndpointId, ForeignRrset, NamespacedName, RecordId, RecordKey, RecordKind,
-    Requester, Resource, ResourceKind, Scope, WorkloadKind, stored, traffic::Drain,
+    Requester, Resource, ResourceKind, Scope, WorkloadKind, stored,
+    traffic::{Drain, Policy},
 };
 
 /// Short names of characters on both sides of `@`, so that one is often the beginning of another.
@@ -73,4 +74,24 @@ fn the_lines_of_a_checksum_have_the_released_order() {
         |name| ResourceKind::DiscoveredService.key(Scope::Member("c1".into()), &NamespacedName::new("shop", name));
     let lines: Vec<_> = stored::checksum_lines(&["web", "web-2"].map(key).into()).collect();
     assert_eq!(lines, ["Service shop/web-2 in c1mcdns.io/service", "Service shop/web in c1mcdns.io/service"]);
+}
+
+#[test]
+fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
+    let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
+    for (kind, resource, ttl) in [
+        (
+            ResourceKind::TrafficPolicy,
+            Resource::TrafficPolicy(Policy { ttl: Some(7), ..Policy::default() }.into()),
+            None,
+        ),
+        (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
+        (ResourceKind::DiscoveredService, Resource::Service(std::sync::Arc::default()), Some(9)),
+    ] {
+        let object = Some(crate::Object { ttl, ..crate::Object::new(resource) }.into());
+        let observation = crate::Observation { key: crate::ObjectKey::host(kind, "shop", "web"), object };
+        assert_eq!(through_json(&observation), observation);
+        let released: Observation = serde_json::from_str(&serde_json::to_string(&observation).unwrap()).unwrap();
+        assert_eq!(released, Observation::from(&observation));
+    }
 }

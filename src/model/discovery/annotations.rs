@@ -1,4 +1,4 @@
-//! The annotations of external-dns.
+//! The annotations of discovered objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{normal_host, targets};
 use crate::LoadBalancerItem;
+
+/// The annotation that sets the TTL of the names that an object gives.
+pub const TTL_ANNOTATION: &str = "mcdns.io/ttl";
 
 /// The prefix since external-dns 0.22, and the one before it.
 const PREFIXES: [&str; 2] = ["external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/"];

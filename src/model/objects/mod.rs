@@ -61,6 +61,8 @@ pub struct ClusterFact {
     pub secret: Option<NamespacedName>,
     /// Whether a Remedy of Karmada takes traffic away from it.
     pub is_under_traffic_control: bool,
+    /// Whether it is known to be the host, by the annotation `mcdns.io/in-cluster`.
+    pub is_host: bool,
 }
 
 /// A cluster's readiness according to its inventory.

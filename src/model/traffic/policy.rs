@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, num::NonZeroU16, sync::Arc, time::Duration};
 
+use mcdns_dns::Ttl;
 use serde::{Deserialize, Serialize};
 
 use super::{HealthCheck, HealthView};
@@ -12,6 +13,8 @@ use crate::{ClusterName, LabelSelector, RecordId, RecordKey, RecordKind, Workloa
 pub struct Policy {
     /// `spec.targetRefs`. The record with the three-level names of a workload stands for all its records.
     pub targets: Vec<RecordId>,
+    /// `spec.ttl`.
+    pub ttl: Option<Ttl>,
     /// The rest of its spec.
     pub spec: Arc<TrafficPolicy>,
 }
@@ -128,7 +131,7 @@ impl Policy {
     /// A policy with these targets. They replace [`TrafficPolicy::target_refs`].
     pub fn new(targets: Vec<RecordId>, spec: TrafficPolicy) -> Self {
         let target_refs = targets.iter().map(TargetRef::from).collect();
-        Self { targets, spec: Arc::new(TrafficPolicy { target_refs, ..spec }) }
+        Self { targets, ttl: None, spec: Arc::new(TrafficPolicy { target_refs, ..spec }) }
     }
 
     /// Returns [`Policy::selected_by`] of all its targets.

@@ -27,6 +27,7 @@ mod reader;
 mod rights;
 mod shapes;
 pub(crate) mod traffic;
+mod ttl;
 mod unknown;
 mod wire;
 mod yaml;

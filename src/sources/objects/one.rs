@@ -4,13 +4,14 @@
 
 use std::{collections::HashSet, sync::Arc};
 
+use mcdns_api::internal::LastValid;
 use mcdns_model::{
     Object, ObjectKey, Observation, RESTORE_LABEL, Resource, Restored, Scope,
-    check::{Diagnostic, Severity},
+    check::{Diagnostic, Retained, Severity},
     traffic::ReportedPool,
 };
 use serde::Deserialize;
-use serde_json::value::RawValue;
+use serde_json::{Value, json, value::RawValue};
 
 use super::{
     Context, FileContent, Format, ResourceType, SyntaxError,
@@ -19,9 +20,12 @@ use super::{
     field::{FieldError, Node},
     is_leaving, part, read_file,
     traffic::status,
-    wire,
+    ttl, wire,
 };
 use crate::internal::RecoveredObjects;
+
+/// Ends the help of an invalid TrafficPolicy or Drain that has no valid version in its status.
+const NO_VALID_VERSION: &str = "until then, a server that has read no valid version ignores this object";
 
 /// Namespaces are few and repeated in every object, so they are shared.
 pub(crate) type Namespaces = HashSet<Arc<str>>;
@@ -32,7 +36,7 @@ pub(crate) struct One {
     /// Identifies the object.
     pub(crate) key: ObjectKey,
     /// The trimmed object; `None` if it does not take effect because it is being deleted, has no useful content, or is
-    /// invalid.
+    /// invalid. For an invalid TrafficPolicy or Drain, it is the last valid version in its status.
     pub(crate) object: Option<Arc<Object>>,
     /// Its companion, whether or not the object is valid.
     pub(crate) companion: Option<Arc<Object>>,
@@ -83,14 +87,27 @@ pub(crate) fn read_one(
     let (mut object, mut companion) = (None, None);
     if !is_leaving(resource, &meta) {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
+        let mut object_generation = meta.generation;
         let fact = resource.parse(&key, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
-            findings.push(Diagnostic::from(error).with_subject(&key));
-            wrong = true;
-            None
+            let mut refusal = Diagnostic::from(error).with_subject(&key);
+            let last_valid = resource.is_traffic().then(|| last_valid(text, resource, &key, &meta)).flatten();
+            if let Some((_, generation)) = &last_valid {
+                object_generation = *generation;
+                refusal.note_retained(Retained::LastValidVersion);
+            } else {
+                wrong = true;
+                if resource.is_traffic() {
+                    let help = refusal.help.iter().map(String::as_str).chain([NO_VALID_VERSION]);
+                    refusal.finding.help = Some(help.collect::<Vec<_>>().join("; "));
+                }
+            }
+            findings.push(refusal);
+            last_valid.map(|(fact, _)| fact)
         });
-        let object_generation = meta.generation;
-        object = fact
-            .map(|resource| Arc::new(Object { resource, created, object_generation, uid: uid.clone(), origin: None }));
+        let ttl = ttl::annotated(key.kind, &meta, &mut minor);
+        object = fact.map(|resource| {
+            Arc::new(Object { resource, created, object_generation, uid: uid.clone(), origin: None, ttl })
+        });
         let wanted = resource.companion.as_ref().filter(|one| host_only || one.reading != Reading::IfHostOnly);
         let parsed = wanted.map_or(Ok(None), |wanted| (wanted.parser)(Node(text))).unwrap_or_else(|error| {
             minor.push(error);
@@ -107,6 +124,20 @@ pub(crate) fn read_one(
     });
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
     Ok(One { key, object, companion, has_wrong_companion, restored, uid, resource_version, wrong, findings })
+}
+
+/// Parses the version that the leader has last accepted, and returns it with its generation. It takes precedence over
+/// what a server has read itself, so that all servers agree.
+fn last_valid(
+    text: &str,
+    resource: &ResourceType,
+    key: &ObjectKey,
+    meta: &wire::Meta<'_>,
+) -> Option<(Resource, Option<i64>)> {
+    let object: Value = serde_json::from_str(text).ok()?;
+    let LastValid { generation, spec } = LastValid::of(&object["status"])?;
+    let fact = resource.parse(key, meta, Node(&json!({"spec": spec}).to_string()), &mut Vec::new()).ok()??;
+    Some((fact, generation))
 }
 
 /// Reads the objects of a text, sorted by key, with the findings about those that are invalid.

@@ -132,6 +132,7 @@ const TRAFFIC_POLICY_SPEC: Shape = Only(&[
     ("weights", Only(&[("from", Any), ("clusters", Any)])),
     ("affinity", Any),
     ("maxAddresses", Any),
+    ("ttl", Any),
     ("externalTargets", EXTERNAL_TARGET),
 ]);
 const HEALTH_CHECK: Shape = Only(&[

@@ -5,6 +5,7 @@
 
 use std::{borrow::Cow, fmt, net::IpAddr};
 
+use mcdns_model::discovery::TTL_ANNOTATION;
 use serde::{
     Deserialize, Deserializer,
     de::{self, IgnoredAny, MapAccess, Visitor},
@@ -131,6 +132,10 @@ pub(super) struct Annotations {
     pub(super) release: Option<String>,
     /// `mcdns.io/cordon`.
     pub(super) cordon: Option<String>,
+    /// `mcdns.io/ttl`.
+    pub(super) ttl: Option<String>,
+    /// `mcdns.io/in-cluster`.
+    pub(super) in_cluster: Option<String>,
 }
 
 impl<'de> Deserialize<'de> for Annotations {
@@ -150,6 +155,14 @@ impl<'de> Deserialize<'de> for Annotations {
                     let slot = match key.as_str() {
                         "mcdns.io/release" => &mut annotations.release,
                         "mcdns.io/cordon" => &mut annotations.cordon,
+                        TTL_ANNOTATION => {
+                            annotations.ttl = any_as_text(map.next_value()?);
+                            continue;
+                        }
+                        "mcdns.io/in-cluster" => {
+                            annotations.in_cluster = any_as_text(map.next_value()?);
+                            continue;
+                        }
                         _ => {
                             map.next_value::<IgnoredAny>()?;
                             continue;
@@ -163,6 +176,11 @@ impl<'de> Deserialize<'de> for Annotations {
 
         deserializer.deserialize_map(AnnotationsVisitor)
     }
+}
+
+/// Converts a value that lacks its quotes in a file, which must not make the whole object invalid.
+fn any_as_text(value: Option<serde_json::Value>) -> Option<String> {
+    value.map(|value| value.as_str().map_or_else(|| value.to_string(), Into::into))
 }
 
 /// `metadata`.

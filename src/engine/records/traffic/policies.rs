@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use mcdns_dns::Ttl;
 use mcdns_model::{
     ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
     check::{Diagnostic, Reason, Severity, suggestion},
@@ -14,8 +15,16 @@ use mcdns_model::{
 use super::track::{RecordHealthState, Tracked};
 use crate::{
     adapters::Workload,
-    records::{Engine, RecordCondition, engine::Context, status::condition},
+    records::{
+        Engine, RecordCondition,
+        compute::{Computed, Wanted},
+        engine::Context,
+        status::condition,
+    },
 };
+
+/// The highest TTL that suits a health check, in seconds.
+const MAX_CHECKED_TTL: Ttl = 60;
 
 /// Sorts the oldest policy first, and one without a creation time last.
 type Rank = (bool, Option<Timestamp>, NamespacedName);
@@ -76,6 +85,11 @@ impl<'a> Context<'a> {
             _ => None,
         };
         Some(Governing { name, policy: &policy.spec, is_from_file, published })
+    }
+
+    /// Returns `spec.ttl` of the policy that governs a record.
+    pub(in crate::records) fn policy_ttl(&self, computed: &Computed) -> Option<Ttl> {
+        self.policy_object(computed.traffic.as_ref()?.source.as_ref()?)?.1.ttl
     }
 
     fn policy_object(&self, name: &NamespacedName) -> Option<(&'a Arc<Object>, &'a Arc<Policy>)> {
@@ -209,10 +223,31 @@ impl Engine {
         for name in self.policy_names() {
             let Some((object, policy)) = self.context().policy_object(name) else { continue };
             let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
-            let own = self.findings_of_policy(name, policy).into_iter();
-            findings.extend(own.map(|(_, finding)| finding.at_origin(object.origin.as_ref()).with_subject(&subject)));
+            let own = self.findings_of_policy(name, policy).into_iter().map(|(_, finding)| finding);
+            let own = own.chain(self.ttl_finding(name, policy));
+            findings.extend(own.map(|finding| finding.at_origin(object.origin.as_ref()).with_subject(&subject)));
         }
         findings
+    }
+
+    /// Warns if clients would cache an address for long after it has failed its check. Every field of the policy is in
+    /// effect then, so no condition reports this.
+    fn ttl_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+        policy.spec.health_check.as_ref()?;
+        let ttl_of = |record: &RecordId| {
+            self.records.get(record)?.wanted.iter().find_map(|(_, wanted)| match wanted {
+                Wanted::Addresses(rrsets) => rrsets.first().map(|rrset| rrset.ttl),
+                _ => None,
+            })
+        };
+        let records = self.records_governed_by(name).into_iter();
+        let (ttl, record) = records.filter_map(|record| Some((ttl_of(&record)?, record))).max()?;
+        (ttl > MAX_CHECKED_TTL).then(|| {
+            let message =
+                format!("clients keep an address of {record} for up to {ttl} s after it fails its health check");
+            let finding = Diagnostic::new(Reason::TtlDefeatsCheck, message).with_severity(Severity::Warning);
+            finding.field("spec.ttl").help(format!("set it to {MAX_CHECKED_TTL} or less; 10 suits most checks"))
+        })
     }
 
     /// Returns the findings about one target of a policy, each with the reason of its condition.

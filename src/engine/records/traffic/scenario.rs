@@ -1,6 +1,6 @@
 //! Simulations for a running server. They copy only the records that can be affected, because the engine waits meanwhile.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use mcdns_model::{ClusterName, RecordId, RecordKind, level_label, traffic::Drain};
 
@@ -65,11 +65,12 @@ impl Engine {
 }
 
 impl Simulator {
-    /// Returns what a scenario does. Only a failure can name an unknown location.
-    pub fn run(self, scenario: &Scenario) -> Result<Simulation, UnknownLocation> {
+    /// Returns what a scenario does. Only a failure can name an unknown location. `until_unready` is the time
+    /// that the probes of a failed cluster take to make it unready.
+    pub fn simulate(self, scenario: &Scenario, until_unready: Duration) -> Result<Simulation, UnknownLocation> {
         match scenario {
-            Scenario::Fail { clusters, regions } => self.fail(clusters, regions),
-            Scenario::Drain(name, drain) => Ok(self.drain(name, drain)),
+            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, until_unready),
+            Scenario::Drain(name, drain) => Ok(self.simulate_drain(name, drain)),
             Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names)),
             Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned)),
         }

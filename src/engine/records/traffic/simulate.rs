@@ -5,9 +5,10 @@ use std::{
     iter::repeat,
     net::IpAddr,
     sync::Arc,
+    time::Duration,
 };
 
-use mcdns_dns::OwnerName;
+use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, NamespacedName, ObjectKey, Observation,
     RecordId, Resource, ResourceKind, Scope,
@@ -16,6 +17,7 @@ use mcdns_model::{
     level_label,
     steering::{Choice, TargetProblem},
     traffic::{AddressVerdict, Drain, Pool, ProbeResult},
+    units::TimeSpan,
 };
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -35,6 +37,16 @@ use crate::{
 #[derive(Debug)]
 pub struct Simulator(Engine);
 
+/// What happens to the pools, which decides how soon answers change.
+#[derive(Clone, Copy)]
+enum Cause<'a> {
+    /// They fail. Probes of a cluster take this long to make it unready.
+    Failure(Duration),
+    Drain(&'a Drain),
+    /// An action that takes effect at once.
+    Action,
+}
+
 /// The result of a simulation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -50,10 +62,18 @@ pub struct Simulation {
     /// Discovered workloads whose clusters are unknown, because no member was read. They are missing from `names`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread_workloads: Vec<String>,
+    /// Lists of objects that have not been read and are in no report. Their names are missing from `names`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_lists: Vec<String>,
+    /// The failed cluster that is the host, if one is known to be.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub failed_host: Option<ClusterName>,
 }
 
 /// What happens to one name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct SimulatedName {
     /// The name.
     #[schema(value_type = String)]
@@ -68,6 +88,27 @@ pub struct SimulatedName {
     pub after: BTreeSet<ClusterName>,
     /// What that means for clients.
     pub outcome: SimulatedOutcome,
+    /// Its TTL now, in seconds. Only a server of an older release leaves it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl: Option<Ttl>,
+    /// What would notice the failure. Absent if an action is simulated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detection: Option<Detection>,
+    /// Seconds until the last cached answer with the old pools has expired, which includes the TTL. Absent unless the
+    /// name is certain to move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub move_seconds: Option<u64>,
+}
+
+/// What notices that the pools of a name have failed. The last one that applies to any of them counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub enum Detection {
+    /// The health check of its TrafficPolicy, at every server.
+    HealthCheck,
+    /// Only the readiness of the cluster, which a host-only server learns from the host.
+    ClusterStatus,
+    /// No health check covers a failed pool, and either that is an external target or the host has failed too.
+    Undetected,
 }
 
 /// What a change means for the clients of a name.
@@ -99,6 +140,9 @@ type AllAnswers = BTreeMap<RecordId, RecordAnswers>;
 #[derive(Debug, Default)]
 struct RecordAnswers {
     names: BTreeMap<OwnerName, Answers>,
+    ttl: Ttl,
+    /// The pools whose addresses are all probed, each with the time that its check takes to fail.
+    checked: BTreeMap<ClusterName, Duration>,
     /// Host names of load balancers that have no address, each with its cluster.
     unresolved: Vec<(ClusterName, Arc<str>)>,
 }
@@ -133,7 +177,12 @@ impl Engine {
 impl Simulator {
     /// Fails clusters, external targets and whole regions: the clusters are unready, and all their addresses fail
     /// their checks. Other addresses pass, except those of clusters that are down already.
-    pub fn fail(mut self, clusters: &[String], regions: &[String]) -> Result<Simulation, UnknownLocation> {
+    pub(super) fn simulate_failure(
+        mut self,
+        clusters: &[String],
+        regions: &[String],
+        until_unready: Duration,
+    ) -> Result<Simulation, UnknownLocation> {
         self.observe(&[]);
         let pools: Vec<(Pool, bool)> = self.evaluations().flat_map(|(_, _, one)| self.with_health(one)).collect();
         let failed = self.select(&pools, clusters, regions)?;
@@ -160,15 +209,15 @@ impl Simulator {
         self.observe(&unready);
         self.set_failing(&addresses(&|pool, is_up| !is_up || failed.contains(&pool.name)));
         let is_lost = |after: &Answers| !after.iter().any(|(pool, is_healthy)| *is_healthy && !failed.contains(pool));
-        Ok(self.compare(&before, &failed, |_| true, is_lost))
+        Ok(self.compare(&before, &failed, Cause::Failure(until_unready), is_lost))
     }
 
     /// Completes a drain. It replaces any drain of the same name.
-    pub fn drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
+    pub fn simulate_drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
         self.remove_drain(name);
         let before = self.answers();
         self.0.set_local_drain(name, Some(drain.clone()), None);
-        self.compare(&before, &[drain.cluster.clone()].into(), |record| drain.applies_to(record), Answers::is_empty)
+        self.compare(&before, &[drain.cluster.clone()].into(), Cause::Drain(drain), Answers::is_empty)
     }
 
     /// Removes drains of a cluster.
@@ -188,14 +237,14 @@ impl Simulator {
         self.0.request_cordon(cluster, cordoned, None);
         if cordoned {
             let is_lost = |after: &Answers| !after.values().any(|is_healthy| *is_healthy);
-            return self.compare(&before, &[cluster.clone()].into(), |_| true, is_lost);
+            return self.compare(&before, &[cluster.clone()].into(), Cause::Action, is_lost);
         }
         self.compare_after_return(&before, cluster)
     }
 
     /// Lists the names whose pools have changed since a cluster has returned.
     fn compare_after_return(&self, before: &AllAnswers, cluster: &ClusterName) -> Simulation {
-        let changed = self.compare(before, &BTreeSet::new(), |_| true, Answers::is_empty);
+        let changed = self.compare(before, &BTreeSet::new(), Cause::Action, Answers::is_empty);
         Simulation { pools: [cluster.clone()].into(), ..changed }
     }
 
@@ -283,7 +332,8 @@ impl Simulator {
                 published.winner(name).is_some_and(|winner| winner.claimant().key() == *key)
                     && !published.is_reserved(name)
             };
-            let mut record = RecordAnswers::default();
+            let mut record =
+                RecordAnswers { ttl: computed.ttl, checked: self.checked(&evaluation), ..RecordAnswers::default() };
             for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
                 record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
             }
@@ -296,6 +346,33 @@ impl Simulator {
             all.insert(key.clone(), record);
         }
         all
+    }
+
+    /// Returns [`RecordAnswers::checked`].
+    fn checked(&self, evaluation: &Evaluation) -> BTreeMap<ClusterName, Duration> {
+        let Some(check) = &evaluation.check else { return BTreeMap::new() };
+        let time = check.interval.saturating_mul(check.failure_threshold).saturating_add(check.timeout);
+        let is_allowed = |address| self.0.traffic.options.limits.refusal((address, check.port).into()).is_none();
+        let pools = evaluation.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
+        pools.map(|pool| (pool.name.clone(), time)).collect()
+    }
+
+    /// Returns what notices the failure of a pool, and how long it takes to leave the answers then.
+    fn detect(
+        &self,
+        record: &RecordAnswers,
+        pool: &ClusterName,
+        until_unready: Duration,
+        has_host: bool,
+    ) -> (Detection, Option<Duration>) {
+        let grace = Duration::from_secs(self.0.options.grace_seconds.try_into().unwrap_or(0));
+        match record.checked.get(pool) {
+            Some(time) => (Detection::HealthCheck, Some(*time)),
+            None if has_host && self.0.clusters.states.contains_key(pool) => {
+                (Detection::ClusterStatus, until_unready.checked_add(grace))
+            }
+            None => (Detection::Undetected, None),
+        }
     }
 
     fn answers_at(&self, evaluation: &Evaluation, names: &BTreeMap<OwnerName, Coverage>, at: &Coverage) -> Answers {
@@ -318,17 +395,23 @@ impl Simulator {
         }
     }
 
-    /// Lists the names of `is_covered` records whose pools have changed, or still include one of `pools`.
+    /// Lists the names whose pools have changed, or still include one of `pools`.
     fn compare(
         &self,
         before: &AllAnswers,
         pools: &BTreeSet<ClusterName>,
-        is_covered: impl Fn(&RecordId) -> bool,
+        cause: Cause<'_>,
         is_lost: impl Fn(&Answers) -> bool,
     ) -> Simulation {
+        let is_covered = |record: &RecordId| !matches!(cause, Cause::Drain(drain) if !drain.applies_to(record));
+        let is_host = |pool: &&ClusterName| self.0.clusters.states.get(*pool).is_some_and(|state| state.fact().is_host);
+        let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, Cause::Failure(_))).cloned();
         let (mut all, mut names) = (self.answers(), Vec::new());
-        let covered = before.iter().filter(|(key, _)| is_covered(key));
-        for (key, (name, before)) in covered.flat_map(|(key, record)| repeat(key).zip(&record.names)) {
+        let covered = || before.iter().filter(|(key, _)| is_covered(key));
+        let in_pools = covered()
+            .filter(|(_, record)| record.names.values().flat_map(Answers::keys).any(|pool| pools.contains(pool)));
+        let longest_ttl = in_pools.map(|(_, record)| record.ttl).max().unwrap_or(0);
+        for ((key, record), (name, before)) in covered().flat_map(|one| repeat(one).zip(&one.1.names)) {
             let after = all.get_mut(key).and_then(|record| record.names.remove(name)).unwrap_or_default();
             if before.is_empty() && after.is_empty() {
                 continue;
@@ -340,16 +423,45 @@ impl Simulator {
                 (_, true) => SimulatedOutcome::Kept,
                 _ => SimulatedOutcome::Moved,
             };
-            let (before, after) = (before.keys().cloned().collect(), after.into_keys().collect());
-            names.push(SimulatedName { name: name.clone(), record: key.to_string(), before, after, outcome });
+            let seconds = |ttl: Ttl| Duration::from_secs(ttl.into());
+            let (detection, time) = match cause {
+                Cause::Failure(until_unready) => {
+                    let failed = before.keys().chain(after.keys()).filter(|pool| pools.contains(*pool));
+                    let slowest =
+                        failed.map(|pool| self.detect(record, pool, until_unready, failed_host.is_none())).max();
+                    let time = slowest.and_then(|(_, time)| time?.checked_add(seconds(record.ttl)));
+                    (slowest.map(|(detection, _)| detection), time)
+                }
+                Cause::Drain(drain) => {
+                    let lowering = if longest_ttl > drain.ttl { longest_ttl } else { 0 };
+                    (None, drain.over.checked_add(seconds(lowering) + seconds(record.ttl.min(drain.ttl))))
+                }
+                Cause::Action => (None, Some(seconds(record.ttl))),
+            };
+            let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
+            names.push(SimulatedName {
+                name: name.clone(),
+                record: key.to_string(),
+                before: before.keys().cloned().collect(),
+                after: after.into_keys().collect(),
+                outcome,
+                ttl: Some(record.ttl),
+                detection,
+                move_seconds: time.and_then(|time| time.as_millis().div_ceil(1000).try_into().ok()),
+            });
         }
         names.sort_by_cached_key(|one| (one.record.clone(), one.name.label_count()));
         let unresolved = all.into_iter().filter(|(key, _)| is_covered(key)).flat_map(|(_, record)| record.unresolved);
         let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
         let unread = self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(workload, None)));
-        let unknown = self.0.unknown_lists().map(ToString::to_string);
-        let unread_workloads = unread.map(|workload| workload.to_string()).chain(unknown).collect();
-        Simulation { pools: pools.clone(), names, unresolved_hosts: unresolved.collect(), unread_workloads }
+        Simulation {
+            pools: pools.clone(),
+            names,
+            unresolved_hosts: unresolved.collect(),
+            unread_workloads: unread.map(|workload| workload.to_string()).collect(),
+            unknown_lists: self.0.unknown_lists().map(ToString::to_string).collect(),
+            failed_host,
+        }
     }
 }
 
@@ -364,5 +476,45 @@ impl Simulation {
     /// Counts the names with an outcome.
     pub fn count(&self, outcome: SimulatedOutcome) -> usize {
         self.names.iter().filter(|name| name.outcome == outcome).count()
+    }
+
+    /// Whether every name that discovery may give was examined.
+    pub fn has_all_workloads(&self) -> bool {
+        self.unread_workloads.is_empty() && self.unknown_lists.is_empty()
+    }
+
+    /// Warns of the names whose failure no health check would notice, in one sentence for each cause.
+    pub fn unchecked_warnings(&self) -> Vec<String> {
+        let undetected = match &self.failed_host {
+            Some(host) => format!(
+                "the host {host} fails too, so no cluster is marked unready; only a replica that probes the members \
+                 from elsewhere withdraws a cluster, and nothing withdraws an external target"
+            ),
+            None => "nothing withdraws a failed external target".to_owned(),
+        };
+        let by_status = "only the readiness of the cluster shows the failure, and a host-only server misses that if the \
+                         host fails too";
+        let warning = |(detection, effect): (Detection, &str)| {
+            let count = self.names.iter().filter(|name| name.detection == Some(detection)).count();
+            let names = if count == 1 { "name" } else { "names" };
+            (count > 0).then(|| format!("no health check would notice the failure for {count} {names}: {effect}"))
+        };
+        [(Detection::Undetected, &*undetected), (Detection::ClusterStatus, by_status)]
+            .into_iter()
+            .filter_map(warning)
+            .collect()
+    }
+}
+
+impl SimulatedName {
+    /// Says how soon the name would move, for people.
+    pub fn timing(&self) -> String {
+        let time = self.move_seconds.map(|seconds| TimeSpan(Duration::from_secs(seconds)));
+        match (time, self.detection) {
+            (_, Some(Detection::Undetected)) => "undetected".to_owned(),
+            (None, _) => "-".to_owned(),
+            (Some(time), Some(Detection::ClusterStatus)) => format!("{time} (no check)"),
+            (Some(time), _) => time.to_string(),
+        }
     }
 }

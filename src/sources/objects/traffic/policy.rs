@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
 
-use mcdns_api::traffic as api;
+use mcdns_api::{internal::PolicySpec, traffic as api};
 use mcdns_config::parse;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
@@ -17,6 +17,7 @@ use crate::objects::{
     field::{FieldError, Node, push_segment},
     kubefed,
     names::check_name,
+    ttl::MAX_TTL,
 };
 
 const AFFINITIES: [(&str, Affinity); 2] = [("None", Affinity::None), ("ClientSubnet", Affinity::ClientSubnet)];
@@ -26,7 +27,7 @@ const MAX_DELAY: Duration = Duration::from_hours(365 * 24);
 
 /// Parses a TrafficPolicy.
 pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
-    let spec: api::TrafficPolicySpec = read_spec(input)?;
+    let spec: PolicySpec = read_spec(input)?;
     let targets = targets(input.namespace, &spec.target_refs)?;
     let check = spec.health_check.as_ref();
     let max_stale = check.and_then(|check| check.max_stale.as_deref());
@@ -34,6 +35,7 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
     check_unique("spec.externalTargets", external_targets.iter().map(|target| &target.name))?;
     let max_addresses = spec.max_addresses.map(|most| number("spec.maxAddresses", most, 1..=u16::MAX)).transpose()?;
     let affinity = spec.affinity.map(|text| one_of("spec.affinity", &text, &AFFINITIES)).transpose()?;
+    let ttl = spec.ttl.map(|ttl| number("spec.ttl", ttl, 1..=MAX_TTL)).transpose()?;
     let policy = TrafficPolicy {
         target_refs: Vec::new(),
         health_check: check.map(|check| health_check(check, input.warnings)).transpose()?.map(Arc::new),
@@ -46,7 +48,7 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
         external_targets,
     };
     input.warnings.extend(without_effect(&policy));
-    Ok(Some(Resource::TrafficPolicy(Policy::new(targets, policy).into())))
+    Ok(Some(Resource::TrafficPolicy(Policy { ttl, ..Policy::new(targets, policy) }.into())))
 }
 
 fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, FieldError> {

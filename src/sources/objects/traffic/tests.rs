@@ -252,6 +252,23 @@ fn the_status_of_a_refused_policy_is_read() {
 }
 
 #[test]
+fn an_invalid_spec_gives_way_to_the_last_valid_one_in_the_status() {
+    let last_valid = json!({"generation": 3, "spec": {"cluster": "a"}});
+    let condition = json!({"type": "LastValid", "status": "True", "message": last_valid.to_string()});
+    for status in [json!({"lastValid": last_valid}), json!({"conditions": [condition]})] {
+        let (found, findings) = listed("Drain", &json!({"cluster": "b", "over": "5min"}), &status);
+        assert_eq!(found, [Extension::Drain(Arc::new(Drain::new("a".into())))]);
+        assert!(findings[0].contains("the last valid version stays in force"), "{findings:?}");
+        let (found, _) = listed("Drain", &json!({"cluster": "b"}), &status);
+        assert_eq!(found, [Extension::Drain(Arc::new(Drain::new("b".into())))]);
+    }
+    for last_valid in [Value::Null, json!(1), json!({"spec": {"cluster": "A"}})] {
+        let (found, findings) = listed("Drain", &json!({}), &json!({"lastValid": last_valid}));
+        assert!(found.is_empty() && findings[0].ends_with("ignores this object"), "{findings:?}");
+    }
+}
+
+#[test]
 fn a_drain_has_a_status_only_in_the_host_and_once_it_has_started() {
     let (spec, time) = (json!({"cluster": "a", "ofNewerRelease": 1}), |ms| format!("1970-01-01T00:00:00.00{ms}Z"));
     let status = json!({"phase": "LoweringTTL", "cluster": "a", "observedGeneration": 2, "percent": 0,

@@ -92,25 +92,39 @@ spec:
                     addresses:
                       description: IPv4 and IPv6 addresses.
                       items:
+                        anyOf:
+                        - format: ipv4
+                        - format: ipv6
                         type: string
+                      maxItems: 1000
+                      minItems: 1
                       type: array
                     availabilityZone:
                       description: Its availability zone; requires `region`.
+                      maxLength: 63
+                      pattern: ^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$
                       type: string
                     name:
                       description: Used like the name of a cluster in tiers, weights and drains.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                       type: string
                     region:
                       description: Its region.
+                      maxLength: 63
+                      pattern: ^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$
                       type: string
                     weight:
                       description: Its weight, unless `weights.clusters` lists its name.
                       format: int64
+                      maximum: 1000000
+                      minimum: 0
                       type: integer
                   required:
                   - name
                   - addresses
                   type: object
+                maxItems: 1000
                 type: array
               failover:
                 description: The order in which pools take over.
@@ -119,12 +133,15 @@ spec:
                     description: >-
                       How long a preferred tier must be healthy before traffic returns to it. The
                       default is `0s`.
+                    maxLength: 64
                     type: string
                   minHealthyPercent:
                     description: >-
                       A tier with a smaller share of healthy pools is joined by the next. The default
                       is 0.
                     format: int64
+                    maximum: 100
+                    minimum: 0
                     type: integer
                   tiers:
                     description: Sets of pools in order of preference. Pools in no tier form a last one.
@@ -137,6 +154,26 @@ spec:
                             matchExpressions:
                               description: Requirements with an operator.
                               items:
+                                anyOf:
+                                - properties:
+                                    operator:
+                                      enum:
+                                      - In
+                                      - NotIn
+                                    values:
+                                      minItems: 1
+                                  required:
+                                  - operator
+                                  - values
+                                - properties:
+                                    operator:
+                                      enum:
+                                      - Exists
+                                      - DoesNotExist
+                                    values:
+                                      maxItems: 0
+                                  required:
+                                  - operator
                                 description: One requirement of a `LabelSelector`.
                                 properties:
                                   key:
@@ -161,14 +198,21 @@ spec:
                         clusters:
                           description: Names of clusters and external targets.
                           items:
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                             type: string
+                          maxItems: 1000
                           type: array
                         regions:
                           description: Regions of clusters and external targets.
                           items:
+                            maxLength: 63
+                            pattern: ^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$
                             type: string
+                          maxItems: 1000
                           type: array
                       type: object
+                    maxItems: 1000
                     type: array
                 type: object
               healthCheck:
@@ -176,38 +220,51 @@ spec:
                 properties:
                   ca:
                     description: PEM certificates to trust instead of the system's.
+                    maxLength: 65536
                     type: string
                   expectedStatuses:
                     description: "Passing HTTP status codes: a code, a range such as `200-299`, or a list of them. The default is `200-399`."
+                    maximum: 599
+                    minItems: 1
+                    minimum: 200
+                    pattern: ^\s*[+]?0*[2-5][0-9]{2}\s*([-,]\s*[+]?0*[2-5][0-9]{2}\s*)*$
                     x-kubernetes-preserve-unknown-fields: true
                   failureThreshold:
                     description: Consecutive failures after which an address fails. The default is 3.
                     format: int64
+                    maximum: 1000
+                    minimum: 1
                     type: integer
                   host:
                     description: >-
                       Host header and TLS server name. For a record with hosts, the default is its
                       first host that is no wildcard.
+                    maxLength: 254
                     type: string
                   insecureSkipVerify:
                     description: Accepts any certificate.
                     type: boolean
                   interval:
                     description: Time between two probes, at least `200ms`. The default is `2s`.
+                    maxLength: 64
                     type: string
                   maxStale:
                     description: >-
                       How long the last known targets of an unreadable cluster are kept while they
                       pass. The default is `24h`.
+                    maxLength: 64
                     type: string
                   path:
                     description: Path and query of the HTTP request. The default is `/`.
+                    maxLength: 1024
                     type: string
                   port:
                     description: >-
                       Port to probe. The default is 80 for HTTP and 443 for HTTPS; TCP and GRPC
                       require it.
                     format: int64
+                    maximum: 65535
+                    minimum: 1
                     type: integer
                   protocol:
                     description: "`TCP`, `HTTP`, `HTTPS` or `GRPC`."
@@ -221,15 +278,19 @@ spec:
                     description: >-
                       Service name in the gRPC health request. By default, the request is about the
                       whole server.
+                    maxLength: 1024
                     type: string
                   successThreshold:
                     description: Consecutive successes after which a failing address passes. The default is 2.
                     format: int64
+                    maximum: 1000
+                    minimum: 1
                     type: integer
                   timeout:
                     description: >-
                       Time limit of a probe, at most the interval. The default is `1s`, or the
                       interval if that is shorter.
+                    maxLength: 64
                     type: string
                   tls:
                     description: Runs a GRPC check over TLS.
@@ -240,6 +301,8 @@ spec:
               maxAddresses:
                 description: Most addresses in one answer.
                 format: int64
+                maximum: 65535
+                minimum: 1
                 type: integer
               proximity:
                 description: Write `{}` to prefer the pools that are nearest to the client.
@@ -261,25 +324,41 @@ spec:
                       - HTTPRoute
                       - GRPCRoute
                       - TLSRoute
+                      maxLength: 63
                       type: string
                     name:
                       description: Name of the object.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                       type: string
                   required:
                   - kind
                   - name
                   type: object
+                maxItems: 1000
+                minItems: 1
                 type: array
+              ttl:
+                description: >-
+                  TTL of the records' names in seconds, unless a record or a workload sets a
+                  lower one. Without any, it is 180.
+                format: int64
+                maximum: 2147483647
+                minimum: 1
+                type: integer
               weights:
                 description: Picks one pool per answer, in proportion to the weights.
                 properties:
                   clusters:
                     additionalProperties:
                       format: int64
+                      maximum: 1000000
+                      minimum: 0
                       type: integer
                     description: >-
                       Static weights by name of cluster or external target. `*` stands for the
                       others, which otherwise get 0.
+                    maxProperties: 1000
                     type: object
                   from:
                     description: "`Static` (the default) or `ReadyEndpoints`."
@@ -331,6 +410,20 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastValid:
+                description: >-
+                  The last version that the leader has accepted. Every server uses it while
+                  `spec` is invalid.
+                properties:
+                  generation:
+                    description: Its `metadata.generation`.
+                    format: int64
+                    type: integer
+                  spec:
+                    description: Its `spec`, with defaults filled in.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
               observedGeneration:
                 description: "`metadata.generation` of the spec in force."
                 format: int64
@@ -411,6 +504,211 @@ spec:
         required:
         - spec
         type: object
+        x-kubernetes-validations:
+        - message: spec.healthCheck needs a port, unless the protocol is HTTP or HTTPS
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            has(self.spec.healthCheck.port) || self.spec.healthCheck.protocol in ['HTTP', 'HTTPS']
+        - message: spec.healthCheck needs a port, unless the protocol is HTTP or HTTPS
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            has(self.spec.healthCheck.port) || self.spec.healthCheck.protocol in ['HTTP', 'HTTPS']
+        - message: >-
+            spec.healthCheck.interval must be a duration from 200ms to 1h, in whole numbers
+            with units, such as 500ms, 30s, 5m or 1h30m
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.interval) ||
+            self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && !self.spec.healthCheck.interval.matches('[1-9]0*d') &&
+            duration(self.spec.healthCheck.interval.replace('d', 'h')) >= duration('200ms') &&
+            duration(self.spec.healthCheck.interval.replace('d', 'h')) <= duration('1h')
+        - message: >-
+            spec.healthCheck.interval must be a duration from 200ms to 1h, in whole numbers
+            with units, such as 500ms, 30s, 5m or 1h30m
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.interval) ||
+            self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && !self.spec.healthCheck.interval.matches('[1-9]0*d') &&
+            duration(self.spec.healthCheck.interval.replace('d', 'h')) >= duration('200ms') &&
+            duration(self.spec.healthCheck.interval.replace('d', 'h')) <= duration('1h')
+        - message: >-
+            spec.healthCheck.timeout must be a duration from 1ms to 1h, in whole numbers
+            with units, such as 500ms, 30s, 5m or 1h30m
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.timeout) ||
+            self.spec.healthCheck.timeout.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && !self.spec.healthCheck.timeout.matches('[1-9]0*d') &&
+            duration(self.spec.healthCheck.timeout.replace('d', 'h')) >= duration('1ms') &&
+            duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration('1h')
+        - message: >-
+            spec.healthCheck.timeout must be a duration from 1ms to 1h, in whole numbers
+            with units, such as 500ms, 30s, 5m or 1h30m
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.timeout) ||
+            self.spec.healthCheck.timeout.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && !self.spec.healthCheck.timeout.matches('[1-9]0*d') &&
+            duration(self.spec.healthCheck.timeout.replace('d', 'h')) >= duration('1ms') &&
+            duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration('1h')
+        - message: >-
+            spec.healthCheck.timeout must not be longer than the interval, which is 2s by
+            default
+          rule: "has(self.status) || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.timeout) || !self.spec.healthCheck.timeout.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || (has(self.spec.healthCheck.interval) ? !self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration(self.spec.healthCheck.interval.replace('d', 'h')) : duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration('2s'))"
+        - message: >-
+            spec.healthCheck.timeout must not be longer than the interval, which is 2s by
+            default
+          rule: "self.spec == oldSelf.spec || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.timeout) || !self.spec.healthCheck.timeout.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || (has(self.spec.healthCheck.interval) ? !self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration(self.spec.healthCheck.interval.replace('d', 'h')) : duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration('2s'))"
+        - message: >-
+            spec.healthCheck.maxStale must be a duration of at most 365d, in whole numbers
+            with units, such as 500ms, 30s, 5m or 1h30m
+          rule: "has(self.status) || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.maxStale) || self.spec.healthCheck.maxStale.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.healthCheck.maxStale.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.healthCheck.maxStale.matches('^[0-9]+d') ? int(self.spec.healthCheck.maxStale.split('d')[0]) : 0) <= 365 * 86400"
+        - message: >-
+            spec.healthCheck.maxStale must be a duration of at most 365d, in whole numbers
+            with units, such as 500ms, 30s, 5m or 1h30m
+          rule: "self.spec == oldSelf.spec || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.maxStale) || self.spec.healthCheck.maxStale.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.healthCheck.maxStale.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.healthCheck.maxStale.matches('^[0-9]+d') ? int(self.spec.healthCheck.maxStale.split('d')[0]) : 0) <= 365 * 86400"
+        - message: spec.healthCheck.path must start with / and be percent-encoded, such as /healthz
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.path) || !(self.spec.healthCheck.protocol in ['HTTP', 'HTTPS']) ||
+            self.spec.healthCheck.path.matches(r'^/[-\w.~!\x24&\x27()*+,;=:@/?%\[\]]*$')
+        - message: spec.healthCheck.path must start with / and be percent-encoded, such as /healthz
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.path) || !(self.spec.healthCheck.protocol in ['HTTP', 'HTTPS']) ||
+            self.spec.healthCheck.path.matches(r'^/[-\w.~!\x24&\x27()*+,;=:@/?%\[\]]*$')
+        - message: >-
+            spec.healthCheck.host must be an ASCII name without scheme, port or wildcard,
+            such as www.example.com
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.host) || self.spec.healthCheck.protocol == 'TCP' ||
+            self.spec.healthCheck.host.matches(r'^\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$')
+        - message: >-
+            spec.healthCheck.host must be an ASCII name without scheme, port or wildcard,
+            such as www.example.com
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.host) || self.spec.healthCheck.protocol == 'TCP' ||
+            self.spec.healthCheck.host.matches(r'^\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*[.]?$')
+        - message: spec.healthCheck.tls applies only to HTTPS and GRPC
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.tls) || !self.spec.healthCheck.tls || self.spec.healthCheck.protocol in ['HTTPS',
+            'GRPC']
+        - message: spec.healthCheck.tls applies only to HTTPS and GRPC
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.tls) || !self.spec.healthCheck.tls || self.spec.healthCheck.protocol in
+            ['HTTPS', 'GRPC']
+        - message: spec.healthCheck.ca must contain PEM certificates and no private key
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.ca) || !((self.spec.healthCheck.protocol == 'HTTPS' ||
+            has(self.spec.healthCheck.tls) && self.spec.healthCheck.tls) &&
+            !(has(self.spec.healthCheck.insecureSkipVerify) && self.spec.healthCheck.insecureSkipVerify)) ||
+            self.spec.healthCheck.ca.contains('-----BEGIN CERTIFICATE-----') &&
+            !self.spec.healthCheck.ca.contains('PRIVATE KEY-----')
+        - message: spec.healthCheck.ca must contain PEM certificates and no private key
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.ca) || !((self.spec.healthCheck.protocol == 'HTTPS' ||
+            has(self.spec.healthCheck.tls) && self.spec.healthCheck.tls) &&
+            !(has(self.spec.healthCheck.insecureSkipVerify) && self.spec.healthCheck.insecureSkipVerify)) ||
+            self.spec.healthCheck.ca.contains('-----BEGIN CERTIFICATE-----') &&
+            !self.spec.healthCheck.ca.contains('PRIVATE KEY-----')
+        - message: spec.targetRefs must not repeat an entry
+          rule: >-
+            has(self.status) || !has(self.spec.targetRefs) || [0, 1, 2, 3, 4, 5, 6, 7, 8,
+            9, 10, 11, 12, 13, 14, 15].all(i, i >= size(self.spec.targetRefs) ||
+            self.spec.targetRefs.exists_one(one, one.name == self.spec.targetRefs[i].name && one.kind ==
+            self.spec.targetRefs[i].kind))
+        - message: spec.targetRefs must not repeat an entry
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.targetRefs) || [0, 1, 2, 3, 4, 5,
+            6, 7, 8, 9, 10, 11, 12, 13, 14, 15].all(i, i >= size(self.spec.targetRefs) ||
+            self.spec.targetRefs.exists_one(one, one.name == self.spec.targetRefs[i].name &&
+            one.kind == self.spec.targetRefs[i].kind))
+        - message: >-
+            spec.failover.failbackDelay must be a duration of at most 365d, in whole
+            numbers with units, such as 500ms, 30s, 5m or 1h30m
+          rule: "has(self.status) || !has(self.spec.failover) || !has(self.spec.failover.failbackDelay) || self.spec.failover.failbackDelay.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.failover.failbackDelay.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.failover.failbackDelay.matches('^[0-9]+d') ? int(self.spec.failover.failbackDelay.split('d')[0]) : 0) <= 365 * 86400"
+        - message: >-
+            spec.failover.failbackDelay must be a duration of at most 365d, in whole
+            numbers with units, such as 500ms, 30s, 5m or 1h30m
+          rule: "self.spec == oldSelf.spec || !has(self.spec.failover) || !has(self.spec.failover.failbackDelay) || self.spec.failover.failbackDelay.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.failover.failbackDelay.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.failover.failbackDelay.matches('^[0-9]+d') ? int(self.spec.failover.failbackDelay.split('d')[0]) : 0) <= 365 * 86400"
+        - message: >-
+            spec.failover.tiers must have clusters, regions or a clusterSelector in each
+            tier
+          rule: >-
+            has(self.status) || !has(self.spec.failover) || !has(self.spec.failover.tiers)
+            || self.spec.failover.tiers.all(one, has(one.clusters) && size(one.clusters) > 0
+            || has(one.regions) && size(one.regions) > 0 || has(one.clusterSelector))
+        - message: >-
+            spec.failover.tiers must have clusters, regions or a clusterSelector in each
+            tier
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.failover) ||
+            !has(self.spec.failover.tiers) || self.spec.failover.tiers.all(one, has(one.clusters) &&
+            size(one.clusters) > 0 || has(one.regions) && size(one.regions) > 0 || has(one.clusterSelector))
+        - message: spec.weights must give at least one pool a weight above 0
+          rule: >-
+            has(self.status) || !has(self.spec.weights) || has(self.spec.weights.from) &&
+            self.spec.weights.from == 'ReadyEndpoints' || has(self.spec.weights.clusters) &&
+            self.spec.weights.clusters.exists(name, self.spec.weights.clusters[name] > 0) ||
+            has(self.spec.externalTargets) && self.spec.externalTargets.exists(one,
+            has(one.weight) && one.weight > 0 && !(has(self.spec.weights.clusters) && one.name in
+            self.spec.weights.clusters))
+        - message: spec.weights must give at least one pool a weight above 0
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.weights) ||
+            has(self.spec.weights.from) && self.spec.weights.from == 'ReadyEndpoints' ||
+            has(self.spec.weights.clusters) && self.spec.weights.clusters.exists(name, self.spec.weights.clusters[name]
+            > 0) || has(self.spec.externalTargets) && self.spec.externalTargets.exists(one,
+            has(one.weight) && one.weight > 0 && !(has(self.spec.weights.clusters) && one.name
+            in self.spec.weights.clusters))
+        - message: "spec.weights cannot combine clusters with from: ReadyEndpoints"
+          rule: >-
+            has(self.status) || !has(self.spec.weights) || !(has(self.spec.weights.from) &&
+            self.spec.weights.from == 'ReadyEndpoints') || !has(self.spec.weights.clusters)
+            || size(self.spec.weights.clusters) == 0
+        - message: "spec.weights cannot combine clusters with from: ReadyEndpoints"
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.weights) ||
+            !(has(self.spec.weights.from) && self.spec.weights.from == 'ReadyEndpoints') ||
+            !has(self.spec.weights.clusters) || size(self.spec.weights.clusters) == 0
+        - message: >-
+            spec.weights.clusters must have the lower-case names of clusters or external
+            targets, or *, as its keys
+          rule: >-
+            has(self.status) || !has(self.spec.weights) || !has(self.spec.weights.clusters)
+            || self.spec.weights.clusters.all(name, name == '*' ||
+            name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))
+        - message: >-
+            spec.weights.clusters must have the lower-case names of clusters or external
+            targets, or *, as its keys
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.weights) ||
+            !has(self.spec.weights.clusters) || self.spec.weights.clusters.all(name, name == '*' ||
+            name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))
+        - message: spec.externalTargets must not repeat an entry
+          rule: >-
+            has(self.status) || !has(self.spec.externalTargets) || [0, 1, 2, 3, 4, 5, 6, 7,
+            8, 9, 10, 11, 12, 13, 14, 15].all(i, i >= size(self.spec.externalTargets) ||
+            self.spec.externalTargets.exists_one(one, one.name ==
+            self.spec.externalTargets[i].name))
+        - message: spec.externalTargets must not repeat an entry
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.externalTargets) || [0, 1, 2, 3, 4,
+            5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15].all(i, i >=
+            size(self.spec.externalTargets) || self.spec.externalTargets.exists_one(one, one.name ==
+            self.spec.externalTargets[i].name))
+        - message: spec.externalTargets must have a region with each availabilityZone
+          rule: >-
+            has(self.status) || !has(self.spec.externalTargets) ||
+            self.spec.externalTargets.all(one, has(one.region) || !has(one.availabilityZone))
+        - message: spec.externalTargets must have a region with each availabilityZone
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.externalTargets) ||
+            self.spec.externalTargets.all(one, has(one.region) || !has(one.availabilityZone))
     served: true
     storage: true
     subresources:

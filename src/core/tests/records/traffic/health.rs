@@ -24,7 +24,8 @@ fn a_failing_address_leaves_all_levels_and_returns() {
     assert_eq!(federation.status(RecordKind::Service)[3], "c eu/eu1: 10.0.0.3", "status.dns keeps its meaning");
     assert!(federation.endpoints(RecordKind::Service).iter().all(|line| !line.contains("10.0.0.3")));
     federation.fail(&[]);
-    assert_eq!((federation.content(""), federation.findings()), ("A 1 2 3".into(), vec![]));
+    assert_eq!((federation.content(""), federation.findings()), ("A 1 2 3".into(), vec!["wrong-object".to_owned()]));
+    assert!(federation.report().contains("for up to 180 s after it fails its health check"));
 }
 
 #[test]

@@ -1,0 +1,99 @@
+//! Converts a policy back to its `spec`, for `status.lastValid`.
+
+use mcdns_api::{LabelSelector, LabelSelectorRequirement, internal::PolicySpec, traffic as api};
+use mcdns_config::parse::show_duration;
+use mcdns_model::{
+    LabelOperator, LabelRequirement, RecordId,
+    traffic::{Affinity, ExternalTarget, Failover, HealthCheck, Policy, Protocol, Tier, TrafficPolicy, Weights},
+};
+use serde_json::{Value, json};
+
+/// Returns a `spec` that is parsed as this policy.
+pub(super) fn policy_spec(Policy { targets, ttl, spec }: &Policy) -> Value {
+    let TrafficPolicy {
+        target_refs: _,
+        health_check,
+        max_stale,
+        failover,
+        proximity,
+        weights,
+        affinity,
+        max_addresses,
+        external_targets,
+    } = &**spec;
+    let target = |one: &RecordId| api::TargetRef { kind: one.kind_name().to_owned(), name: one.name.name.to_string() };
+    let max_stale = max_stale.map(show_duration);
+    json!(PolicySpec {
+        affinity: (*affinity == Affinity::ClientSubnet).then(|| "ClientSubnet".to_owned()),
+        external_targets: external_targets.iter().map(external_target).collect(),
+        failover: (*failover != Failover::default()).then(|| api::Failover {
+            failback_delay: Some(show_duration(failover.failback_delay)),
+            min_healthy_percent: Some(failover.min_healthy_percent.into()),
+            tiers: failover.tiers.iter().map(tier).collect(),
+        }),
+        health_check: health_check.as_deref().map(|one| api::HealthCheck { max_stale, ..check(one) }),
+        max_addresses: max_addresses.map(|most| most.get().into()),
+        proximity: proximity.then_some(api::Proximity {}),
+        target_refs: targets.iter().map(target).collect(),
+        ttl: ttl.map(Into::into),
+        weights: weights.as_ref().map(|weights| match weights {
+            Weights::ReadyEndpoints =>
+                api::Weights { from: Some("ReadyEndpoints".to_owned()), ..api::Weights::default() },
+            Weights::Static(weights) => api::Weights {
+                clusters: weights.iter().map(|(name, weight)| (name.to_string(), i64::from(*weight))).collect(),
+                from: None,
+            },
+        }),
+    })
+}
+
+fn check(check: &HealthCheck) -> api::HealthCheck {
+    let is_http = matches!(check.protocol, Protocol::Http | Protocol::Https);
+    let statuses = check.expected_statuses.iter().map(|(first, last)| format!("{first}-{last}"));
+    api::HealthCheck {
+        ca: check.ca.as_deref().map(Into::into),
+        expected_statuses: is_http.then(|| statuses.collect()),
+        failure_threshold: Some(check.failure_threshold.into()),
+        host: check.host.clone(),
+        insecure_skip_verify: check.insecure_skip_verify.then_some(true),
+        interval: Some(show_duration(check.interval)),
+        max_stale: None,
+        path: is_http.then(|| check.path.clone()),
+        port: Some(check.port.into()),
+        protocol: Some(check.protocol.to_string()),
+        service: (!check.service.is_empty()).then(|| check.service.clone()),
+        success_threshold: Some(check.success_threshold.into()),
+        timeout: Some(show_duration(check.timeout)),
+        tls: check.tls.then_some(true),
+    }
+}
+
+fn tier(Tier { clusters, regions, cluster_selector }: &Tier) -> api::Tier {
+    let requirement = |LabelRequirement { key, operator, values }: &LabelRequirement| {
+        let operator = match operator {
+            LabelOperator::In => "In",
+            LabelOperator::NotIn => "NotIn",
+            LabelOperator::Exists => "Exists",
+            LabelOperator::DoesNotExist => "DoesNotExist",
+        };
+        LabelSelectorRequirement { key: key.clone(), operator: operator.to_owned(), values: values.clone() }
+    };
+    api::Tier {
+        cluster_selector: cluster_selector.as_ref().map(|selector| LabelSelector {
+            match_expressions: selector.requirements.iter().map(requirement).collect(),
+            ..LabelSelector::default()
+        }),
+        clusters: clusters.iter().map(ToString::to_string).collect(),
+        regions: regions.iter().map(ToString::to_string).collect(),
+    }
+}
+
+fn external_target(target: &ExternalTarget) -> api::ExternalTarget {
+    api::ExternalTarget {
+        addresses: target.addresses.iter().map(ToString::to_string).collect(),
+        availability_zone: target.availability_zone.as_deref().map(Into::into),
+        name: target.name.to_string(),
+        region: target.region.as_deref().map(Into::into),
+        weight: target.weight.map(Into::into),
+    }
+}

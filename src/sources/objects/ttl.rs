@@ -1,0 +1,49 @@
+//! Parses the annotation `mcdns.io/ttl`.
+
+use mcdns_dns::Ttl;
+use mcdns_model::{
+    ResourceKind,
+    check::{Reason, shorten},
+    discovery::TTL_ANNOTATION,
+    units::TimeSpan,
+};
+
+use super::{field::FieldError, wire};
+
+/// The largest TTL (RFC 2181 section 8).
+pub(super) const MAX_TTL: Ttl = 2_147_483_647;
+
+/// Returns the TTL that an object sets for its names. An invalid or misplaced annotation is ignored with a warning.
+pub(super) fn annotated(kind: ResourceKind, meta: &wire::Meta<'_>, warnings: &mut Vec<FieldError>) -> Option<Ttl> {
+    use ResourceKind as Kind;
+    let text = meta.annotations.as_ref()?.ttl.as_deref()?;
+    let field = format!("metadata.annotations[{TTL_ANNOTATION}]");
+    let ignored = |help| FieldError::new(Reason::IgnoredAnnotation, &field, "has no effect on this kind").help(help);
+    let warning = match kind {
+        Kind::DiscoveredService
+        | Kind::DiscoveredIngress
+        | Kind::HttpRoute
+        | Kind::GrpcRoute
+        | Kind::TlsRoute
+        | Kind::ServiceExport
+        | Kind::KarmadaService
+        | Kind::KarmadaIngress
+        | Kind::FlomeshExport
+        | Kind::FlomeshImport => {
+            let time = text.trim().parse().ok().map(|TimeSpan(time)| time).filter(|time| time.subsec_nanos() == 0);
+            let ttl = time.and_then(|time| time.as_secs().try_into().ok()).filter(|ttl| (1..=MAX_TTL).contains(ttl));
+            if ttl.is_some() {
+                return ttl;
+            }
+            let message = format!("`{}` is not a valid TTL, and is ignored", shorten(text));
+            let help = format!("write 1 to {MAX_TTL} seconds, or a duration such as 1m30s");
+            FieldError::new(Reason::InvalidAnnotation, &field, message).help(help)
+        }
+        Kind::Gateway | Kind::ListenerSet => ignored("move it to the routes"),
+        Kind::ServiceRecord | Kind::IngressRecord => ignored("set spec.recordTTL instead"),
+        Kind::TrafficPolicy => ignored("set spec.ttl instead"),
+        _ => return None,
+    };
+    warnings.push(warning);
+    None
+}
