@@ -37,6 +37,7 @@ pub mod objects;
 pub mod peers;
 pub mod programs;
 pub mod proxy;
+pub mod recorder;
 pub mod server;
 pub mod traefik;
 pub mod unbound;

@@ -2,7 +2,7 @@
 //!
 //! The chart is rendered as an operator renders it, and what comes out is what mcdns may do in these tests.
 
-use std::{fs, process::Command};
+use std::{ffi::OsStr, fs, process::Command};
 
 use serde_json::Value;
 
@@ -41,13 +41,25 @@ impl Manifests {
     /// What the chart renders with these values, as in `ports.dns=53`.
     #[track_caller]
     pub fn of_chart_with(values: &[&str]) -> Self {
+        Self::render(values.iter().flat_map(|value| ["--set", value]))
+    }
+
+    /// What the chart renders with the contents of a values file.
+    #[track_caller]
+    pub fn of_values(values: &Value) -> Self {
+        let values = values.as_object().expect("a mapping").iter();
+        Self::render(values.map(|(key, value)| format!("--set-json={key}={value}")))
+    }
+
+    #[track_caller]
+    fn render(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Self {
         let chart = programs::repository().join("deploy/chart");
         let mut helm = Command::new(programs::helm());
         helm.args(["template", "mcdns"]).arg(chart).args(["--namespace", SYSTEM, "--include-crds"]);
         // Of the API servers here; Helm would take its own. They say `Kubernetes v1.35.4`.
         let told = programs::output(Command::new(programs::kube_apiserver()).arg("--version"));
         helm.args(["--kube-version", told.trim().trim_start_matches("Kubernetes ")]);
-        helm.args(values.iter().flat_map(|value| ["--set", value]));
+        helm.args(arguments);
         Self { objects: parse(&programs::output(&mut helm)) }
     }
 

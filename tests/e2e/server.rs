@@ -2,11 +2,13 @@
 
 use std::{
     fs,
+    io::{Read, Write},
+    net::TcpStream,
     path::Path,
     process::{Command, Stdio},
 };
 
-use data_encoding::BASE64URL_NOPAD;
+use data_encoding::{BASE64, BASE64URL_NOPAD};
 use rcgen::KeyPair;
 use ring::{
     rand::SystemRandom,
@@ -91,6 +93,37 @@ impl Etcd {
     /// Stops it where it stands, with all connections open.
     pub fn suspend(&mut self) {
         self.process.signal(Signal::STOP);
+    }
+
+    /// The current revision.
+    #[track_caller]
+    pub fn revision(&self) -> u64 {
+        self.range(0)["header"]["revision"].as_str().and_then(|revision| revision.parse().ok()).expect("a revision")
+    }
+
+    /// All values that are JSON, as they were at a revision.
+    #[track_caller]
+    pub fn values_at(&self, revision: u64) -> Vec<Value> {
+        let parse =
+            |pair: &Value| serde_json::from_slice(&BASE64.decode(pair["value"].as_str()?.as_bytes()).ok()?).ok();
+        self.range(revision)["kvs"].as_array().into_iter().flatten().filter_map(parse).collect()
+    }
+
+    /// Reads all keys through etcd's JSON gateway. Revision 0 is the current one.
+    #[track_caller]
+    fn range(&self, revision: u64) -> Value {
+        let body = json!({"key": "AA==", "range_end": "AA==", "revision": revision}).to_string();
+        wait_for("etcd answers", || {
+            let (mut stream, mut response) = (TcpStream::connect(("127.0.0.1", self.clients))?, String::new());
+            stream.set_read_timeout(Some(crate::PATIENCE))?;
+            let request = format!("POST /v3/kv/range HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+            stream.write_all(request.as_bytes())?;
+            stream.read_to_string(&mut response)?;
+            match response.split_once("\r\n\r\n") {
+                Some((head, body)) if head.starts_with("HTTP/1.0 200") => Ok(serde_json::from_str(body)?),
+                _ => Err(std::io::Error::other(response)),
+            }
+        })
     }
 
     fn process(scratch: &Scratch, clients: u16, peers: u16) -> Kept {

@@ -7,7 +7,7 @@ use e2e::{
     Mcdns, World,
     api::kinds,
     dnssec::{self, assert_delv_validates},
-    mcdns::Wanted,
+    mcdns::{Wanted, command_with_code},
     nsupdate,
     objects::{SYSTEM, domain, service_record},
     unbound::Unbound,
@@ -27,6 +27,8 @@ const SECRET: &str = "mcdns-dnssec-example.com";
 const KEYS: &str = "keys.v1.json";
 const KEPT: &str = "kept.example.com TXT";
 const ROLLOVER: &str = "/api/v1/dnssec/example.com/rollover";
+const NEW_KEY: &str = "/api/v1/dnssec/example.com/new-key";
+const ADOPT: &str = "/api/v1/dnssec/example.com/adopt";
 /// Generated names, a dynamic record, a missing type and a missing name.
 const QUESTIONS: [&str; 5] = [GLOBAL, FIRST, KEPT, "kept.example.com AAAA", "missing.example.com"];
 
@@ -54,6 +56,78 @@ fn replicas_share_one_key_restore_its_secret_and_sign_after_a_cold_start_without
         replica.until_ready();
     }
     assert_signed(&replicas, &ds);
+}
+
+#[test]
+fn a_new_pod_creates_no_key_for_a_zone_whose_secret_is_lost() {
+    let world = host();
+    let reader = world.kubeconfig("host", &world.host().token(&format!("{SYSTEM}/mcdns-reader"), 3600));
+    let mut replicas = start_together([replica(&world), replica(&world).kubeconfig(&reader).argument("--host-only")]);
+    let (old, created, path) = (ds(&replicas[0]), secret(&world), format!("{SYSTEM}/{SECRET}"));
+    let copies = |replicas: &[Mcdns; 2]| {
+        replicas.each_ref().map(|one| fs::read(one.folder().join("state/dnssec-example.com")).expect("a copy"))
+    };
+    let before = copies(&replicas);
+    let until_problem = |replica: &mut Mcdns, problem: &str| {
+        replica.until_page("/api/v1/dnssec", |_, body| body.contains(problem));
+        assert_eq!(command_with_code(&["dnssec", "status", "--admin", &replica.admin.to_string()]).0, Some(1));
+    };
+
+    replicas[0].stop();
+    world.host().delete(kinds::SECRET, &path);
+    let guarded = json!({"admin": {"trustLoopback": false, "authenticate": "actions"}});
+    let mut new = replica(&world).settings(&guarded).start();
+    until_problem(&mut new, "although the zone had keys");
+    until_problem(&mut replicas[1], "although the zone had keys");
+    assert!(world.host().read(kinds::SECRET, &path).is_err());
+    assert_contains(&new.until_page("/readyz", |code, _| code == 503), &["DNSSEC keys"]);
+    assert_signed(&replicas[1..], &old);
+
+    // A Secret with an unrelated key replaces nothing.
+    let mut other = Parent::start(&world).mcdns;
+    other.stop();
+    let unrelated = fs::read_to_string(other.folder().join("state/dnssec-com")).expect("keys");
+    let unrelated = BASE64.encode(unrelated.replace("\"com", "\"example.com").as_bytes());
+    world.host().create(
+        kinds::SECRET,
+        &json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": SYSTEM, "name": SECRET},
+            "data": {KEYS: unrelated}}),
+    );
+    replicas[0].revive();
+    for replica in replicas.iter_mut().chain([&mut new]) {
+        until_problem(replica, "no rollover leads there");
+    }
+    assert_eq!((copies(&replicas), status(&new)["keys"].take()), (before, json!([])));
+
+    // A writing replica with the key restores it.
+    world.host().delete(kinds::SECRET, &path);
+    new.until_ready();
+    assert_eq!((ds(&new), &secret(&world)["data"]), (old.clone(), &created["data"]));
+
+    // If none has it, only the command creates a key, and all servers follow.
+    new.stop();
+    replicas[0].stop();
+    fs::remove_dir_all(new.folder().join("state")).expect("a state directory");
+    world.host().delete(kinds::SECRET, &path);
+    new.revive();
+    until_problem(&mut new, "although the zone had keys");
+    let other = account(&world, "other-key", "role", "update", "secrets/c1-token");
+    for route in [NEW_KEY, ADOPT] {
+        expect(401, &new, "POST", route, None);
+        expect(403, &new, "POST", route, Some(&other));
+        expect(409, &replicas[1], "POST", route, None);
+    }
+    let owner = account(&world, "key-owner", "role", "update", &format!("secrets/{SECRET}"));
+    expect(200, &new, "POST", NEW_KEY, Some(&owner));
+    expect(409, &new, "POST", NEW_KEY, Some(&owner));
+    let replaced = ds(&new);
+    assert_ne!(replaced, old);
+    replicas[0].revive();
+    for replica in &mut replicas {
+        replica.until_page("/api/v1/dnssec", |_, body| body.contains(&replaced) && body.contains("\"problem\":null"));
+        replica.until_data(KEPT, &["kept"]);
+    }
+    assert_signed(&replicas, &replaced);
 }
 
 #[test]

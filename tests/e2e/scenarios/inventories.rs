@@ -20,7 +20,9 @@ use e2e::{
     mcdns::Wanted,
     objects::{SYSTEM, domain, load_balancer, service_record},
     programs,
+    recorder::Recorder,
     server::{ADMINISTRATOR, ApiServer},
+    until_equal,
 };
 use ring::{digest, hmac};
 use serde_json::{Value, json};
@@ -30,15 +32,18 @@ use tokio::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, server::TlsStream};
 
-use crate::common::{GLOBAL, ONE, TWO};
+use crate::{
+    common::{GLOBAL, ONE, TWO},
+    traffic::host_only,
+};
 
 const CLUSTER: Kind = Kind { group: "apis/cluster.karmada.io/v1alpha1", plural: "clusters", namespaced: false };
 const BINDING: Kind = Kind { group: "apis/work.karmada.io/v1alpha2", plural: "resourcebindings", namespaced: true };
+const PULL_PROXY: &str = "/apis/cluster.karmada.io/v1alpha1/clusters/pull/proxy";
 const AWS_SECRET: &str = "made-up-secret";
 
-#[test]
-fn karmada_members_are_read_directly_and_through_the_cluster_proxy() {
-    let world = World::with_members(3);
+/// Makes the third member Karmada, with the Service `test/nginx` in the clusters `push` and `pull`. Returns its CRDs.
+fn install_karmada(world: &World) -> [String; 2] {
     let karmada = world.api(3);
     let definitions = [define(karmada, CLUSTER, "Cluster"), define(karmada, BINDING, "ResourceBinding")];
     world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
@@ -61,11 +66,22 @@ fn karmada_members_are_read_directly_and_through_the_cluster_proxy() {
     for (number, address) in [(1, ONE), (2, TWO)] {
         world.api(number).serve("test/nginx", &[address]);
     }
+    definitions
+}
 
-    let is_broken = Arc::new(AtomicBool::new(false));
-    let kubeconfig = world.kubeconfig_for(&[("karmada", &cluster_proxy(&world, &is_broken), ADMINISTRATOR)]);
+/// A replica that reads Karmada. While `is_broken`, requests that contain `path` get 503.
+fn karmada_reader(world: &World, path: &'static str, is_broken: &Arc<AtomicBool>) -> Wanted {
+    let kubeconfig = world.kubeconfig_for(&[("karmada", &cluster_proxy(world, path, is_broken), ADMINISTRATOR)]);
     let sources = json!({"discovery": {"domain": "galactic"}, "karmada": {"kubeconfig": kubeconfig}});
-    let mcdns = Wanted::new(&world).impatient().settings(&json!({"sources": sources})).start();
+    Wanted::new(world).impatient().settings(&json!({"sources": sources}))
+}
+
+#[test]
+fn karmada_members_are_read_directly_and_through_the_cluster_proxy() {
+    let world = World::with_members(3);
+    let (karmada, definitions) = (world.api(3), install_karmada(&world));
+    let is_broken = Arc::new(AtomicBool::new(false));
+    let mcdns = karmada_reader(&world, PULL_PROXY, &is_broken).start();
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     // Only the members know of these changes.
     for (number, is_ready, addresses) in [(1, false, &[TWO][..]), (1, true, &[ONE, TWO]), (2, false, &[ONE])] {
@@ -89,6 +105,54 @@ fn karmada_members_are_read_directly_and_through_the_cluster_proxy() {
     assert!(events.iter().all(|event| event["involvedObject"]["kind"] != "KubeFedCluster"), "{events:?}");
     for definition in definitions {
         karmada.delete(kinds::DEFINITION, &definition);
+    }
+}
+
+#[test]
+fn a_replica_without_state_denies_and_empties_nothing_while_karmada_cannot_list_its_clusters() {
+    let world = World::with_members(3);
+    let (definitions, is_down) = (install_karmada(&world), Arc::new(AtomicBool::new(false)));
+    // Karmada's aggregated API server has this group alone.
+    let start = || karmada_reader(&world, "/apis/cluster.karmada.io/", &is_down).start();
+    let endpoint = format!("{SYSTEM}/mcdns.service.test.nginx");
+    let until_endpoint = |addresses: &str| {
+        let line = format!("{GLOBAL} 180 A {addresses}");
+        until_equal(&line, &true, || world.endpoints(&endpoint).contains(&line));
+        let metadata = &world.host().read(kinds::DNS_ENDPOINT, &endpoint).expect("a DNSEndpoint")["metadata"];
+        (metadata["uid"].clone(), metadata["generation"].as_u64().expect("a generation"))
+    };
+    let mut first = start();
+    first.until_data(GLOBAL, &[ONE, TWO]);
+    host_only(&world).start().until_data(GLOBAL, &[ONE, TWO]);
+    until_endpoint(&format!("{ONE} {TWO}"));
+    first.stop();
+    let (uid, generation) = until_endpoint(&format!("{ONE} {TWO}"));
+    is_down.store(true, Ordering::Relaxed);
+
+    for has_report in [true, false] {
+        let mut new = start();
+        let recorder = Recorder::start(&new, &[GLOBAL]);
+        // A replica takes the Lease only after it has stopped waiting for its first lists.
+        until_equal("the new replica leads", &Some(1.0), || new.metric("mcdns_leader", ""));
+        let page = new.until_page("/readyz", |status, page| status == 200 && page.contains("503"));
+        let answer = new.ask(GLOBAL).expect("an answer");
+        if has_report {
+            recorder.finish().assert_ready_with(GLOBAL, &[ONE, TWO]);
+            new.stop();
+            world.host().clear(kinds::SITE_REPORT).expect("the reports are deleted");
+        } else {
+            assert_eq!(answer.code, "SERVFAIL");
+            assert!(page.contains("neither read nor reported") && !page.contains("last known state"), "{page}");
+            is_down.store(false, Ordering::Relaxed);
+            new.until_data(GLOBAL, &[ONE, TWO]);
+            recorder.finish().assert_never_denied(GLOBAL);
+            // Any other write since the first replica stopped would have raised the generation too.
+            world.api(1).slice("test/nginx", &["192.0.2.80"], false);
+            assert_eq!(until_endpoint(TWO), (uid.clone(), generation + 1));
+        }
+    }
+    for definition in definitions {
+        world.api(3).delete(kinds::DEFINITION, &definition);
     }
 }
 
@@ -198,20 +262,19 @@ async fn respond(mut client: TlsStream<TcpStream>, status: &str, body: &str) -> 
 }
 
 /// Forwards to the third member, which stands for Karmada, and the proxy paths of the cluster `pull` to the second.
-fn cluster_proxy(world: &World, is_broken: &Arc<AtomicBool>) -> String {
-    const PREFIX: &str = "/apis/cluster.karmada.io/v1alpha1/clusters/pull/proxy";
+fn cluster_proxy(world: &World, path: &'static str, is_broken: &Arc<AtomicBool>) -> String {
     let [member, karmada] = [2, 3].map(|number| world.port(number).expect("a server"));
     let (connector, is_broken) = (TlsConnector::from(world.authority().client()), is_broken.clone());
     serve(world, move |head, mut client| {
         let (connector, is_broken) = (connector.clone(), is_broken.load(Ordering::Relaxed));
         async move {
-            let is_proxied = head.contains(PREFIX);
-            if is_proxied && is_broken {
-                return respond(client, "503 Service Unavailable", "no route to the member").await;
+            let is_proxied = head.contains(PULL_PROXY);
+            if is_broken && head.contains(path) {
+                return respond(client, "503 Service Unavailable", "service unavailable").await;
             }
             let server = TcpStream::connect(("127.0.0.1", if is_proxied { member } else { karmada })).await?;
             let mut server = connector.connect("localhost".try_into().expect("a name"), server).await?;
-            let head = head.replacen(PREFIX, "", 1).replacen("\r\n", "\r\nConnection: close\r\n", 1);
+            let head = head.replacen(PULL_PROXY, "", 1).replacen("\r\n", "\r\nConnection: close\r\n", 1);
             server.write_all(head.as_bytes()).await?;
             copy_bidirectional(&mut client, &mut server).await.map(drop)
         }

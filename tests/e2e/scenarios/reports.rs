@@ -17,8 +17,8 @@ const ONLY_FIRST: &str = "api.test.galactic.svc.example.com";
 const NOWHERE: &str = "nothing.test.galactic.svc.example.com";
 
 /// Creates a labelled Service with a ready endpoint.
-fn deploy(api: &Api, name: &str, address: &str) {
-    api.namespace("test");
+pub(crate) fn deploy(api: &Api, name: &str, address: &str) {
+    api.namespace(name.split_once('/').expect("a namespace").0);
     for (kind, mut object) in
         [(kinds::SERVICE, service(name)), (kinds::ENDPOINT_SLICE, slice(name, &["10.0.0.1"], true))]
     {
@@ -136,4 +136,44 @@ fn a_replica_without_state_neither_denies_nor_fails_over_a_silent_member() {
     world.member(1).revive();
     new.until_data(ONLY_FIRST, &[ONE]);
     new.until_code(NOWHERE, "NXDOMAIN");
+}
+
+#[test]
+fn without_the_rights_for_the_report_a_replica_serves_what_it_reads_and_denies_nothing_else() {
+    let mut world = World::joined(2);
+    Manifests::of_chart_with(&["report.enabled=false"]).install(world.host());
+    let account = world.host().token(&world.chart().account(), 3600);
+    let account = Api::new(&world.host_server().url(), world.authority().der(), &account);
+    until_equal("the rights are gone", &Some(403), || {
+        account.try_request(&http::Method::GET, &mcdns_api::report::path(SYSTEM), None).err().map(|error| error.code)
+    });
+    world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
+    deploy(world.api(1), "test/api", ONE);
+    let mut mcdns = start(&world);
+    mcdns.until_data(ONLY_FIRST, &[ONE]);
+    mcdns.until_code(NOWHERE, "NXDOMAIN");
+    mcdns.until_page("/findings", |_, page| page.contains("SiteReport"));
+    until_writing(&world, "second");
+
+    // The watch and the writer each try again, without a new line in the log.
+    let lines = || {
+        let log = std::fs::read_to_string(mcdns.folder().join("log")).expect("a log");
+        log.lines().filter(|line| line.to_lowercase().contains("sitereport")).map(str::to_owned).collect::<Vec<_>>()
+    };
+    let refusals = || {
+        let metrics = world.host().metrics().expect("metrics");
+        e2e::sum_of_metric(&metrics, "authorization_attempts_total", "no-opinion").unwrap_or_default()
+    };
+    let before = refusals();
+    until_equal("the report is asked for again", &true, || refusals() >= before + 3.0);
+    assert!(lines().len() <= 2, "{:#?}", lines());
+    assert_eq!(mcdns.metric("mcdns_stale_sources", ""), Some(0.0), "{:?}", mcdns.page("/readyz"));
+    assert_eq!(world.host().list(kinds::SITE_REPORT), Ok(Vec::new()));
+    mcdns.stop();
+
+    world.member(1).kill();
+    let mut new = start(&world);
+    new.until_ready();
+    new.until_data("second.test.galactic.svc.example.com", &[TWO]);
+    assert_eq!(new.ask(ONLY_FIRST).expect("an answer").code, "SERVFAIL");
 }

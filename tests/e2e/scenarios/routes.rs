@@ -29,7 +29,7 @@ fn start(world: &World, sources: &[&str]) -> Mcdns {
     Wanted::new(world).settings(&json!({"sources": {"discovery": {"from": sources}}})).start()
 }
 
-fn grant_gateway_api(api: &Api) {
+pub(crate) fn grant_gateway_api(api: &Api) {
     let rule = |group, resources| json!({"apiGroups": [group], "resources": [resources], "verbs": ["list", "watch"]});
     let object = |kind: &str, more: Value| {
         let mut object =
@@ -45,7 +45,7 @@ fn grant_gateway_api(api: &Api) {
 }
 
 /// Applies the route `shop/NAME` at Traefik's Gateway.
-fn route(api: &Api, kind: &str, name: &str, hosts: &[&str], backend: &str) {
+pub(crate) fn route(api: &Api, kind: &str, name: &str, hosts: &[&str], backend: &str) {
     let section = if kind == "TLSRoute" { "tls" } else { "http" };
     let mut rule = json!({"backendRefs": [{"group": "", "kind": "Service", "name": backend, "port": 80, "weight": 1}]});
     if kind == "HTTPRoute" {

@@ -19,9 +19,9 @@ const POLICIES: &str = "/apis/mcdns.io/v1alpha1/namespaces/shop/trafficpolicies"
 
 /// The code blocks of one section.
 #[derive(Debug, Default)]
-struct Guide {
-    documents: Vec<Value>,
-    commands: Vec<String>,
+pub(crate) struct Guide {
+    pub(crate) documents: Vec<Value>,
+    pub(crate) commands: Vec<String>,
 }
 
 /// What gives the Service its names.
@@ -104,10 +104,27 @@ fn follow(form: Form) {
 }
 
 impl Guide {
-    /// Applies the policy with the backends' port, and waits until the leader has accepted it.
+    pub(crate) fn parse(section: &str) -> Self {
+        let mut guide = Self::default();
+        for block in section.split("```").skip(1).step_by(2) {
+            match block.split_once('\n') {
+                Some(("yaml", text)) => guide.documents.extend(parse(text)),
+                Some(("sh", text)) => guide.commands.extend(text.trim().lines().map(|line| line.trim().to_owned())),
+                _ => panic!("a block that is not tested: {block}"),
+            }
+        }
+        guide
+    }
+
     #[track_caller]
     fn apply(&self, world: &World, port: u16) {
-        let mut policy = self.documents[0].clone();
+        Self::apply_policy(world, &self.documents[0], port);
+    }
+
+    /// Applies the policy `shop/web` with the backends' port, and waits until the leader has accepted it.
+    #[track_caller]
+    pub(crate) fn apply_policy(world: &World, policy: &Value, port: u16) {
+        let mut policy = policy.clone();
         policy["spec"]["healthCheck"]["port"] = port.into();
         world.request_strictly(POLICIES, &policy);
         let generation = world.host().apply(kinds::TRAFFIC_POLICY, &policy)["metadata"]["generation"].clone();
@@ -130,16 +147,6 @@ impl Guide {
 /// Returns the guides by title.
 fn read() -> BTreeMap<String, Guide> {
     let page = fs::read_to_string(programs::repository().join("docs/guides/traffic.md")).expect("the guides");
-    let guide = |section: &str| {
-        let mut guide = Guide::default();
-        for block in section.split("```").skip(1).step_by(2) {
-            match block.split_once('\n') {
-                Some(("yaml", text)) => guide.documents.extend(parse(text)),
-                Some(("sh", text)) => guide.commands.extend(text.trim().lines().map(|line| line.trim().to_owned())),
-                _ => panic!("a block that is not tested: {block}"),
-            }
-        }
-        (section.lines().next().unwrap_or_default().to_owned(), guide)
-    };
+    let guide = |section: &str| (section.lines().next().unwrap_or_default().to_owned(), Guide::parse(section));
     page.split("\n## ").skip(1).filter(|section| section.contains("```")).map(guide).collect()
 }

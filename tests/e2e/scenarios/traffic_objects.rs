@@ -2,17 +2,20 @@
 
 use e2e::{
     Mcdns, World,
-    api::kinds,
+    api::{Kind, kinds},
     manifests::{self, Manifests},
-    objects::{SYSTEM, domain, service_record, traffic_policy},
+    mcdns::command_with_code,
+    objects::{SYSTEM, domain, merge, service_record, traffic_policy},
     until_equal, wait_for,
 };
+use http::Method;
 use serde_json::{Value, json};
 
 use crate::{
     common::{ENDPOINTS, GLOBAL, ONE, TWO, galactic},
     install::kubectl,
-    traffic::{self, backends, replica},
+    reports::deploy,
+    traffic::{self, backends, host_only, replica},
 };
 
 const POLICY: &str = "test/nginx";
@@ -30,6 +33,7 @@ fn the_crds_accept_every_field() {
         "weights": {"from": "Static", "clusters": {"ohio-1": 80, "ohio-2": 20, "*": 0}},
         "affinity": "ClientSubnet",
         "maxAddresses": 4,
+        "ttl": 10,
         "externalTargets": [{"name": "vm-1", "addresses": ["192.0.2.90"], "region": "us-east-2", "weight": 10}],
     });
     let drain = drain(&json!({"cluster": "ohio-1", "to": "ohio-2", "namespaces": ["shop"], "records": ["web"],
@@ -38,6 +42,255 @@ fn the_crds_accept_every_field() {
     for (kind, object) in [(kinds::TRAFFIC_POLICY, traffic_policy("default/web", &policy)), (kinds::DRAIN, drain)] {
         assert_eq!(world.host().create(kind, &object)["spec"], object["spec"]);
     }
+}
+
+#[test]
+fn the_crds_refuse_invalid_specs_and_nothing_else() {
+    let world = World::with_members(0);
+    let host = world.host();
+    let check = |fields: Value| {
+        let mut check = json!({"protocol": "HTTP"});
+        merge(&mut check, &fields);
+        json!({"healthCheck": check})
+    };
+    let tier = |tier: Value| json!({"failover": {"tiers": [tier]}});
+    let expression = |one: Value| tier(json!({"clusterSelector": {"matchExpressions": [one]}}));
+    let vm = |fields: Value| {
+        let mut vm = json!({"name": "vm", "addresses": ["192.0.2.90"]});
+        merge(&mut vm, &fields);
+        json!({"externalTargets": [vm]})
+    };
+    let weighted = |clusters: Value| json!({"weights": {"clusters": clusters}, "externalTargets": vm(json!({"weight": 1}))["externalTargets"]});
+    let targets = |names: &[String]| json!({"targetRefs": names.iter().map(|name| json!({"kind": "Service", "name": name})).collect::<Value>()});
+    let many: Vec<String> = (0..1000).map(|number| format!("{}{number}", "a".repeat(250))).collect();
+    // Each case has a part of the error, which is empty for a valid spec.
+    let policies = [
+        (check(json!({"timeout": "5s"})), "timeout must not be longer than the interval"),
+        (check(json!({"timeout": "1001ms", "interval": "1s"})), "timeout must not be longer than the interval"),
+        (check(json!({"timeout": "0"})), "timeout must be a duration from 1ms"),
+        (check(json!({"interval": "100ms"})), "interval must be a duration from 200ms"),
+        (check(json!({"interval": "1d"})), "interval must be a duration"),
+        (check(json!({"interval": "1.5s", "timeout": "1s"})), "interval must be a duration"),
+        (check(json!({"maxStale": "366d"})), "maxStale must be a duration of at most 365d"),
+        (check(json!({"path": "healthz"})), "path must start with /"),
+        (check(json!({"path": "/a b"})), "path must start with /"),
+        (check(json!({"host": "https://example.com"})), "host must be an ASCII name"),
+        (check(json!({"protocol": "TCP"})), "needs a port"),
+        (check(json!({"port": 65_536})), "spec.healthCheck.port"),
+        (check(json!({"failureThreshold": 0})), "spec.healthCheck.failureThreshold"),
+        (check(json!({"expectedStatuses": "2xx"})), "spec.healthCheck.expectedStatuses"),
+        (check(json!({"expectedStatuses": 600})), "spec.healthCheck.expectedStatuses"),
+        (check(json!({"expectedStatuses": []})), "spec.healthCheck.expectedStatuses"),
+        (check(json!({"tls": true})), "tls applies only to HTTPS and GRPC"),
+        (check(json!({"protocol": "HTTPS", "ca": "/etc/ca.pem"})), "ca must contain PEM certificates"),
+        (json!({"failover": {"failbackDelay": "5min"}}), "failbackDelay must be a duration"),
+        (json!({"failover": {"minHealthyPercent": 101}}), "spec.failover.minHealthyPercent"),
+        (tier(json!({"clusters": []})), "in each tier"),
+        (tier(json!({"regions": ["us east"]})), "spec.failover.tiers[0].regions[0]"),
+        (expression(json!({"key": "a", "operator": "In"})), "matchExpressions[0]"),
+        (expression(json!({"key": "a", "operator": "Exists", "values": ["b"]})), "matchExpressions[0]"),
+        (json!({"weights": {"clusters": {"a": 0, "b": 0}}}), "a weight above 0"),
+        (json!({"weights": {}}), "a weight above 0"),
+        (weighted(json!({"vm": 0})), "a weight above 0"),
+        (json!({"weights": {"clusters": {"a": 1, "b": -1}}}), "spec.weights.clusters.b"),
+        (json!({"weights": {"clusters": {"Ohio": 1}}}), "lower-case names"),
+        (json!({"weights": {"from": "ReadyEndpoints", "clusters": {"a": 1}}}), "cannot combine"),
+        (json!({"maxAddresses": 0}), "spec.maxAddresses"),
+        (json!({"ttl": 0}), "spec.ttl"),
+        (targets(&[]), "spec.targetRefs"),
+        (targets(&["a".to_owned(), "a".to_owned()]), "must not repeat an entry"),
+        (vm(json!({"addresses": ["vm.example"]})), "spec.externalTargets[0].addresses[0]"),
+        (vm(json!({"availabilityZone": "a"})), "a region with each availabilityZone"),
+        (check(json!({"timeout": "2s", "maxStale": "365d", "expectedStatuses": [200, "300-399"]})), ""),
+        (check(json!({"interval": "200ms", "maxStale": "0", "expectedStatuses": "404, 200-299"})), ""),
+        (check(json!({"interval": "0d1h", "timeout": "59m60s", "host": "WWW.example.com.", "tls": false})), ""),
+        (check(json!({"path": "/a-._~!$&'()*+,;=:@/?%20[]", "expectedStatuses": 204, "ca": "ignored"})), ""),
+        (check(json!({"protocol": "TCP", "port": 1, "path": "ignored", "host": "*"})), ""),
+        (check(json!({"protocol": "GRPC", "port": 1, "tls": true, "insecureSkipVerify": true, "ca": ""})), ""),
+        (expression(json!({"key": "a", "operator": "NotIn", "values": ["b"]})), ""),
+        (expression(json!({"key": "a", "operator": "DoesNotExist"})), ""),
+        (tier(json!({"clusterSelector": {}, "regions": ["US-East-2"]})), ""),
+        (weighted(json!({"*": 0})), ""),
+        (json!({"weights": {"from": "ReadyEndpoints"}}), ""),
+        (json!({"weights": {"clusters": many.iter().map(|name| (name.clone(), json!(1))).collect::<Value>()}}), ""),
+        (targets(&many), ""),
+        (vm(json!({"addresses": ["2001:db8::1", "::ffff:192.0.2.1"], "region": "a", "availabilityZone": "b"})), ""),
+    ];
+    let drains = [
+        (json!({"cluster": "Ohio"}), "spec.cluster"),
+        (json!({"cluster": "a", "to": "a"}), "must not be the cluster that is drained"),
+        (json!({"cluster": "a", "over": "5min"}), "over must be a duration"),
+        (json!({"cluster": "a", "over": "30d1s"}), "at most 30d"),
+        (json!({"cluster": "a", "ttl": 0}), "spec.ttl"),
+        (json!({"cluster": "a", "namespaces": ["a.b"]}), "spec.namespaces[0]"),
+        (json!({"cluster": "a", "records": ["a/b/c"]}), "spec.records[0]"),
+        (json!({"cluster": "a", "to": "", "over": "30d", "records": ["a.b", "Service/a", "HTTPRoute/a/b"]}), ""),
+    ];
+    let policies = policies.map(|(spec, error)| (traffic_policy("default/web", &spec), error));
+    let drains = drains.map(|(spec, error)| (drain(&spec), error));
+    let stored = host.create(kinds::TRAFFIC_POLICY, &traffic_policy("default/stored", &json!({})));
+    host.patch(kinds::TRAFFIC_POLICY, "default/stored", "status", &json!({"status": {"observedGeneration": 1}}));
+    let mut wrong = Vec::new();
+    for (kind, cases) in [(kinds::TRAFFIC_POLICY, &policies[..]), (kinds::DRAIN, &drains[..])] {
+        for (object, error) in cases {
+            let mut results = vec![dry_run(&world, kind, object)];
+            if object["kind"] == stored["kind"] {
+                let path = format!("/{}/namespaces/default/{}/stored?dryRun=All", kind.group, kind.plural);
+                let edit = host.try_request(&Method::PATCH, &path, Some(&json!({"spec": object["spec"]})));
+                results.push(edit.map_err(|refused| refused.message));
+            }
+            let is_right = |result: &Result<Value, String>| match result {
+                Ok(_) => error.is_empty(),
+                Err(message) => !error.is_empty() && message.contains(error) && !message.contains("evaluating rule"),
+            };
+            let results = results.into_iter().filter(|result| !is_right(result));
+            wrong.extend(results.map(|result| format!("{:.200}: {:?}", object["spec"].to_string(), result.err())));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn the_status_keeps_every_field_of_the_last_valid_spec() {
+    let world = World::with_members(0);
+    let _mcdns = Mcdns::start(&world);
+    let timing = json!({"interval": "3s", "timeout": "1s500ms", "failureThreshold": 4, "successThreshold": 5});
+    let mut full = json!({"proximity": {}, "affinity": "ClientSubnet", "maxAddresses": 4, "ttl": 10,
+        "healthCheck": {"protocol": "HTTPS", "port": 8443, "path": "/healthz", "host": "web.example.com",
+            "expectedStatuses": ["200-299", "404-404"], "insecureSkipVerify": true, "maxStale": "2d"},
+        "failover": {"minHealthyPercent": 50, "failbackDelay": "5m", "tiers": [{"clusters": ["a"], "regions": ["b"]},
+            {"clusterSelector": {"matchExpressions": [{"key": "c", "operator": "NotIn", "values": ["d"]}]}}]},
+        "weights": {"clusters": {"a": 80, "*": 1}},
+        "externalTargets": [{"name": "vm", "addresses": ["127.0.0.90"], "region": "b", "availabilityZone": "b1", "weight": 3}]});
+    let mut grpc = json!({"weights": {"from": "ReadyEndpoints"}, "targetRefs": [{"kind": "GRPCRoute", "name": "a"}],
+        "healthCheck": {"protocol": "GRPC", "port": 9, "service": "a.B", "tls": true, "ca": world.authority().pem()}});
+    for (name, spec) in [("default/full", &mut full), ("default/grpc", &mut grpc)] {
+        merge(&mut spec["healthCheck"], &timing);
+        // Its record does not exist, so nothing is probed.
+        let policy = world.host().create(kinds::TRAFFIC_POLICY, &traffic_policy(name, spec));
+        until_equal(name, &json!({"generation": 1, "spec": policy["spec"]}), || {
+            world.status(kinds::TRAFFIC_POLICY, name)["lastValid"].clone()
+        });
+    }
+}
+
+#[test]
+fn new_servers_use_the_last_valid_policy_with_the_current_crd() {
+    new_servers_use_the_last_valid_policy(false, &json!({"expectedStatuses": ["399-200"]}));
+}
+
+#[test]
+fn new_servers_use_the_last_valid_policy_with_an_old_crd() {
+    new_servers_use_the_last_valid_policy(true, &json!({"timeout": "5s"}));
+}
+
+fn new_servers_use_the_last_valid_policy(has_old_crd: bool, invalid_check: &Value) {
+    let (world, [mut one, _two]) = (World::joined(2), backends());
+    let (host, edge) = (world.host(), host_only(&world));
+    host.namespace("test");
+    host.create(kinds::DOMAIN, &domain("galactic", "example.com"));
+    deploy(world.api(1), POLICY, traffic::ONE);
+    deploy(world.api(2), POLICY, traffic::TWO);
+    if has_old_crd {
+        downgrade_policy_crd(&world);
+    }
+    let mut spec = tiers(&["c1", "c2"]);
+    spec["targetRefs"] = json!([{"kind": "Service", "name": "nginx"}]);
+    spec["healthCheck"] = json!({"protocol": "HTTP", "port": one.address.port(), "interval": "1s"});
+    host.create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &spec));
+    let start = || replica(&world).settings(&labels()).start();
+    let mut leader = start();
+    leader.until_data(GLOBAL, &[traffic::ONE]);
+    if has_old_crd {
+        world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "LastValid", "True", "OutdatedCRD");
+    } else {
+        world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "Accepted", "True", "Accepted");
+    }
+    leader.stop();
+
+    host.patch(kinds::TRAFFIC_POLICY, POLICY, "", &json!({"spec": {"healthCheck": invalid_check}}));
+    let (mut new, mut edge) = (start(), edge.start());
+    let message = world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "Accepted", "False", "WrongObject");
+    assert!(message.starts_with("spec.healthCheck") && message.contains("last valid version"), "{message}");
+    for server in [&mut new, &mut edge] {
+        server.until_data(GLOBAL, &[traffic::ONE]);
+        server.until_page("/findings", |_, page| page.contains("the last valid version stays in force"));
+    }
+
+    // The current CRD refuses the stored spec now, and still takes its status.
+    Manifests::of_chart_with(&["hostReader.create=true"]).install(host);
+    let invalid = traffic_policy("test/other", &json!({"weights": {}}));
+    until_equal("the CRD has its rules", &true, || dry_run(&world, kinds::TRAFFIC_POLICY, &invalid).is_err());
+    one.stop();
+    for server in [&new, &edge] {
+        server.until_data(GLOBAL, &[traffic::TWO]);
+    }
+    until_equal("the status", &json!([["c2"], 1, false]), || {
+        let status = world.status(kinds::TRAFFIC_POLICY, POLICY);
+        let has_condition = status["conditions"].to_string().contains("LastValid");
+        json!([status["records"][0]["activePools"], status["lastValid"]["generation"], has_condition])
+    });
+}
+
+#[test]
+fn a_new_replica_follows_the_last_valid_drain() {
+    let world = galactic();
+    let (host, name) = (world.host(), format!("{SYSTEM}/move"));
+    host.patch(kinds::SERVICE_RECORD, POLICY, "", &json!({"spec": {"recordTTL": 1}}));
+    host.create(kinds::DRAIN, &drain(&json!({"cluster": "c1", "over": "0s"})));
+    let mut leader = Mcdns::start(&world);
+    world.until_condition(kinds::DRAIN, &name, "Drained", "True", "Drained");
+    leader.stop();
+
+    host.patch(kinds::DRAIN, &name, "", &json!({"spec": {"over": "20d20d"}}));
+    let mut new = Mcdns::start(&world);
+    new.until_ready();
+    assert_eq!(new.ask(GLOBAL).expect("an answer").data, [TWO]);
+    assert!(world.until_condition(kinds::DRAIN, &name, "Accepted", "False", "WrongObject").starts_with("spec.over"));
+    world.until_condition(kinds::DRAIN, &name, "Drained", "True", "Drained");
+}
+
+#[test]
+fn the_ttl_of_a_labelled_service_reaches_a_host_only_server() {
+    let world = World::joined(1);
+    world.host().namespace("test");
+    world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
+    deploy(world.api(1), POLICY, ONE);
+    let servers = [host_only(&world).start(), replica(&world).settings(&labels()).start()];
+    let until_ttl = |ttl| {
+        for server in &servers {
+            until_equal("the TTL", &Some(ttl), || server.ask(GLOBAL).ok().filter(|one| one.data == [ONE])?.ttl);
+        }
+    };
+    until_ttl(180);
+    world.api(1).patch(kinds::SERVICE, POLICY, "", &json!({"metadata": {"annotations": {"mcdns.io/ttl": "30"}}}));
+    until_ttl(30);
+    let policy = json!({"targetRefs": [{"kind": "Service", "name": "nginx"}], "ttl": 10});
+    world.host().create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &policy));
+    until_ttl(10);
+}
+
+#[test]
+fn a_simulation_names_the_lists_that_are_unknown() {
+    let mut world = World::joined(2);
+    world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
+    deploy(world.api(2), POLICY, TWO);
+    world.member(1).kill();
+    let mcdns = replica(&world).settings(&labels()).start();
+    let admin = mcdns.admin.to_string();
+    let (code, simulation, errors) = wait_for("a simulation with unknown lists", || {
+        let (code, output, errors) =
+            command_with_code(&["simulate", "--fail-cluster", "c1", "--admin", &admin, "-o", "json"]);
+        let simulation: Value = serde_json::from_str(&output).unwrap_or_default();
+        let lists = simulation["unknownLists"].to_string();
+        if lists.contains("c1") && !lists.contains("c2") {
+            Ok((code, simulation, errors))
+        } else {
+            Err(output + &errors)
+        }
+    });
+    assert_eq!((code, &simulation["unreadWorkloads"]), (Some(1), &Value::Null), "{errors}");
+    assert!(errors.contains("have not been read") && !errors.contains("discovered workload"), "{errors}");
 }
 
 #[test]
@@ -68,10 +321,12 @@ fn conditions_follow_good_and_bad_policies_and_no_answer_is_lost() {
     edit(tiers(&["c3", "c1", "c2"]));
     assert!(until(POLICY, "Degraded", "True", "UnknownCluster").starts_with("spec.failover.tiers[0].clusters"));
 
-    edit(json!({"weights": {"clusters": {"c1": 0, "c2": 0}}}));
+    // No rule of the CRD compares the addresses of an external target.
+    let repeated = json!({"externalTargets": [{"name": "vm", "addresses": ["192.0.2.90", "192.0.2.90"]}]});
+    edit(repeated.clone());
     let message = until(POLICY, "Accepted", "False", "WrongObject");
-    assert!(message.starts_with("spec.weights") && message.contains("last valid version"), "{message}");
-    world.until_warning("nginx", &["spec.weights"]);
+    assert!(message.starts_with("spec.externalTargets") && message.contains("last valid version"), "{message}");
+    world.until_warning("nginx", &["spec.externalTargets"]);
     mcdns.until_data(GLOBAL, &[ONE]);
     // The last valid version still decides, and its result still reaches the outputs.
     world.api(1).slice(POLICY, &["192.0.2.80"], false);
@@ -83,7 +338,7 @@ fn conditions_follow_good_and_bad_policies_and_no_answer_is_lost() {
     });
     world.api(1).slice(POLICY, &["192.0.2.80"], true);
 
-    edit(json!({"failover": null, "weights": {"clusters": {"c1": 1, "c2": 1}}}));
+    edit(json!({"failover": null, "externalTargets": null, "weights": {"clusters": {"c1": 1, "c2": 1}}}));
     until(POLICY, "Accepted", "True", "Accepted");
     assert!(until(POLICY, "Expressed", "False", "StaticFallback").contains("DNSEndpoint"));
 
@@ -92,8 +347,11 @@ fn conditions_follow_good_and_bad_policies_and_no_answer_is_lost() {
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
 
-    host.create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &json!({"weights": {"clusters": {"c1": 0}}})));
+    host.create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &repeated));
     assert!(!until(POLICY, "Accepted", "False", "WrongObject").contains("last valid version"));
+    assert!(
+        until(POLICY, "Healthy", "False", "NotAccepted").contains("no valid version is known, so it has no effect")
+    );
 }
 
 #[test]
@@ -216,6 +474,29 @@ fn tiers(clusters: &[&str]) -> Value {
 fn drain(spec: &Value) -> Value {
     json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "Drain", "metadata": {"name": "move", "namespace": SYSTEM},
         "spec": spec})
+}
+
+fn labels() -> Value {
+    json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}}})
+}
+
+/// Returns an object as it would be created, or why it would not.
+fn dry_run(world: &World, kind: Kind, object: &Value) -> Result<Value, String> {
+    let namespace = object["metadata"]["namespace"].as_str().expect("a namespace");
+    let path = format!("/{}/namespaces/{namespace}/{}?dryRun=All", kind.group, kind.plural);
+    world.host().try_request(&Method::POST, &path, Some(object)).map_err(|refused| refused.message)
+}
+
+/// Removes the rules and `status.lastValid`, which the CRD lacked before version 5.
+fn downgrade_policy_crd(world: &World) {
+    let mut crd = world.host().read(kinds::DEFINITION, "trafficpolicies.mcdns.io").expect("a CRD");
+    for (parent, field) in [("", "x-kubernetes-validations"), ("/properties/status/properties", "lastValid")] {
+        let parent = crd.pointer_mut(&format!("/spec/versions/0/schema/openAPIV3Schema{parent}"));
+        parent.and_then(Value::as_object_mut).and_then(|fields| fields.remove(field)).expect("a field");
+    }
+    world.host().replace(kinds::DEFINITION, &crd);
+    let invalid = traffic_policy("default/web", &json!({"weights": {}}));
+    wait_for("the CRD has no rules", || dry_run(world, kinds::TRAFFIC_POLICY, &invalid));
 }
 
 /// Keeps only some rules of the chart's `ClusterRole`.

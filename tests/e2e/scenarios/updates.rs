@@ -14,7 +14,7 @@ use e2e::{
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::admin::assert_contains;
+use crate::admin::{assert_contains, expect};
 
 pub(crate) const APEX: &str = "example.com";
 const CONFIG_MAP: &str = "mcdns-records-example.com";
@@ -130,6 +130,57 @@ fn a_damaged_config_map_is_neither_served_as_empty_nor_overwritten() {
     for replica in &replicas {
         replica.until_data("late.example.com TXT", &["late"]);
     }
+}
+
+#[test]
+fn a_deleted_config_map_is_held_until_it_returns_or_is_released() {
+    let world = host();
+    let mut replicas = leader_and_follower(&world);
+    store_kept(&replicas);
+    let (intact, path) = (stored(&world), format!("{SYSTEM}/{CONFIG_MAP}"));
+    let hold = |replica: &mut Mcdns| {
+        let holds = replica.until_page("/api/v1/holds", |_, body| body.contains(CONFIG_MAP));
+        serde_json::from_str::<Value>(&holds).expect("JSON")[0].take()
+    };
+
+    world.host().delete(kinds::CONFIG_MAP, &path);
+    let first = hold(&mut replicas[0]);
+    assert_eq!((&first["kind"], &first["objects"]), (&json!("records"), &json!([intact.trim_end()])));
+    replicas[1].until_persisted();
+    replicas[1].kill();
+    replicas[1].revive();
+    replicas[1].until_ready();
+    assert_eq!(hold(&mut replicas[1]), first);
+    replicas[1].until_code("failed.example.com TXT", "NXDOMAIN");
+    assert_updates_fail(&replicas);
+
+    let mut new = replica(&world).start();
+    assert_eq!(hold(&mut new)["checksum"], first["checksum"]);
+    new.until_ready();
+    assert_eq!(new.ask("kept.example.com TXT").expect("an answer").code, "SERVFAIL");
+    assert_eq!(update(&new, &add("failed", "failed")), "SERVFAIL");
+    assert!(world.host().read(kinds::CONFIG_MAP, &path).is_err());
+
+    world.host().create(
+        kinds::CONFIG_MAP,
+        &json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": SYSTEM, "name": CONFIG_MAP},
+            "data": {RECORDS: intact}}),
+    );
+    new.until_data("kept.example.com TXT", &["kept"]);
+    for replica in replicas.iter_mut().chain([&mut new]) {
+        replica.until_page("/api/v1/holds", |_, body| body == "[]");
+    }
+
+    world.host().delete(kinds::CONFIG_MAP, &path);
+    let second = hold(&mut new);
+    let release = |hold: &Value| format!("/api/v1/holds/{}/release", hold["checksum"].as_str().expect("a checksum"));
+    expect(409, &new, "POST", &release(&first), None);
+    expect(200, &new, "POST", &release(&second), None);
+    for replica in replicas.iter().chain([&new]) {
+        replica.until_code("kept.example.com TXT", "NXDOMAIN");
+    }
+    apply(&replicas[0], &add("late", "late"));
+    new.until_data("late.example.com TXT", &["late"]);
 }
 
 /// A host without members, with a Domain for [`APEX`].
