@@ -51,6 +51,8 @@ pub(crate) enum Benchmark {
     Control,
     /// Start, memory and latency with names that are discovered from labels.
     Discovery,
+    /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
+    SiteReport,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.

@@ -50,7 +50,7 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic`, `dnssec`, `discovery` and `console` with few records, to check that they work.
+    /// Run `traffic`, `dnssec`, `discovery`, `site-report` and `console` with few records, to check that they work.
     #[arg(long)]
     small: bool,
     /// Also build from nothing, and say how long that took.
@@ -107,6 +107,8 @@ enum Benchmark {
     Control,
     /// Start, memory and latency with names that are discovered from labels.
     Discovery,
+    /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
+    SiteReport,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
@@ -184,6 +186,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Discovery => control::discovery::measure(&setup, &mut report),
+            Benchmark::SiteReport => control::site_report::measure(&setup, &mut report),
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {
                 traffic::measure(&setup, &mut report);

@@ -142,6 +142,16 @@ impl Served {
 
     /// Starts a replica with empty state, and waits until it is ready.
     pub(super) fn start(&self, setup: &Setup) -> anyhow::Result<Started> {
+        let settings = self.settings.iter().flat_map(|file| ["--settings".to_owned(), file.display().to_string()]);
+        self.start_with(setup, settings.collect())
+    }
+
+    /// The same for a host-only server, which needs no settings.
+    pub(super) fn start_host_only(&self, setup: &Setup) -> anyhow::Result<Started> {
+        self.start_with(setup, vec!["--host-only".to_owned()])
+    }
+
+    fn start_with(&self, setup: &Setup, more: Vec<String>) -> anyhow::Result<Started> {
         let (address, admin) = (free_address(), free_address());
         let text = |path: &Path| path.display().to_string();
         let log = self.folder.path().join(format!("log-{}", address.port()));
@@ -152,8 +162,7 @@ impl Served {
             "--state-dir".to_owned(),
             text(&self.folder.path().join(format!("state-{}", address.port()))),
         ];
-        let settings = self.settings.iter().flat_map(|file| ["--settings".to_owned(), text(file)]);
-        let arguments: Vec<String> = arguments.into_iter().chain(files).chain(settings).collect();
+        let arguments: Vec<String> = arguments.into_iter().chain(files).chain(more).collect();
         let began = Instant::now();
         let mut server = Server::start(&setup.mcdns, &arguments, address, None, &log)?;
         let ready = self.until_ready(address, admin, began);
@@ -185,6 +194,11 @@ impl Served {
 
     /// Waits until everything that a start writes is written.
     pub(super) fn until_quiet(&self, started: &Started) -> anyhow::Result<()> {
+        self.until_quiet_since(started.began)
+    }
+
+    /// Waits until nothing more is written because of what happened at `began`.
+    pub(super) fn until_quiet_since(&self, began: Instant) -> anyhow::Result<()> {
         let (mut last, mut since) = (0, Instant::now());
         while self.host.count("dnsendpoints") < self.host.count("servicednsrecords") || since.elapsed() < QUIET {
             let writes = self.writes().len();
@@ -192,10 +206,10 @@ impl Served {
                 (last, since) = (writes, Instant::now());
             }
             let (made, limit) = (self.host.count("dnsendpoints"), WRITING.as_secs());
-            ensure!(started.began.elapsed() < WRITING, "{made} DNSEndpoints and still writing after {limit} s");
+            ensure!(began.elapsed() < WRITING, "{made} DNSEndpoints and still writing after {limit} s");
             thread::sleep(Duration::from_millis(100));
         }
-        progress(format_args!("{last} writes until all was quiet, {:.0} s", started.began.elapsed().as_secs_f64()));
+        progress(format_args!("{last} writes until all was quiet, {:.0} s", began.elapsed().as_secs_f64()));
         Ok(())
     }
 }

@@ -13,6 +13,7 @@ mod federation;
 mod growth;
 mod real;
 mod served;
+pub(crate) mod site_report;
 pub(crate) mod updates;
 
 use crate::{Setup, report::Report};

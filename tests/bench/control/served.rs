@@ -28,7 +28,7 @@ pub(super) const SHAPE: Shape = Shape {
     endpoints: 80_000,
 };
 /// Changes a second.
-const RATE: u32 = 1_000;
+pub(super) const RATE: u32 = 1_000;
 /// Times that a rest and such changes follow each other.
 const ROUNDS: u32 = 7;
 /// Between the two, until what the one before has left to do is done.
@@ -259,12 +259,13 @@ impl Costs {
 
 /// A slice, whose record it is, and what that answers without and with it.
 pub(super) struct Restless {
-    server: ApiServer,
+    /// The member that has the slice.
+    pub(super) server: ApiServer,
     slice: Value,
     name: String,
     with: Vec<Ipv4Addr>,
     without: Vec<Ipv4Addr>,
-    ready: bool,
+    pub(super) ready: bool,
 }
 
 impl Restless {
@@ -284,7 +285,7 @@ impl Restless {
 }
 
 /// Takes the endpoints of one service after the other away and gives them back; at the end, what each name must have.
-fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64) -> Vec<(String, Vec<Ipv4Addr>)> {
+pub(super) fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64) -> Vec<(String, Vec<Ipv4Addr>)> {
     let begin = Instant::now();
     let mut next = 0;
     while !stop.load(Ordering::Relaxed) {
@@ -300,9 +301,14 @@ fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64) -> Vec<(St
 
 /// One slice of each of some records, in different members.
 pub(super) fn restless(served: &Served, shape: Shape) -> anyhow::Result<Vec<Restless>> {
+    restless_among(served, shape, RESTLESS)
+}
+
+/// The same for `count` records, starting with the first.
+pub(super) fn restless_among(served: &Served, shape: Shape, count: u32) -> anyhow::Result<Vec<Restless>> {
     let mut found = Vec::new();
-    for number in 0..RESTLESS {
-        let record = number * (shape.records / RESTLESS);
+    for number in 0..count {
+        let record = number * (shape.records / count);
         let name = served.federation.global_name(record);
         let mut labels = name.split('.');
         let (service, namespace) = (labels.next().unwrap_or_default(), labels.next().unwrap_or_default());
