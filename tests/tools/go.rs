@@ -22,9 +22,12 @@ const GO_THAT_FETCHES: (u32, u32) = (1, 21);
 const GO: &str = "1.26.8";
 const PROXY_HELP: &str = "Go must reach a module proxy; see `go env GOPROXY`";
 
+/// Turns off optimisation and inlining.
+pub(crate) const UNOPTIMISED: &str = "-gcflags=all=-N -l -dwarf=false";
+
 /// Installs `package@version` in the directory `bin`.
-pub(crate) fn install(here: &Path, package: &str, bin: &Path) -> anyhow::Result<()> {
-    run(go(here, "install")?.args(["-ldflags=-s -w", package]).env("GOBIN", bin)).context(PROXY_HELP)
+pub(crate) fn install(here: &Path, package: &str, flags: &[&str], bin: &Path) -> anyhow::Result<()> {
+    run(go(here, "install")?.args(flags).args(["-ldflags=-s -w", package]).env("GOBIN", bin)).context(PROXY_HELP)
 }
 
 /// Builds `package` with the sources that `module` pins.

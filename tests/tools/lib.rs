@@ -71,7 +71,7 @@ pub const COREDNS: Tool =
 pub const EXTERNAL_DNS: Tool = Tool {
     name: "external-dns",
     version: "0.21.0",
-    recipe: Recipe::GoInstall("sigs.k8s.io/external-dns"),
+    recipe: Recipe::GoUnoptimised("sigs.k8s.io/external-dns"),
     conda: None,
 };
 /// The OpenTelemetry Collector.
@@ -139,6 +139,8 @@ pub struct Tool {
 enum Recipe {
     /// `go install` of this package.
     GoInstall(&'static str),
+    /// The same without optimisation, for a large program that no benchmark runs.
+    GoUnoptimised(&'static str),
     /// `go build` in a module beside this file, which pins the sources.
     GoModule { module: &'static str, package: &'static str },
     /// A Python virtual environment with moto's pinned requirements.
@@ -180,7 +182,10 @@ impl Tool {
             run(cargo(folder, &["install", "--locked", "--debug", "--root"]).arg(prefix).args(arguments))
         };
         match self.recipe {
-            Recipe::GoInstall(package) => go::install(here, &format!("{package}@v{}", self.version), &bin),
+            Recipe::GoInstall(package) => go::install(here, &format!("{package}@v{}", self.version), &[], &bin),
+            Recipe::GoUnoptimised(package) => {
+                go::install(here, &format!("{package}@v{}", self.version), &[go::UNOPTIMISED], &bin)
+            }
             Recipe::GoModule { module, package } => {
                 go::build(&here.join(module), package, self.version, &bin.join(self.name))
             }
