@@ -281,7 +281,7 @@ pub(super) const ROOMS: &[Room] = &[
     Room {
         folder: "src/runtime",
         may_use: Rooms::PureAnd(&["src/catalog", "src/config", "src/publish", "src/report", "src/serve", "src/state"]),
-        tests_may_use: SUPPORT,
+        tests_may_use: Rooms::These(&["providers/*", "tests/support"]),
         tests: Tests::Not,
         never: &[KUBERNETES, VENDORS, PRESENTATION],
         reaches_never: &[],
