@@ -30,7 +30,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::future::BoxFuture;
+use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use mcdns_config::Settings;
 use mcdns_model::{check::Diagnostic, traffic::ProbeKey};
 use mcdns_runtime::{
@@ -41,7 +41,7 @@ use tokio::{
     runtime::{Builder, Runtime},
     sync::Notify,
     task::{AbortHandle, JoinSet},
-    time::{MissedTickBehavior, interval_at},
+    time::{MissedTickBehavior, interval_at, sleep_until},
 };
 
 use attempt::Client;
@@ -51,6 +51,8 @@ use table::{ProbeId, Table};
 
 /// The longest time between the starts of two probes that are added together.
 const START_SPACING: Duration = Duration::from_millis(1);
+/// The longest interval before the first verdict of a probe, which a starting server waits for.
+const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Why the prober cannot start, or cannot reread its files.
 #[derive(Debug, thiserror::Error)]
@@ -161,10 +163,7 @@ impl Prober {
 /// Probes at a fixed rate, so that timeouts do not delay the verdict.
 async fn repeat(id: ProbeId, key: ProbeKey, start: Instant, client: Arc<Client>, shared: Arc<Shared>) {
     let target = Box::pin(client.prepare(&key)).await;
-    let mut ticks = interval_at(start.into(), key.check.interval);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    loop {
-        ticks.tick().await;
+    let attempt = || async {
         let started = Instant::now();
         let outcome = match &target {
             // Boxed, so that a waiting task does not hold the memory of a connection.
@@ -172,6 +171,20 @@ async fn repeat(id: ProbeId, key: ProbeKey, start: Instant, client: Arc<Client>,
             Err(failure) => Err(*failure),
         };
         shared.update(|table| table.record(id, outcome, started.elapsed(), Instant::now()));
+        outcome.is_ok()
+    };
+    let mut next = start;
+    if key.check.interval > FIRST_INTERVAL {
+        let times = (0..key.check.failure_threshold).map(|index| start + FIRST_INTERVAL * index);
+        let mut first: FuturesUnordered<_> = times.map(|at| sleep_until(at.into()).then(|()| attempt())).collect();
+        while first.next().await == Some(false) {}
+        next += key.check.interval;
+    }
+    let mut ticks = interval_at(next.into(), key.check.interval);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        ticks.tick().await;
+        attempt().await;
     }
 }
 

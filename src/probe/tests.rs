@@ -277,6 +277,15 @@ async fn results_follow_the_target_until_the_probe_is_stopped() {
 }
 
 #[tokio::test]
+async fn a_long_interval_does_not_delay_the_first_verdict() {
+    let socket = reserve();
+    let key = key(HealthCheck { interval: 10 * PATIENCE, failure_threshold: 2, ..check(Protocol::Tcp, port(&socket)) });
+    let mut server = Server::open(&[]).unwrap().start([&key]);
+    server.until_result(&key, AddressVerdict::Failing, 0).await;
+    assert_eq!(server.source.statistics().protocols[&Protocol::Tcp].failed, 2);
+}
+
+#[tokio::test]
 async fn a_target_outside_the_limits_is_unknown_and_not_contacted() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let key = key(check(Protocol::Tcp, listener.local_addr().unwrap().port()));
