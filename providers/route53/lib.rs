@@ -185,6 +185,10 @@ impl Publisher for Route53 {
         self.with_translator(&name.wanted.apex, |translator| translator.native(name).limitations.into_iter().collect())
     }
 
+    fn without_dangling_sets(&self, group: Group) -> Group {
+        nested::without_dangling_aliases(group)
+    }
+
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
         Box::pin(async move {
             let nowhere = OwnerName::root();

@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::OwnerName;
-use mcdns_plan::{CurrentZone, Group, Ownership, RecordSet, Standing};
+use mcdns_plan::{Content, CurrentZone, Group, Ownership, RecordSet, Standing};
 
 /// The property with the first label of the helper that holds a set.
 const AT: &str = "mcdns/at";
@@ -65,6 +65,16 @@ pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
     }
     let helpers = helpers.into_iter().map(|(number, sets)| Ok(Group::new(helper(group.owner(), number)?, sets)));
     helpers.chain([Ok(Group::new(group.owner().clone(), own))]).collect()
+}
+
+/// Removes the aliases to helpers that have no set of their type.
+pub(crate) fn without_dangling_aliases(group: Group) -> Group {
+    let rest = group.filtered(|set| {
+        let Content::Alias(target) = &set.content else { return true };
+        let mut helpers = group.sets_of(set.record_type).filter_map(|other| number(other.properties.get(AT)?));
+        user(target).is_none_or(|(_, wanted)| helpers.any(|helper| helper == wanted))
+    });
+    if rest == group { group } else { without_dangling_aliases(rest) }
 }
 
 /// Moves our helpers, with their ownership records, into the names that they belong to.

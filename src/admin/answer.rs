@@ -171,7 +171,7 @@ mod tests {
         federation.observe(&demo("www.example.com"));
         assert_eq!(
             (rcode(&federation, "example.com").as_str(), rcode(&federation, "other.example.com").as_str()),
-            ("NOERROR", "SERVFAIL")
+            ("SERVFAIL", "SERVFAIL")
         );
         // The name of the zone itself always has some records, and now waits for addresses.
         federation.observe(&demo("example.com"));

@@ -198,6 +198,11 @@ impl Catalog {
         self.has_unknown_names = has_unknown_names;
     }
 
+    /// Stops or resumes the transfers of zones whose serials the replicas do not agree on.
+    pub fn hold_local_transfers(&self, holds: bool) {
+        self.store.transfers().published().hold_others(holds);
+    }
+
     /// Sets the zones that lack a part of their names. Their unknown names fail, and secondaries get no new content.
     pub fn set_incomplete_zones(&mut self, engine: &mut Engine, zones: BTreeSet<OwnerName>) {
         if zones == self.incomplete_zones {

@@ -73,7 +73,9 @@ impl OtherZone for UnreadNames {
     }
 
     fn awaits_addresses(&self, name: &QueryName) -> bool {
-        OwnerName::from_wire(name.as_wire()).is_ok_and(|name| self.waiting.names.contains(&name))
+        // The apex always exists. Empty non-terminals must not fail: resolvers ask for them on the way to known names.
+        OwnerName::from_wire(name.as_wire())
+            .is_ok_and(|name| self.waiting.names.contains(&name) || (self.any && name == *self.zone.apex()))
     }
 }
 

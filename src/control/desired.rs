@@ -57,6 +57,16 @@ pub(crate) trait DesiredState: Send + Sync {
     /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
     fn discovered(&self, name: &str) -> DiscoveredEndpoints;
 
+    /// Whether such a DNSEndpoint has lost a target while a member is unknown.
+    fn is_amended(&self, _name: &str) -> bool {
+        false
+    }
+
+    /// Returns [`amended_items`] of an existing DNSEndpoint.
+    fn amend(&self, _published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
+        None
+    }
+
     /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus>;
 
@@ -158,6 +168,19 @@ pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> O
     let endpoints = in_groups(&workload_endpoint(engine, name)?, groups).collect();
     let unsettled = engine.records_written_to(name).iter().any(|key| engine.awaits_resolver(key));
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
+}
+
+/// The entries of a workload's DNSEndpoint after [`Engine::amend_endpoint`]; none if it is not amended.
+pub(crate) fn amended_items(engine: &Engine, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
+    let rrsets = published.spec.endpoints.into_iter().map(|mut item| EndpointRrset {
+        owner: item.dns_name,
+        record_type: item.record_type,
+        ttl: item.record_ttl.try_into().unwrap_or_default(),
+        targets: item.targets,
+        service_name: item.labels.remove("serviceName"),
+    });
+    let name = Some(&published.metadata.name).filter(|name| engine.amends_endpoint(name))?;
+    Some(engine.amend_endpoint(name, &rrsets.collect::<Vec<_>>()).into_iter().map(endpoint_item).collect())
 }
 
 fn workload_endpoint(engine: &Engine, name: &str) -> Option<DnsEndpoint> {

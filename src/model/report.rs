@@ -13,6 +13,8 @@ use crate::{
 
 /// The condition of a Domain that tells a server without a report that the site has discovered names.
 pub const DISCOVERY_CONDITION: &str = "Discovery";
+/// The condition of a Domain that tells a server without the permission to list them that there are policies or drains.
+pub const TRAFFIC_CONDITION: &str = "TrafficManagement";
 
 /// The kinds whose objects give exports or list clusters, each with its name in a report.
 pub const REPORTED_KINDS: [(ResourceKind, &str); 14] = [

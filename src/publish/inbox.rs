@@ -8,6 +8,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
+use mcdns_model::steering::Target;
 use mcdns_plan::{Plan, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -167,6 +168,10 @@ impl WantedSource for Informed {
 
     fn incomplete(&self) -> Option<String> {
         self.source.incomplete()
+    }
+
+    fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        self.source.known_targets(owners)
     }
 
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {

@@ -60,6 +60,11 @@ pub trait Publisher: Send + Sync + 'static {
         name.policy.iter().filter_map(|policy| policy.spec.static_limitation()).collect()
     }
 
+    /// Removes the sets that only refer to others which the group no longer has.
+    fn without_dangling_sets(&self, group: Group) -> Group {
+        group
+    }
+
     /// Like [`prepare`](Self::prepare), for [`translate_routed`](Self::translate_routed).
     fn prepare_routed<'a>(
         &'a self,

@@ -12,6 +12,7 @@
 //! * Nothing is planned without a reading, and a failed reading changes nothing.
 //! * Only what was planned from the newest wanted state is applied.
 
+mod partial;
 mod reading;
 mod wishes;
 

@@ -15,6 +15,7 @@ use mcdns_engine::{EmptyLevels, Engine};
 use mcdns_model::{
     ObjectRef, Resource, ResourceKind,
     check::{Diagnostic, FindingCode},
+    steering::Target,
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
@@ -86,7 +87,9 @@ impl Publishers {
 
     /// Starts the publishers if it is time to, and returns whether it did.
     fn start(&mut self, state: &State) -> bool {
-        if self.destinations.is_empty() || !state.role().may_publish || state.awaits_probes() {
+        // A file that was never read may have addresses or the policy of any name.
+        let is_early = !state.role().may_publish || state.awaits_probes() || state.sources.lack_names();
+        if self.destinations.is_empty() || is_early {
             return false;
         }
         let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + RESOLVE_TIMEOUT);
@@ -208,6 +211,11 @@ impl WantedSource for DesiredNames {
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
         self.0.blocking_view(move |state| state.engine().withdrawn_levels(&owners)).unwrap_or_default()
+    }
+
+    fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        let owners = owners.cloned();
+        self.0.blocking_view(move |state| state.engine().known_targets(owners.as_ref())).unwrap_or_default()
     }
 
     fn incomplete(&self) -> Option<String> {

@@ -110,11 +110,11 @@ pub struct SourceStatus {
     pub stale: Vec<String>,
     /// The parts that may have names, but were never read, such as `member ohio`. Publishers delete no name meanwhile.
     pub unread: Vec<String>,
-    /// The parts whose names are unknown, at any time. Like `unread`, and in `unknown_zone` queries for unknown names fail
+    /// The parts whose names are unknown, at any time. Like `unread`, and in `unknown_zones` queries for unknown names fail
     /// and secondaries get no new content.
     pub unknown: Vec<String>,
-    /// The zone that `unknown` is about.
-    pub unknown_zone: Option<OwnerName>,
+    /// The zones that `unknown` is about; empty if the names may be in any zone.
+    pub unknown_zones: Vec<OwnerName>,
     /// All current findings.
     pub findings: Vec<Diagnostic>,
 }

@@ -2,7 +2,7 @@
 //!
 //! A state directory, and a host that has just returned, hold verdicts and objects of any age. The server answers from
 //! them at once, because that is better than no answer. Until it has renewed them, it is not ready, does not publish and
-//! denies no name. Every wait has a limit, because a source or a target may never answer.
+//! denies no name. The waits of readiness and publishing have limits, because a source or a target may never answer.
 
 use mcdns_model::Timestamp;
 
@@ -12,18 +12,18 @@ use crate::InitialSync;
 const SOURCES_LIMIT: i64 = 5000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
-/// Milliseconds that unknown names fail while the sources are not read: they may have been created since the stop.
-const DENIALS_LIMIT: i64 = 60_000;
 
 /// The waits of a start. The default has none.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the waits are independent")]
 pub(crate) struct Startup {
     /// The time of the last update.
     now: Option<Timestamp>,
     /// The end of each wait; `None` once it is over.
     sources: Option<Timestamp>,
     probes: Option<Timestamp>,
-    denials: Option<Timestamp>,
+    /// The sources have not been read, and may have names that were created since the stop.
+    awaits_names: bool,
     /// The sources have not named their zones yet. The probes that come with those get a wait of their own.
     awaits_zones: bool,
     awaits_probes: bool,
@@ -37,7 +37,7 @@ impl Startup {
             now: Some(now),
             sources: after(SOURCES_LIMIT),
             probes: after(PROBES_LIMIT),
-            denials: after(DENIALS_LIMIT),
+            awaits_names: true,
             awaits_zones: true,
             awaits_probes: true,
             is_starting: true,
@@ -54,7 +54,7 @@ impl Startup {
     ) {
         // A clock that was set back prolongs no wait.
         let set_back = self.now.replace(now).map_or(0, |before| (before.0 - now.0).max(0));
-        for end in [&mut self.sources, &mut self.probes, &mut self.denials] {
+        for end in [&mut self.sources, &mut self.probes] {
             *end = end.map(|end| Timestamp(end.0 - set_back)).filter(|end| now < *end);
         }
         if sync.zones && std::mem::take(&mut self.awaits_zones) {
@@ -62,14 +62,14 @@ impl Startup {
         }
         self.awaits_probes = self.probes.is_some() && has_pending_probes();
         if sync.names {
-            self.denials = None;
+            self.awaits_names = false;
             self.probes.take_if(|_| !self.awaits_probes);
         }
         self.is_starting &= self.awaits_probes || self.sources.is_some() || !(has_zones || sync.zones);
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
-        [self.sources, self.probes, self.denials].into_iter().flatten().min()
+        [self.sources, self.probes].into_iter().flatten().min()
     }
 
     /// True while verdicts may be from before the start.
@@ -79,7 +79,7 @@ impl Startup {
 
     /// True while a name that the server does not know must not be denied.
     pub(crate) fn withholds_denials(&self) -> bool {
-        self.denials.is_some()
+        self.awaits_names
     }
 
     /// Returns why the server is not ready yet. A server that has been ready stays so.
@@ -119,7 +119,7 @@ mod tests {
     fn a_late_host_delays_publishing_again_but_not_readiness() {
         let mut startup = Startup::new(Timestamp(0));
         assert_eq!(at(&mut startup, 5, UNREAD, false), [true, true, false]);
-        assert_eq!(at(&mut startup, 60, UNREAD, false), [true; 3]);
+        assert_eq!(at(&mut startup, 90, UNREAD, false), [true, true, false]);
         assert_eq!(at(&mut startup, 100, READ, true), [true, false, true]);
     }
 

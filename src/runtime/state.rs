@@ -458,10 +458,10 @@ impl State {
 
     fn apply_event(&mut self, event: SourceEvent, now: Timestamp, commit: &mut Commit) {
         // No snapshot may deny the names that these changes remove, if they are only unknown.
-        if let Some(SourceStatus { unknown, unknown_zone: Some(apex), .. }) = &event.status
+        if let Some(SourceStatus { unknown, unknown_zones, .. }) = &event.status
             && !unknown.is_empty()
         {
-            let zones = self.sources.unknown_zones().into_iter().chain([apex.clone()]).collect();
+            let zones = self.sources.unknown_zones().into_iter().chain(unknown_zones.iter().cloned()).collect();
             self.catalog.set_incomplete_zones(&mut self.engine, zones);
         }
         for change in event.changes {
@@ -470,10 +470,15 @@ impl State {
             commit.failed |= survived.is_none();
         }
         if let Some(status) = event.status {
+            let lacked_names = self.lacks_names();
             if self.sources.set(event.source, status, commit) {
                 self.schedule_review(now);
             }
             self.catalog.set_incomplete_zones(&mut self.engine, self.sources.unknown_zones());
+            if lacked_names != self.lacks_names() {
+                self.guard_unknown_names();
+                self.catalog.serve(&mut self.engine);
+            }
         }
     }
 
@@ -557,8 +562,8 @@ impl State {
         }
         let unknown = self.engine.unknown_lists().next().map(ToString::to_string);
         if unknown != self.unknown {
-            self.catalog.set_has_unknown_names(unknown.is_some() || self.startup.withholds_denials());
             self.unknown = unknown;
+            self.guard_unknown_names();
             self.schedule_review(now);
         }
         // Which members exist decides which lists count.
@@ -594,6 +599,7 @@ impl State {
             self.compute(now, commit, |engine| engine.load(&[], Some(now)));
         }
         self.advance_startup(now);
+        self.catalog.hold_local_transfers(self.lacks_names() || self.is_incomplete());
         self.awaits_addresses &= !sync.names || self.has_no_address();
         if self.review_deadline(now).is_some_and(|at| at <= now) {
             (self.review_at, commit.review) = (None, true);
@@ -611,7 +617,7 @@ impl State {
             (self.catalog.store().load().zones().len() > 0, self.startup.withholds_denials());
         self.startup.update(sync, has_zones, || self.engine.probes().any(|(_, result)| result.is_none()), now);
         if withheld_denials && !self.startup.withholds_denials() {
-            self.catalog.set_has_unknown_names(self.unknown.is_some());
+            self.guard_unknown_names();
             self.catalog.serve(&mut self.engine);
         }
     }
@@ -648,7 +654,21 @@ impl State {
     }
 
     fn writes_serials(&self) -> bool {
-        self.role.leads && self.role.may_publish && !self.has_no_address() && self.unknown.is_none()
+        self.role.leads && self.role.may_publish && !self.has_no_address() && !self.lacks_names()
+    }
+
+    /// True if any zone may have names that are neither read, saved nor reported.
+    fn lacks_names(&self) -> bool {
+        self.unknown.is_some() || self.sources.lack_names()
+    }
+
+    /// Decides whether the next snapshot may deny names. Transfers resume only after a complete one is served.
+    fn guard_unknown_names(&mut self) {
+        let lacks_names = self.lacks_names();
+        self.catalog.set_has_unknown_names(lacks_names || self.startup.withholds_denials());
+        if lacks_names {
+            self.catalog.hold_local_transfers(true);
+        }
     }
 
     /// True if nothing could be answered since the start. Such a replica must not replace one that answers.

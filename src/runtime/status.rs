@@ -73,7 +73,12 @@ impl SourceStatuses {
     /// The zones that have unknown names.
     pub(crate) fn unknown_zones(&self) -> BTreeSet<OwnerName> {
         let statuses = self.by_id.values().filter(|status| !status.unknown.is_empty());
-        statuses.filter_map(|status| status.unknown_zone.clone()).collect()
+        statuses.flat_map(|status| status.unknown_zones.iter().cloned()).collect()
+    }
+
+    /// Whether a source has unknown names that may be in any zone.
+    pub(crate) fn lack_names(&self) -> bool {
+        self.by_id.values().any(|status| !status.unknown.is_empty() && status.unknown_zones.is_empty())
     }
 
     pub(crate) fn findings(&self, source: SourceId) -> &[Diagnostic] {

@@ -73,7 +73,7 @@ pub(crate) fn limitations(writer: &Writer) -> String {
 }
 
 /// Publishes a policy in a new zone; a second process must find nothing to change.
-async fn published(federation: &Federation, policy: TrafficPolicy, section: &Value) -> (Place, Writer) {
+pub(crate) async fn published(federation: &Federation, policy: TrafficPolicy, section: &Value) -> (Place, Writer) {
     let place = Place::new();
     let mut writer = place.writer(section);
     federation.set_policy(Some(policy));

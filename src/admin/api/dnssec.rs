@@ -42,7 +42,7 @@ pub(super) async fn rollover(
         })?;
         Ok(zone.status())
     };
-    admin.act(&caller, permission, action).await.map(Json)
+    admin.act(&caller, permission, Box::pin(action)).await.map(Json)
 }
 
 /// Replaces the lost keys of a zone with a new one.
@@ -57,7 +57,7 @@ pub(super) async fn new_key(
 ) -> Result<Json<DnssecStatus>> {
     let (zone, permission) = find(&admin, &apex)?;
     let action = async move { zone.new_key().await.map(|()| zone.status()).map_err(|error| action_error(&error)) };
-    admin.act(&caller, permission, action).await.map(Json)
+    admin.act(&caller, permission, Box::pin(action)).await.map(Json)
 }
 
 /// Makes the stored keys those of the zone, although they conflict with the known ones.
@@ -72,7 +72,7 @@ pub(super) async fn adopt(
 ) -> Result<Json<DnssecStatus>> {
     let (zone, permission) = find(&admin, &apex)?;
     let action = async move { zone.adopt().await.map(|()| zone.status()).map_err(|error| action_error(&error)) };
-    admin.act(&caller, permission, action).await.map(Json)
+    admin.act(&caller, permission, Box::pin(action)).await.map(Json)
 }
 
 /// Returns a zone, and the permission to change its keys.

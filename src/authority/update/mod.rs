@@ -189,7 +189,7 @@ impl DynamicZone {
         SourceStatus {
             sync: awaits_host.then_some(InitialSync { zones: true, names: false }),
             unknown: vec![format!("dynamic records of {}", self.store.apex)],
-            unknown_zone: Some(self.store.apex.clone()),
+            unknown_zones: vec![self.store.apex.clone()],
             ..status
         }
     }

@@ -8,7 +8,8 @@
 //!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
 //! ```
 //!
-//! It opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It goes back to Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
+//! It opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It goes back to
+//! Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
 //!
 //! Until then, the lease is left to replicas that may be further along. A replica to which the host refuses a kind counts
 //! as Listed, and gets no further: somebody has to say so in an Event, and to renew the tokens of members.

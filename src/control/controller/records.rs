@@ -5,15 +5,19 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_api::Condition;
-use mcdns_model::{NamespacedName, RecordId, check::Diagnostic, report::DISCOVERY_CONDITION};
+use mcdns_api::{Condition, DnsEndpoint, EndpointItem};
+use mcdns_model::{
+    NamespacedName, RecordId,
+    check::Diagnostic,
+    report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
+};
 use mcdns_publish::PublishedCondition;
 use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
 
 use crate::{
     RecordObjects, Stage, Urgency,
-    desired::{DesiredState, DiscoveredEndpoints, discovered_endpoints, objects_of, with_refusal},
+    desired::{DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, objects_of, with_refusal},
     domain_conditions, refuse_domain,
     traffic::{self, TrafficObject, TrafficStatus},
 };
@@ -32,19 +36,22 @@ impl DesiredRecords {
     /// The conditions of all Domains, including those of their zones at publishers.
     pub(super) fn domain_conditions(&self, state: &State) -> BTreeMap<NamespacedName, Vec<Condition>> {
         let mut domains = domain_conditions(state.engine());
+        let discovery = "the zone may have discovered names, which other servers take from the SiteReport";
+        let traffic = "the host has TrafficPolicies or Drains, which a new server must read before it answers";
+        let markers = [
+            (!state.lists().is_empty()).then_some((DISCOVERY_CONDITION, "SourcesEnabled", discovery)),
+            state.engine().host_manages_traffic().then_some((TRAFFIC_CONDITION, "InUse", traffic)),
+        ];
         for (name, conditions) in &mut domains {
             let generation = conditions.first().and_then(|one| one.observed_generation);
-            if !state.lists().is_empty() {
-                conditions.push(Condition {
-                    kind: DISCOVERY_CONDITION.to_owned(),
-                    status: "True".to_owned(),
-                    reason: "SourcesEnabled".to_owned(),
-                    message: "the zone may have discovered names, which other servers take from the SiteReport"
-                        .to_owned(),
-                    observed_generation: generation,
-                    last_transition_time: None,
-                });
-            }
+            conditions.extend(markers.into_iter().flatten().map(|(kind, reason, message)| Condition {
+                kind: kind.to_owned(),
+                status: "True".to_owned(),
+                reason: reason.to_owned(),
+                message: message.to_owned(),
+                observed_generation: generation,
+                last_transition_time: None,
+            }));
             let Some((apex, publishing)) = state.engine().apex_of(&name.name).zip(self.runtime.publishing()) else {
                 continue;
             };
@@ -112,6 +119,16 @@ impl DesiredState for DesiredRecords {
             None => DiscoveredEndpoints::Gone,
         });
         wanted.unwrap_or(DiscoveredEndpoints::Unknown)
+    }
+
+    fn is_amended(&self, name: &str) -> bool {
+        let name = name.to_owned();
+        self.view(move |_, state| state.engine().amends_endpoint(&name)).unwrap_or(false)
+    }
+
+    fn amend(&self, published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
+        let published = published.clone();
+        self.view(move |_, state| amended_items(state.engine(), published))?
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::{StandingKey, StandingKind};
+use mcdns_api::{DnsEndpoint, Metadata, StandingKey, StandingKind};
 use mcdns_model::WorkloadRef;
 
 use super::{
@@ -26,19 +26,55 @@ pub(super) fn name_of(key: &StandingKey, system_namespace: &str) -> Option<Strin
 /// Writes or deletes the DNSEndpoints with this name.
 pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
     let wanted = shared.desired.discovered(name);
+    let mut amended = None;
+    let is_partial =
+        matches!(wanted, DiscoveredEndpoints::Unread | DiscoveredEndpoints::Wanted { unsettled: true, .. });
+    if is_partial && shared.desired.is_amended(name) {
+        for key in ENDPOINT_KINDS.map(|kind| key(shared, kind, name)) {
+            let end = amend(shared, &key).await.unwrap_or_else(|error| {
+                shared.report(&key, &error);
+                Some(End::Failed(error))
+            });
+            amended = amended.into_iter().chain(end).reduce(End::worse);
+        }
+    }
     let DiscoveredEndpoints::Wanted { endpoints, unsettled } = &wanted else {
-        return clean_up(shared, name, &wanted).await;
+        return match amended {
+            Some(end) => end.worse(End::Later(UNTIL_READ)),
+            None => clean_up(shared, name, &wanted).await,
+        };
     };
     shared.state().discovered.insert(name.to_owned());
     let current = || match shared.desired.discovered(name) {
         DiscoveredEndpoints::Wanted { endpoints, unsettled } => Some((endpoints, unsettled)),
         _ => None,
     };
-    let mut end = End::Done(Duration::ZERO);
+    let mut end = amended.unwrap_or(End::Done(Duration::ZERO));
     for endpoint in endpoints {
         end = end.worse(reconcile_endpoint(shared, endpoint, *unsettled, &current).await);
     }
     end
+}
+
+/// Replaces the known targets in an existing DNSEndpoint. Returns `None` if there is nothing to keep.
+async fn amend(shared: &Shared, key: &StandingKey) -> Result<Option<End>, ApiError> {
+    if shared.state().ledger.standing(key).is_none() {
+        return Ok(None);
+    }
+    let published: DnsEndpoint = match shared.host.read(place(key), shared.permit().await?).await {
+        Err(ApiError::NotFound) => return Ok(None),
+        object => serde_json::from_value(object?).map_err(|error| ApiError::Garbage { message: error.to_string() })?,
+    };
+    let with_items = |items| DnsEndpoint {
+        api_version: published.api_version.clone(),
+        ..DnsEndpoint::new(Metadata::named(&key.namespace, &key.name), items)
+    };
+    let current = || Some((vec![with_items(shared.desired.amend(&published)?)], false));
+    Ok(match shared.desired.amend(&published) {
+        None => Some(End::Later(UNTIL_READ)),
+        Some(items) if items.is_empty() => None,
+        Some(items) => Some(reconcile_endpoint(shared, &with_items(items), false, &current).await),
+    })
 }
 
 /// Whether the DNSEndpoint in a group that is no longer wanted may be deleted.
@@ -53,7 +89,7 @@ pub(super) fn may_leave_group(shared: &Shared, name: &str) -> bool {
 }
 
 async fn clean_up(shared: &Shared, name: &str, wanted: &DiscoveredEndpoints) -> End {
-    // A workload that this process has seen did not come from an unread member. Its addresses are out of use.
+    // This process saw the workload go, and `amend` has found no address of an unknown member.
     let was_seen = shared.state().discovered.contains(name);
     let is_gone = *wanted == DiscoveredEndpoints::Gone || was_seen && *wanted == DiscoveredEndpoints::Unread;
     let mut end = End::Done(Duration::ZERO);

@@ -30,6 +30,7 @@ use super::{
     foreign::Foreign,
     hold::{Counts, Holds},
     host_users::HostUsers,
+    partial::KnownTargets,
     record_state::RecordState,
     traffic::Traffic,
     unsettled::{WaitingNames, Waits},
@@ -68,6 +69,7 @@ pub struct Engine {
     pub(super) waiting: BTreeSet<RecordId>,
     pub(super) waiting_names: Option<Arc<WaitingNames>>,
     pub(super) waits: Waits,
+    pub(super) known_targets: KnownTargets,
     /// The time of the last observation; none without a clock.
     pub(super) now: Option<Timestamp>,
     pub(super) snapshot: Snapshot,
@@ -131,6 +133,7 @@ impl Engine {
             waiting: BTreeSet::new(),
             waiting_names: None,
             waits: Waits::default(),
+            known_targets: KnownTargets::default(),
             now: None,
             snapshot: Snapshot::default(),
             staged: BTreeSet::new(),

@@ -13,7 +13,7 @@
 //! | The zone of the MCS API and its views | `cluster_set.rs` |
 //! | Policies, probes and drains | `traffic/` |
 //! | The deletion guard | `hold/` |
-//! | Names that wait for a resolver | `unsettled.rs` |
+//! | Names that wait for a resolver or an unknown member | `unsettled.rs`, `partial.rs` |
 //! | Deadlines; what survives a restart | `clock.rs`, `memory.rs` |
 //! | Output for the controller and for publishers | `status.rs`, `endpoints.rs`, `wanted.rs` |
 //! | Output for people | `findings.rs`, `cluster_findings.rs`, `explain.rs`, `causes.rs` |
@@ -41,6 +41,7 @@ mod foreign;
 mod hold;
 mod host_users;
 mod memory;
+mod partial;
 mod recompute;
 mod record_state;
 mod report;

@@ -41,6 +41,10 @@ impl Engine {
         for key in &keys {
             self.recompute_record(key, None);
         }
+        let gone = self.known_targets.records().filter(|key| !self.records.contains_key(key));
+        for key in &gone.cloned().collect::<Vec<_>>() {
+            self.note_targets(key, None);
+        }
         self.waits.retain(|key| self.records.contains_key(key));
         self.traffic.retain(|key| self.records.contains_key(key));
         let before = std::mem::take(&mut self.foreign);
@@ -139,6 +143,9 @@ impl Engine {
     /// Recomputes one record, and notes in `affected` what may differ now.
     fn recompute_record(&mut self, key: &RecordId, affected: Option<&mut AffectedSets>) {
         let (before, mut state) = (self.records.remove(key), self.compute_state(key));
+        if before.is_some() && state.is_none() {
+            self.note_targets(key, None);
+        }
         let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), self.now);
         let state = state.map(|state| RecordState { unsettled, ..state });
         let keeps_claims = before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.claims_like(state));
@@ -170,7 +177,7 @@ impl Engine {
         self.records.extend(state.map(|state| (key.clone(), state)));
     }
 
-    fn compute_state(&self, key: &RecordId) -> Option<RecordState> {
+    fn compute_state(&mut self, key: &RecordId) -> Option<RecordState> {
         let workload = self.model.workload(key)?;
         let claim = workload.claim()?;
         let computed = self.context().compute_claim(workload, &claim, false);
@@ -181,11 +188,12 @@ impl Engine {
             Target::Address(_) => None,
         });
         let hosts = hosts.collect();
+        let (claimant, rules) = (Claimant::new(key, &claim, self.ranks_last(key)), claim.rules);
+        self.note_targets(key, Some(&computed));
         let unsettled = self.unsettled(key, &computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
         let usage = RecordUsage::of(&computed);
         let Computed { global, climb, claims, wanted, .. } = computed;
-        let claimant = Claimant::new(key, &claim, self.ranks_last(key));
         let wanted = wanted.into_iter().collect();
         Some(RecordState {
             claimant,
@@ -195,7 +203,7 @@ impl Engine {
             wanted,
             hosts,
             unsettled,
-            rules: claim.rules,
+            rules,
             findings,
             no_targets,
             traffic,

@@ -85,7 +85,7 @@ impl Engine {
     /// Returns the finding about unknown lists, if there are any.
     pub(super) fn unknown_finding(&self) -> Option<Diagnostic> {
         let message = format!(
-            "{}, so queries for unknown names fail, and published addresses of workloads stay as they are",
+            "{}, so queries for unknown names fail, and unknown addresses stay published",
             self.context().describe_unknown()?
         );
         let help = "restore access, or cordon or remove the member; the SiteReport CRD and its permissions let a new \
@@ -111,19 +111,26 @@ impl<'a> Context<'a> {
         Some(format!("{first}{more} have not been read"))
     }
 
-    /// Returns the best tier of a policy that a workload may have an unknown pool in.
-    pub(super) fn best_unknown_tier(self, policy: &TrafficPolicy) -> Option<usize> {
-        let tier = |list: &ListId| {
-            let Scope::Member(name) = &list.scope else { return Some(0) };
+    /// Whether all unknown lists are those of members that are unready beyond their grace period.
+    pub(super) fn are_unknown_withdrawn(self) -> bool {
+        let is_withdrawn = |name| self.clusters.states.get(name).is_some_and(|one| one.standing == Standing::Withdrawn);
+        self.unknown_lists().all(|list| matches!(&list.scope, Scope::Member(name) if is_withdrawn(name)))
+    }
+
+    /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
+    pub(super) fn best_unknown_rank(self, policy: &TrafficPolicy) -> Option<(usize, bool)> {
+        let rank = |list: &ListId| {
+            let Scope::Member(name) = &list.scope else { return Some((0, false)) };
             let state = self.clusters.states.get(name)?;
             // Without a check that vouches for it, a withdrawn cluster gets no traffic, whatever it has.
             if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
                 return None;
             }
             // Without Nodes the region may be unknown, and with it the tier.
-            let Some(region) = &state.locality.region else { return Some(0) };
-            Some(policy.failover.tier_of(name, Some(region), Some(&state.fact().labels)))
+            let tier_in = |region| policy.failover.tier_of(name, Some(region), Some(&state.fact().labels));
+            let has_no_weight = policy.weights.as_ref().is_some_and(|weights| weights.of_cluster(name, None, 1) == 0);
+            Some((state.locality.region.as_deref().map_or(0, tier_in), has_no_weight))
         };
-        self.unknown_lists().filter_map(tier).min()
+        self.unknown_lists().filter_map(rank).min()
     }
 }

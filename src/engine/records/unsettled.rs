@@ -9,7 +9,8 @@
 //!                                   nothing else has addresses, or all are down  ─► all names of the record
 //! ```
 //!
-//! The same holds for all names of every workload while a list of discovery is neither read nor reported.
+//! The same holds for all names of every workload while a list of discovery is neither read nor reported; `partial.rs` has
+//! the exceptions.
 //!
 //! A withdrawn or cordoned cluster is meant to disappear, so its host names hold nothing back.
 //!
@@ -169,8 +170,9 @@ impl Engine {
     /// What is not settled yet about the record; none if everything is known.
     pub(super) fn unsettled(&self, key: &RecordId, computed: &Computed) -> Option<Unsettled> {
         let unknown = key.workload().and_then(|_| self.context().describe_unknown());
-        // A standby is no known address while it waits for an unknown primary, and a failing address has gone.
-        let decided = computed.traffic.as_ref().filter(|_| unknown.is_some()).map(|traffic| &traffic.published.pools);
+        let unknown = unknown.filter(|_| !self.does_without_unknown(key, computed));
+        // Only the wait for a resolver ends by itself.
+        let may_end = unknown.is_none();
         let (why, mut names) = match unknown {
             Some(why) => (why, self.all_names_of(computed)),
             None => self.unresolved(computed)?,
@@ -181,12 +183,7 @@ impl Engine {
             }
         }
         let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
-        let known = match decided {
-            Some(pools) => {
-                pools.iter().filter(|pool| pool.is_live()).flat_map(|pool| &pool.addresses).copied().collect()
-            }
-            None => ready.flat_map(|one| one.addresses.iter().copied()).collect(),
-        };
+        let known = ready.filter(|_| may_end).flat_map(|one| one.addresses.iter().copied()).collect();
         Some(Unsettled { why: why.into(), names, known })
     }
 

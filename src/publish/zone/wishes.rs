@@ -6,6 +6,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
+use mcdns_model::steering::Target;
 use mcdns_plan::{
     CurrentZone, Desired, Group, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName, plan_with_omissions,
     type_family,
@@ -50,6 +51,13 @@ pub trait WantedSource: Send + Sync + 'static {
     /// [`WantedSource::withdrawn_names`].
     fn incomplete(&self) -> Option<String> {
         None
+    }
+
+    /// The targets that the source has seen at those of these names, or of all, that are only partly known and have
+    /// lost a target. The wanted targets replace these, and other published addresses stay.
+    fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        let _ = owners;
+        BTreeMap::new()
     }
 
     /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
@@ -99,7 +107,12 @@ impl PublishedZone {
         let incomplete = source.incomplete();
         let wanted = source.routed_names(&self.apex, names);
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
-        self.translate(wanted.unwrap_or_default(), current, &mut wishes).await?;
+        let mut wanted = wanted.unwrap_or_default();
+        let known =
+            if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
+        let routed = self.amend(&mut wanted, &known, current);
+        self.translate(wanted, current, &mut wishes).await?;
+        wishes.desired.extend(routed);
         self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
         let Wishes { desired, omissions, .. } = &wishes;
         let names: BTreeSet<&OwnerName> = match names {

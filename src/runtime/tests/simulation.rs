@@ -2,7 +2,7 @@
 //! changes, handovers and restarts.
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
-#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic")]
 
 #[path = "../../core/tests/records/generators.rs"]
 mod generators;

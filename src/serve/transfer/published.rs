@@ -5,7 +5,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock},
+    sync::{
+        Arc, PoisonError, RwLock,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use mcdns_answer::AuthoritativeZone;
@@ -16,6 +19,7 @@ use mcdns_dns::OwnerName;
 #[derive(Debug, Default)]
 pub struct PublishedZones {
     zones: RwLock<BTreeMap<OwnerName, Option<Arc<AuthoritativeZone>>>>,
+    holds_others: AtomicBool,
 }
 
 impl PublishedZones {
@@ -34,10 +38,17 @@ impl PublishedZones {
         self.write(|zones| _ = zones.remove(apex));
     }
 
+    /// Sets whether transfers wait for the zones that have no generations of their own.
+    #[doc(hidden)]
+    pub fn hold_others(&self, holds: bool) {
+        self.holds_others.store(holds, Ordering::SeqCst);
+    }
+
     /// The generation for transfers of a zone that is answered as `served`; `None` while nothing is published.
     pub(crate) fn generation(&self, served: &Arc<AuthoritativeZone>) -> Option<Arc<AuthoritativeZone>> {
         let zones = self.zones.read().unwrap_or_else(PoisonError::into_inner);
-        zones.get(served.apex()).map_or_else(|| Some(Arc::clone(served)), Clone::clone)
+        let current = || (!self.holds_others.load(Ordering::SeqCst)).then(|| Arc::clone(served));
+        zones.get(served.apex()).map_or_else(current, Clone::clone)
     }
 
     fn write(&self, change: impl FnOnce(&mut BTreeMap<OwnerName, Option<Arc<AuthoritativeZone>>>)) {

@@ -148,6 +148,29 @@ fn a_replica_that_restarts_during_the_outage_says_that_it_reads_no_member() {
     site.until_publishing();
 }
 
+#[test]
+fn a_leader_that_knows_nothing_of_a_member_withdraws_only_the_addresses_that_it_has_seen() {
+    let mut site = Site::new();
+    let mut leader = site.start_leader(&json!({}));
+    site.until_in_outputs(SHARED, &[ONE, TWO]);
+    site.until_in_outputs(PLAIN, &[ONE, TWO]);
+    leader.stop();
+    site.world.host().clear(kinds::SITE_REPORT).expect("the reports are deleted");
+    site.member.set(Fault::Cut);
+    site.backends[1].stop();
+
+    let since = site.etcd.revision();
+    let new = site.replica().settings(&json!({"sources": {"kubernetes": {"health": {"grace": "1h"}}}})).start();
+    new.until_page("/readyz", |_, page| page.contains("neither read nor reported"));
+    site.until_in_outputs(SHARED, &[ONE]);
+    site.world.api(2).balance(kinds::SERVICE, "test/plain", &[THREE]);
+    site.until_in_outputs(PLAIN, &[ONE, THREE]);
+    site.world.api(2).delete(kinds::SERVICE, "test/plain");
+    site.until_in_outputs(PLAIN, &[ONE]);
+    assert_eq!(site.published_since(since, PLAIN), [&[ONE, TWO][..], &[ONE, THREE], &[ONE]]);
+    assert_eq!(site.published_since(since, GLOBAL), [[ONE]]);
+}
+
 /// Runs a command against a replica, and returns both of its streams.
 fn ask(mcdns: &Mcdns, line: &str) -> String {
     let (_, output, errors) = command(&format!("{line} --admin {}", mcdns.admin).split(' ').collect::<Vec<_>>());
@@ -216,6 +239,17 @@ impl Site {
     fn until_published(&self, name: &str, addresses: &[&str]) {
         let expected: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         until_equal(&format!("{name} in etcd"), &expected, || self.published_at(self.etcd.revision(), name));
+    }
+
+    /// Waits for the addresses of a global name in etcd and in its DNSEndpoint.
+    #[track_caller]
+    fn until_in_outputs(&self, name: &str, addresses: &[&str]) {
+        self.until_published(name, addresses);
+        let endpoint = format!("{SYSTEM}/mcdns.service.test.{}", name.split('.').next().expect("a label"));
+        until_equal(&endpoint, &Some(json!(addresses)), || {
+            let object = self.world.host().read(kinds::DNS_ENDPOINT, &endpoint).ok()?;
+            Some(object["spec"]["endpoints"].as_array()?.iter().find(|one| one["dnsName"] == name)?["targets"].clone())
+        });
     }
 
     /// Waits until a leader has published a change from now, and so everything that it held to be true before.

@@ -24,6 +24,7 @@ fn a_directory_is_served_beside_the_host_and_neither_removes_the_other() {
     world.until_condition(kinds::SERVICE_RECORD, "test/nginx", "Ready", "True", "Published");
     assert_eq!(world.host().list(kinds::DNS_ENDPOINT).unwrap().len(), 1);
     // A Domain from a file has no annotation to wait for.
+    mcdns.until_code("missing.example.org", "NXDOMAIN");
     assert!(dns::serial(&dns::transfer(mcdns.server, "example.org").unwrap()) > 1);
 
     mcdns.stop();

@@ -14,7 +14,8 @@ use mcdns_model::{
     steering::{Choice, Chosen, ClusterTarget, Contribution, Target, Terms},
     traffic::{
         AddressVerdict, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, HealthCheck, HealthView,
-        Location, Pool, ProbeKey, Protocol, ReadyEndpoints, ReportedPool, TrafficPolicy, Weights, after,
+        Location, Pool, PoolDecision, ProbeKey, Protocol, ReadyEndpoints, Removal, ReportedPool, TrafficPolicy,
+        Weights, after,
     },
 };
 
@@ -129,9 +130,8 @@ impl<'a> Context<'a> {
         }
 
         // A standby must not answer only because the primary is unknown. It may if a known primary fails.
-        if let Some(best) = key.workload().and_then(|_| self.best_unknown_tier(&policy))
-            && evaluation.pools.iter().all(|pool| pool.tier > best)
-        {
+        let unknown = key.workload().and_then(|_| self.best_unknown_rank(&policy));
+        if unknown.is_some_and(|best| evaluation.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
             evaluation.pools.clear();
         }
 
@@ -146,7 +146,10 @@ impl<'a> Context<'a> {
         let applied = |applies: &dyn Fn(Option<DrainPhase>, u8) -> bool| -> Vec<&Drain> {
             drains.iter().filter(|drain| applies(drain.phase(), drain.percent)).map(|drain| &*drain.spec).collect()
         };
-        let decide = |view: &HealthView, drains: &[&Drain]| Decision::new(pools, &policy, view, drains);
+        let decide = |view: &HealthView, drains: &[&Drain]| {
+            let decision = Decision::new(pools, &policy, view, drains);
+            if unknown.is_some() { without_failing_pools(decision, view) } else { decision }
+        };
         let (mut below, mut by_stage) = (0, Vec::new());
         let limits: BTreeSet<u8> = drains.iter().map(|drain| drain.percent).chain([100]).collect();
         for limit in limits.into_iter().filter(|limit| *limit > 0) {
@@ -324,6 +327,17 @@ impl<'a> Context<'a> {
         view.settle(&evaluation.pools, &evaluation.policy, self.now);
         view
     }
+}
+
+/// Undoes failing open, which needs the knowledge that no address passes.
+fn without_failing_pools(mut decision: Decision, view: &HealthView) -> Decision {
+    for pool in decision.pools.iter_mut().filter(|pool| pool.is_live()) {
+        if pool.addresses.iter().all(|address| view.verdict(*address) == AddressVerdict::Failing) {
+            pool.removal = Some(Removal::Failing);
+        }
+    }
+    decision.failed_open &= decision.pools.iter().any(PoolDecision::is_live);
+    decision
 }
 
 /// An ingress controller routes by host, so a request without one would not reach the application.

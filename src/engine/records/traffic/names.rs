@@ -91,7 +91,7 @@ impl Evaluation {
     }
 
     /// Returns the targets of a pool, with only the addresses that a decision keeps.
-    pub(super) fn kept_targets(&self, decision: &Decision, index: usize) -> impl Iterator<Item = ClusterTarget> {
+    pub(crate) fn kept_targets(&self, decision: &Decision, index: usize) -> impl Iterator<Item = ClusterTarget> {
         self.pools[index].targets.iter().filter_map(move |target| {
             let addresses = &target.addresses & &decision.pools[index].addresses;
             (!addresses.is_empty()).then(|| ClusterTarget { addresses, ..target.clone() })

@@ -106,6 +106,12 @@ impl Engine {
         self.traffic.policies.indexed.keys()
     }
 
+    /// Whether a TrafficPolicy or a Drain comes from the host rather than from a file.
+    pub fn host_manages_traffic(&self) -> bool {
+        let of_kind = |kind| self.model.objects_of_kind(kind, &Scope::Host);
+        of_kind(ResourceKind::TrafficPolicy).chain(of_kind(ResourceKind::Drain)).any(|(_, one)| one.origin.is_none())
+    }
+
     /// Returns the policy that governs a record.
     pub fn governing_policy(&self, record: &RecordId) -> Option<&NamespacedName> {
         self.traffic.policies.of(record).next()

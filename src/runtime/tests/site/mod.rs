@@ -9,6 +9,7 @@
 //! The keys of signed zones have a simulation of their own, in `mcdns-authority`.
 
 mod replica;
+mod scenarios;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,7 +60,7 @@ enum Step {
     Write,
     /// Milliseconds pass, in which all probes have results.
     Wait(i64),
-    StepClock(usize, i64),
+    ShiftClock(usize, i64),
     /// The faults stop, and the running servers catch up.
     Heal,
 }
@@ -83,7 +84,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (0..2_usize).prop_map(Step::Lead),
         7 => Just(Step::Write),
         6 => select(vec![100, 6000, 130_000]).prop_map(Step::Wait),
-        1 => (server(), select(vec![-3_600_000, 3_600_000])).prop_map(|(server, by)| Step::StepClock(server, by)),
+        1 => (server(), select(vec![-3_600_000, 3_600_000])).prop_map(|(server, by)| Step::ShiftClock(server, by)),
         1 => Just(Step::Heal),
     ]
 }
@@ -164,7 +165,7 @@ impl Site {
             }
             Step::HostDown(is_down) => self.world.is_host_down = is_down,
             Step::Silent { server, member, is_silent } => {
-                set(&mut self.faults[server].silent_members, member, is_silent)
+                set(&mut self.faults[server].silent_members, member, is_silent);
             }
             Step::StaleWatch(server, is_stale) => self.faults[server].has_stale_watch = is_stale,
             Step::ForbidReport(server, is_forbidden) => {
@@ -188,7 +189,7 @@ impl Site {
                 self.deliver(true);
                 self.now.0 += milliseconds;
             }
-            Step::StepClock(server, by) => {
+            Step::ShiftClock(server, by) => {
                 // The waits of a start would end early.
                 self.deliver(true);
                 self.faults[server].clock_offset += by;
@@ -250,23 +251,18 @@ impl Site {
     fn write(&mut self) {
         self.write_report(usize::MAX);
         let Some(leader) = self.writer().and_then(|leader| self.servers[leader].as_ref()) else { return };
-        let before = [self.world.endpoints.clone(), self.published()];
+        let before = [self.world.in_endpoints(), self.published()];
         leader.write_host(&mut self.world);
         leader.publish(&self.provider);
         let causes = self.causes(leader);
-        for (before, after) in before.iter().zip([self.world.endpoints.clone(), self.published()]) {
+        for (before, after) in before.iter().zip([self.world.in_endpoints(), self.published()]) {
             for place @ (service, member) in places() {
                 let has = |names: &BTreeMap<usize, Addresses>| {
                     names.get(&service).into_iter().flatten().any(|address| member_of(*address) == member)
                 };
-                // A name whose known address has gone is not left as it is for ever, although a member is unknown.
-                let is_overdue = leader.state.unread().next().is_some()
-                    && causes.moved.contains(&(service, 1 - member))
-                    && after.get(&service).is_some_and(|addresses| !addresses.is_empty());
                 let is_explained = !has(before)
                     || has(&after)
                     || causes.explain(place)
-                    || is_overdue
                     || service == WEB && causes.moved.contains(&place);
                 assert!(
                     is_explained,
@@ -296,9 +292,9 @@ impl Site {
         let Some(server) = self.servers[index].as_ref().filter(|server| server.is_ready()) else { return };
         // A new address gets no traffic before its first passing check.
         let is_pending = server.state.engine().probes().any(|(_, result)| result.is_none());
-        let has_probes = server.state.engine().probes().next().is_some();
-        let (causes, is_unprobed) = (self.causes(server).clone(), has_probes && !server.has_probed);
-        assert!(!is_unprobed, "server {index} is ready with verdicts from before its start");
+        let is_unprobed = !server.was_ready.replace(true) && is_pending && !server.has_probed;
+        assert!(!is_unprobed, "server {index} becomes ready with verdicts from before its start");
+        let causes = self.causes(server).clone();
         for (service, (name, members)) in SERVICES.iter().enumerate() {
             let Some(answer) = self.query(index, service) else { continue };
             let may_be_gone = members.iter().all(|member| causes.deleted.contains(&(service, *member)));
@@ -330,7 +326,7 @@ impl Site {
             }
         }
         right.retain(|_, addresses| !addresses.is_empty());
-        assert_eq!([&self.published(), &self.world.endpoints], [&right; 2], "the outputs have not converged");
+        assert_eq!([&self.published(), &self.world.in_endpoints()], [&right; 2], "the outputs have not converged");
         let deleted = places().filter(|place| !self.world.services.contains_key(place)).collect();
         self.recent = Causes { deleted, died: self.world.dead.clone(), moved: BTreeSet::new() };
     }
@@ -353,48 +349,5 @@ proptest! {
         let mut site = Site::new();
         site.run(&steps);
         site.run(&[Step::Start { server: HOST_ONLY, has_state: true }, Step::Heal]);
-    }
-}
-
-const DEAD_PRIMARY: Step = Step::Backends { member: PRIMARY, are_dead: true };
-
-#[test]
-fn a_restarted_server_denies_no_name_until_it_has_read_its_sources() {
-    let mut site = Site::new();
-    let east = (2, PRIMARY);
-    site.run(&[Step::Delete(east), Step::Heal, Step::Stop(1), Step::Assign(east), Step::HostDown(true)]);
-    site.run(&[Step::Start { server: 1, has_state: true }, Step::Wait(6000)]);
-    assert!(site.servers[1].as_ref().unwrap().is_ready());
-    assert_eq!((site.query(1, east.0), site.query(1, WEB)), (None, Some(site.world.answer(WEB))));
-    site.run(&[Step::HostDown(false)]);
-    assert_eq!(site.query(1, east.0), Some(site.world.answer(east.0)));
-}
-
-#[test]
-fn a_restarted_leader_publishes_no_verdict_from_before_its_start() {
-    let mut site = Site::new();
-    site.run(&[Step::Lead(1), Step::Stop(1), DEAD_PRIMARY, Step::Start { server: 1, has_state: true }, Step::Write]);
-    site.run(&[Step::Write]);
-    assert!(site.writer().is_none() && !site.servers[1].as_ref().unwrap().is_ready());
-    site.run(&[Step::Wait(100), Step::Write]);
-    assert_eq!(site.published()[&WEB], [site.world.services[&(WEB, STANDBY)]].into());
-}
-
-#[test]
-fn the_static_result_never_prefers_an_address_that_fails_here() {
-    let mut site = Site::new();
-    site.run(&[Step::HostDown(true), DEAD_PRIMARY, Step::Assign((WEB, STANDBY)), Step::Wait(100)]);
-    site.servers[1].as_ref().unwrap().publish(&site.provider);
-    assert_eq!(site.published()[&WEB], [site.world.services[&(WEB, STANDBY)]].into());
-}
-
-#[test]
-fn a_standby_does_not_answer_for_an_unknown_primary() {
-    for (silent, expected) in [(PRIMARY, None), (STANDBY, Some(PRIMARY))] {
-        let mut site = Site::new();
-        site.run(&[Step::ForbidReport(1, true), Step::Silent { server: 1, member: silent, is_silent: true }]);
-        site.run(&[Step::Start { server: 1, has_state: false }, Step::Wait(100)]);
-        let answer = site.query(1, WEB).map(|addresses| member_of(*addresses.first().unwrap()));
-        assert_eq!(answer, expected);
     }
 }

@@ -2,6 +2,7 @@
 //! watches and probes.
 
 use std::{
+    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     net::Ipv4Addr,
     path::Path,
@@ -21,6 +22,7 @@ use mcdns_model::{
     InventoryReport, NamespacedName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
+    steering::Target,
     traffic::{AddressVerdict, ProbeResult},
 };
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, WantedName};
@@ -38,26 +40,27 @@ use super::world::{Addresses, MEMBERS, SERVICES, World, apex, name_of, record_of
 
 /// What keeps a server from reading. It outlasts restarts.
 #[derive(Debug, Clone, Default)]
-pub struct Faults {
-    pub silent_members: BTreeSet<usize>,
+pub(super) struct Faults {
+    pub(super) silent_members: BTreeSet<usize>,
     /// The watches of the host deliver nothing, and show no error.
-    pub has_stale_watch: bool,
-    pub is_report_forbidden: bool,
+    pub(super) has_stale_watch: bool,
+    pub(super) is_report_forbidden: bool,
     /// The error of its clock, in milliseconds.
-    pub clock_offset: i64,
+    pub(super) clock_offset: i64,
 }
 
-pub struct Replica {
-    pub state: State,
+pub(super) struct Replica {
+    pub(super) state: State,
     store: Arc<SnapshotStore>,
     reader: Reader,
     is_host_only: bool,
     /// The objects as last given to the engine.
     known: BTreeMap<ObjectKey, Arc<Object>>,
     read_members: BTreeSet<usize>,
-    pub has_read_host: bool,
-    pub has_probed: bool,
-    pub now: Timestamp,
+    pub(super) has_read_host: bool,
+    pub(super) has_probed: bool,
+    pub(super) was_ready: Cell<bool>,
+    pub(super) now: Timestamp,
 }
 
 fn event(changes: Vec<Change>, is_synced: bool, lost: bool) -> SourceEvent {
@@ -66,7 +69,7 @@ fn event(changes: Vec<Change>, is_synced: bool, lost: bool) -> SourceEvent {
 }
 
 impl Replica {
-    pub fn start(directory: Option<&Path>, is_host_only: bool, now: Timestamp) -> Self {
+    pub(super) fn start(directory: Option<&Path>, is_host_only: bool, now: Timestamp) -> Self {
         let state = directory.map(|path| {
             let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
             (Arc::new(state), recovered)
@@ -88,16 +91,27 @@ impl Replica {
         };
         let store = Arc::<SnapshotStore>::default();
         let state = State::from_setup(setup, store.clone(), now).0;
-        Self { state, store, reader, is_host_only, known, read_members, has_read_host: false, has_probed: false, now }
+        Self {
+            state,
+            store,
+            reader,
+            is_host_only,
+            known,
+            read_members,
+            has_read_host: false,
+            has_probed: false,
+            was_ready: Cell::default(),
+            now,
+        }
     }
 
-    pub fn process(&mut self, input: Input) {
+    pub(super) fn process(&mut self, input: Input) {
         assert!(!self.state.process(input, self.now).failed);
         assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
     }
 
     /// Delivers what its watches can read. Members are contacted only once the host has named them.
-    pub fn watch(&mut self, world: &World, faults: &Faults) {
+    pub(super) fn watch(&mut self, world: &World, faults: &Faults) {
         let reads_host = !world.is_host_down && !faults.has_stale_watch;
         self.has_read_host |= reads_host;
         if !self.has_read_host {
@@ -131,7 +145,7 @@ impl Replica {
         self.process(Input::Source(event(changes.collect(), true, world.is_host_down)));
     }
 
-    pub fn probe(&mut self, world: &World) {
+    pub(super) fn probe(&mut self, world: &World) {
         let verdict = |address| if world.passes(address) { AddressVerdict::Passing } else { AddressVerdict::Failing };
         let results =
             self.state.engine().probes().map(|(key, _)| (key.clone(), ProbeResult::new(verdict(key.address))));
@@ -140,21 +154,21 @@ impl Replica {
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)));
     }
 
-    pub fn set_leads(&mut self, leads: bool) {
+    pub(super) fn set_leads(&mut self, leads: bool) {
         let role = Role { leads, may_publish: self.has_read_host && !self.state.awaits_probes() };
         if role != self.state.role() {
             self.process(Input::Role(role));
         }
     }
 
-    pub fn is_ready(&self) -> bool {
+    pub(super) fn is_ready(&self) -> bool {
         self.state.unready_reason().is_none() && self.state.status(self.now).condition != Condition::NotReady
     }
 
     /// Queries the global name of a Service; `None` for SERVFAIL.
-    pub fn query(&self, responder: &mut Responder, service: usize) -> Option<Addresses> {
+    pub(super) fn query(&self, responder: &mut Responder, service: usize) -> Option<Addresses> {
         let mut request = Message::query();
-        request.add_query(Query::query(Name::from_ascii(name_of(service).fqdn().to_string()).unwrap(), RecordType::A));
+        request.add_query(Query::query(Name::from_ascii(name_of(service).fqdn()).unwrap(), RecordType::A));
         let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
         let (snapshot, request) = (self.store.load(), request.to_vec().unwrap());
         let Answer::Message(reply) = responder.respond(&snapshot, &Policy::default(), &request, &client) else {
@@ -169,7 +183,7 @@ impl Replica {
     }
 
     /// Writes a version of the report, or only its first `limit` objects.
-    pub fn write_report(&self, world: &mut World, limit: usize) {
+    pub(super) fn write_report(&self, world: &mut World, limit: usize) {
         let (state, engine) = (&self.state, self.state.engine());
         let mut planner = Planner::resume("mcdns", &world.report, state.report_sequence());
         planner.set_lists(engine.discovery_domain().clone(), state.lists().clone());
@@ -181,42 +195,43 @@ impl Replica {
     }
 
     /// Writes the status of the policy, and the DNSEndpoints by the rules of the controller.
-    pub fn write_host(&self, world: &mut World) {
+    pub(super) fn write_host(&self, world: &mut World) {
         let engine = self.state.engine();
         world.policy_status = engine.policy_health(&NamespacedName::new("shop", "web"));
         for service in 0..SERVICES.len() {
-            let (record, name) = (record_of(service), name_of(service).to_string());
-            match engine.endpoints_of(&record) {
-                Some(_) if engine.awaits_resolver(&record) && world.endpoints.contains_key(&service) => {}
-                Some(rrsets) => {
-                    let targets = rrsets.into_iter().filter(|one| one.owner == name).flat_map(|one| one.targets);
-                    world.endpoints.insert(service, targets.map(|target| target.parse().unwrap()).collect());
-                }
-                None if self.state.unread().next().is_some() => {}
-                None => drop(world.endpoints.remove(&service)),
-            }
+            let record = record_of(service);
+            let name = record.workload().unwrap().endpoint_name();
+            let wanted = engine.endpoints_of(&record);
+            let is_partial =
+                engine.awaits_resolver(&record) || wanted.is_none() && self.state.unread().next().is_some();
+            let rrsets = match world.endpoints.remove(&service).filter(|_| is_partial) {
+                Some(published) if engine.amends_endpoint(&name) => Some(engine.amend_endpoint(&name, &published)),
+                published => published.or(wanted),
+            };
+            world.endpoints.extend(rrsets.map(|rrsets| (service, rrsets)));
         }
     }
 
-    pub fn publish(&self, provider: &Store) {
+    pub(super) fn publish(&self, provider: &Store) {
         let manager: ManagerId = "simulation".parse().unwrap();
         let publisher = Arc::new(Memory::new("memory", manager.clone(), provider.clone()));
         // The guard would hide deletions from the assertions.
         let (guard, leads) = (GuardOptions { percent: 100, ..GuardOptions::default() }, watch::channel(true));
         let mut zone = PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, Arc::new(leads.1));
         let names = EngineView(self.state.engine(), EmptyLevels::Omit).all(&apex());
-        let source = Desired(names, self.state.unread().next().map(str::to_owned));
+        let source =
+            Desired(names, self.state.unread().next().map(str::to_owned), self.state.engine().known_targets(None));
         let step = zone.converge(&source, mcdns_publish::Scope::Zone, self.now).now_or_never().unwrap();
         assert!(step.error.is_none(), "{step:?}");
     }
 }
 
-pub fn responder() -> Responder {
+pub(super) fn responder() -> Responder {
     Responder::new(ListenerOptions::default())
 }
 
-/// The names of the zone, and why some may be missing.
-struct Desired(Option<Vec<WantedName>>, Option<String>);
+/// The names of the zone, why some may be missing, and their known targets.
+struct Desired(Option<Vec<WantedName>>, Option<String>, BTreeMap<OwnerName, BTreeSet<Target>>);
 
 impl WantedSource for Desired {
     fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {
@@ -225,6 +240,10 @@ impl WantedSource for Desired {
 
     fn wanted_name(&self, _: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
         Some(self.0.as_ref()?.iter().find(|name| name.owner == *owner).cloned())
+    }
+
+    fn known_targets(&self, _: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        self.2.clone()
     }
 
     fn incomplete(&self) -> Option<String> {

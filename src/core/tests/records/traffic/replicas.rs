@@ -14,12 +14,12 @@ fn published_by(leader: &Federation) -> Observation {
 }
 
 #[test]
-fn replicas_with_different_verdicts_have_the_same_content() {
+fn replicas_with_different_verdicts_have_the_same_content_unless_it_prefers_a_failing_address() {
     let policy = || host_policy("web", TrafficPolicy { failover: tiers("a"), ..checked() });
     let [mut leader, mut follower] = [(); 2].map(|()| federation(THREE, vec![policy()]));
     leader.fail(&["10.0.0.1"]);
-    follower.fail(&["10.0.0.3"]);
-    assert_eq!((leader.answers(""), leader.content("")), ("b=2 c=3".into(), "A 1".into()), "nothing is published yet");
+    follower.fail(&[]);
+    assert_eq!((leader.answers(""), leader.content("")), ("b=2 c=3".into(), "A 2 3".into()));
     let status = published_by(&leader);
     leader.observe(vec![status.clone()]);
     follower.observe(vec![status]);
@@ -29,7 +29,10 @@ fn replicas_with_different_verdicts_have_the_same_content() {
         (follower.content("us1.us"), follower.answers("us1.us")),
         ("CNAME P.us.example.com.".into(), "a=1".into())
     );
+    follower.fail(&["10.0.0.1", "10.0.0.3"]);
     assert_eq!((follower.content("eu"), follower.answers("eu")), ("A 3".into(), "=P.example.com.".into()));
+    follower.fail(&["10.0.0.3"]);
+    assert_eq!(follower.content(""), "A 1");
 }
 
 #[test]

@@ -1,0 +1,69 @@
+//! A writer that has not read one of the clusters behind a published name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_core::{dns::OwnerName, plan::WantedName, steering::Target};
+use mcdns_publish::{Scope, WantedSource};
+use rstest::rstest;
+
+use crate::{
+    common::{
+        federation::{Federation, GLOBAL, OHIO_LB, TOKYO_LB, policy},
+        name,
+    },
+    policies::{THREE, managed, published},
+};
+
+/// A source whose workload had these targets, and has none now.
+struct Lost(&'static [&'static str]);
+
+impl WantedSource for Lost {
+    fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {
+        Some(Vec::new())
+    }
+
+    fn wanted_name(&self, _: &OwnerName, _: &OwnerName) -> Option<Option<WantedName>> {
+        Some(None)
+    }
+
+    fn incomplete(&self) -> Option<String> {
+        Some("a member is unread".to_owned())
+    }
+
+    fn known_targets(&self, _: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        let target = |text: &&str| text.parse().map_or_else(|_| Target::HostName((*text).into()), Target::Address);
+        [(name(GLOBAL), self.0.iter().map(target).collect())].into()
+    }
+}
+
+#[rstest]
+#[case::plain(THREE, "tiers=a+b+c", &["52.0.0.1"], "2 3 100%")]
+#[case::weights_stay(THREE, "weights=a:4+b:3+c:1", &["52.0.0.1"], "2 75%, 3 25%")]
+#[case::a_standby_stays_one(THREE, "check tiers=a+b weights=a:3+b:1+c:1", &["52.0.0.1"], "2 100%")]
+#[case::a_whole_helper(THREE, "check tiers=a+b weights=a:3+b:1+c:1", &["52.0.0.1", "52.0.0.2"], "3 100%")]
+#[case::the_last_addresses_stay(THREE, "weights=a:1+b:1", &["52.0.0.1", "52.0.0.2"], "1 50%, 2 50%")]
+#[case::aliases(
+    &format!("a us-east-2 {OHIO_LB}; b ap-northeast-1 {TOKYO_LB}"),
+    "weights=a:1+b:1",
+    &[OHIO_LB],
+    &format!("{TOKYO_LB}. 100%")
+)]
+#[tokio::test]
+async fn only_known_targets_are_withdrawn(
+    #[case] clusters: &str,
+    #[case] words: &str,
+    #[case] lost: &'static [&'static str],
+    #[case] expected: &str,
+) {
+    let (place, _) = published(&Federation::service(clusters), policy(words), &managed()).await;
+    let mut writer = place.writer(&managed());
+    let mut batches = Vec::new();
+    for _ in 0..2 {
+        let step = writer.step(&Lost(lost), Scope::Zone).await;
+        assert!(step.error.is_none() && writer.zone.quarantine().is_empty(), "{step:?}");
+        while writer.zone.maintain().await {}
+        batches.push(place.service.batches(&place.zone).len());
+    }
+    assert_eq!((&*place.global(""), batches[1]), (expected, batches[0]));
+    place.assert_no_gap(&[GLOBAL]);
+}

@@ -1,0 +1,123 @@
+//! Replaces the [known targets](super::WantedSource::known_targets) of a name, and keeps its other published addresses.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_model::steering::Target;
+use mcdns_plan::{Content, CurrentZone, Desired, Group, Ownership, RecordSet, WantedName, type_family};
+
+use super::PublishedZone;
+use crate::RoutedName;
+
+const REASON: &str = "the addresses of unread members stay";
+
+impl PublishedZone {
+    /// Settles the names that have known targets. Plain addresses are merged into `names`. Routed sets cannot be built
+    /// without their members, so they only lose targets; the result has those names.
+    pub(super) fn amend(
+        &self,
+        names: &mut Vec<RoutedName>,
+        known: &BTreeMap<OwnerName, BTreeSet<Target>>,
+        current: &CurrentZone,
+    ) -> BTreeMap<OwnerName, Desired> {
+        let amended = names.extract_if(.., |name| known.contains_key(&name.wanted.owner));
+        let mut amended: BTreeMap<_, _> = amended.map(|name| (name.wanted.owner.clone(), name)).collect();
+        let mut routed = BTreeMap::new();
+        for (owner, known) in known {
+            let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
+                continue;
+            };
+            let name = amended.entry(owner.clone()).or_insert_with(|| self.unwanted(owner));
+            if name.wanted.unsettled.is_none() {
+                continue;
+            }
+            let others = self.without(&published.group, known).filtered(|set| self.leads_to_target(set));
+            if others.is_empty() {
+                // Failing addresses are better than no name.
+                let has_addresses = name.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);
+                name.wanted.unsettled.take_if(|_| has_addresses);
+            } else if let Some(others) = others.sets().iter().map(plain_addresses).collect::<Option<Vec<_>>>() {
+                merge(&mut name.wanted, others);
+            } else {
+                let group = self.without(&published.group, &(known - &healthy_targets(name)));
+                if group != published.group {
+                    routed.insert(owner.clone(), Desired::Group { group, reason: REASON.to_owned() });
+                }
+            }
+        }
+        names.extend(amended.into_values());
+        routed
+    }
+
+    /// A name that no known workload has any longer.
+    fn unwanted(&self, owner: &OwnerName) -> RoutedName {
+        RoutedName::from(WantedName {
+            owner: owner.clone(),
+            apex: self.apex.clone(),
+            rrsets: Vec::new(),
+            targets: Vec::new(),
+            ttl: 0,
+            record: None,
+            reason: "removed from the members that are read".to_owned(),
+            unsettled: Some("the name may come from a member that could not be read yet".to_owned()),
+            infrastructure: None,
+        })
+    }
+
+    /// False for other types, and for the CNAME of an empty level.
+    fn leads_to_target(&self, set: &RecordSet) -> bool {
+        let is_in_zone = |data: &[u8]| OwnerName::from_wire(data).is_ok_and(|name| name.is_at_or_below(&self.apex));
+        match (set.record_type, &set.content) {
+            (RecordType::CNAME, Content::Data(data)) => !data.iter().all(|data| is_in_zone(data)),
+            (record_type, _) => type_family(record_type) == RecordType::A,
+        }
+    }
+
+    fn without(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
+        let in_wire_format = |target: &Target| match target {
+            Target::Address(IpAddr::V4(address)) => Some(address.octets().to_vec()),
+            Target::Address(IpAddr::V6(address)) => Some(address.octets().to_vec()),
+            Target::HostName(host) => Some(OwnerName::parse(host).ok()?.as_wire().to_vec()),
+        };
+        let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(in_wire_format).collect();
+        let mut sets = group.sets().to_vec();
+        sets.retain_mut(|set| match &mut set.content {
+            _ if type_family(set.record_type) != RecordType::A => true,
+            Content::Alias(host) => !targets.contains(host.as_wire()),
+            Content::Data(data) => {
+                data.retain(|one| !targets.contains(&**one));
+                !data.is_empty()
+            }
+        });
+        self.publisher.without_dangling_sets(Group::new(group.owner().clone(), sets))
+    }
+}
+
+/// Returns the RRset of a set that has addresses and no routing.
+fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
+    let (Content::Data(data), ttl) = (&set.content, set.ttl?) else { return None };
+    let is_plain = set.identifier.is_none() && set.record_type != RecordType::CNAME;
+    is_plain.then(|| Rrset::new(set.record_type, ttl, data.iter().cloned().collect::<Vec<_>>()))
+}
+
+fn merge(wanted: &mut WantedName, others: Vec<Rrset>) {
+    wanted.rrsets.retain(|rrset| rrset.record_type != RecordType::CNAME);
+    for other in others {
+        match wanted.rrsets.iter_mut().find(|rrset| rrset.record_type == other.record_type) {
+            Some(own) => *own = Rrset::new(own.record_type, own.ttl, [own.data(), other.data()].concat()),
+            None => wanted.rrsets.push(other),
+        }
+    }
+    wanted.rrsets.sort_by_key(|rrset| rrset.record_type);
+    (wanted.reason, wanted.unsettled) = (format!("{}; {REASON}", wanted.reason), None);
+}
+
+/// The targets that routed sets may keep, which include standbys.
+fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
+    let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
+    let all = name.wanted.targets.iter().chain(standbys);
+    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect()
+}
