@@ -21,6 +21,7 @@ use mcdns_model::{
     ResourceKind, Scope, Timestamp,
     check::Diagnostic,
     health::{ProbeOutcome, Verdict},
+    report::TRAFFIC_CONDITION,
 };
 use mcdns_report::Version;
 use tokio::{
@@ -472,6 +473,8 @@ impl Aggregator {
         if let Some(cluster) = member.filter(|_| moved) {
             self.update_verdict(&cluster);
         }
+        let mut conditions = standings.iter().flat_map(|one| &one.standing).flat_map(|one| &one.kept.conditions);
+        self.host.awaits_traffic |= !self.has_adopted && conditions.any(|one| one.kind == TRAFFIC_CONDITION);
         self.site_report.iter_mut().for_each(|watch| watch.note_standings(&standings));
         self.pending.standings.extend(standings.into_iter().map(|change| (change.key, change.standing)));
         for (cluster, writer) in status_writers {

@@ -36,6 +36,8 @@ use crate::objects::{ResourceType, Role};
 pub(super) struct Cluster {
     pub(super) streaming: Arc<Streaming>,
     pub(super) watches: Vec<WatchState>,
+    /// A Domain shows that there are policies or drains, and no state directory has them.
+    pub(super) awaits_traffic: bool,
 }
 
 /// A watch and its state.
@@ -226,7 +228,8 @@ impl Cluster {
         let (is_healthy, mut changed) = (self.is_healthy(), false);
         for (index, watched) in self.watches.iter_mut().enumerate() {
             let is_absent = just_reported == Some(index) || (never_failed && watched.missing == Missing::Reported);
-            let may_be_absent = watched.row.is_traffic() || watched.row.is_discovery();
+            let is_hidden = self.awaits_traffic && watched.meter.refusal().is_some();
+            let may_be_absent = watched.row.is_traffic() && !is_hidden || watched.row.is_discovery();
             if is_healthy && is_absent && may_be_absent && !watched.is_known() {
                 (watched.missing, changed) = (Missing::Likely, true);
             }

@@ -439,6 +439,32 @@ fn an_installation_without_the_crds_or_rights_runs_as_before_and_gains_them_with
 }
 
 #[test]
+fn a_new_replica_that_may_not_list_the_policies_in_use_is_not_ready() {
+    let world = galactic();
+    world.host().create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &tiers(&["c1", "c2"])));
+    let mut leader = Mcdns::start(&world);
+    world.until_condition(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "TrafficManagement", "True", "InUse");
+    leader.stop();
+
+    set_rules(&world, |rule| rule["apiGroups"] != json!(["mcdns.io"]));
+    let mut new = Mcdns::start(&world);
+    new.until_page("/findings", |_, page| page.contains("does not answer without them"));
+    // The finding lasts while the server asks again.
+    let refusals = || {
+        let metrics = world.host().metrics().expect("metrics");
+        e2e::sum_of_metric(&metrics, "authorization_attempts_total", "no-opinion").unwrap_or_default()
+    };
+    let before = refusals();
+    until_equal("the kinds are asked for again", &true, || refusals() >= before + 3.0);
+    new.until_page("/readyz", |code, _| code == 503);
+    assert!(new.ask(GLOBAL).expect("a response").data.is_empty());
+
+    Manifests::of_chart().install(world.host());
+    new.until_ready();
+    assert_eq!(new.ask(GLOBAL).expect("an answer").data, [ONE]);
+}
+
+#[test]
 fn policies_work_with_record_crds_that_have_no_pools() {
     let world = galactic();
     let host = world.host();

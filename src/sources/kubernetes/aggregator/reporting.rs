@@ -26,7 +26,7 @@ impl Aggregator {
         let mut findings = Vec::new();
         let mut host = of_cluster(&self.host, &mut findings);
         let of_kubefed = self.host.watches.iter().zip(&host.kinds).filter(|(one, _)| !one.row.is_discovery());
-        findings.extend(of_kubefed.filter_map(|(one, report)| about_host(one, report)));
+        findings.extend(of_kubefed.filter_map(|(one, report)| about_host(one, report, self.host.awaits_traffic)));
         let fix = "upgrade the chart with the same sources";
         findings.extend(discovery::findings(&self.host, !host.is_lost(), fix, |kinds| {
             ObjectRef::HostResource(kinds.into())
@@ -157,9 +157,15 @@ fn of_cluster(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterRepor
 }
 
 /// The finding about a watch of the host that needs human attention.
-fn about_host(watched: &WatchState, report: &KindReport) -> Option<Diagnostic> {
+fn about_host(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -> Option<Diagnostic> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
     if let Some(refusal) = watched.meter.refusal() {
+        if awaits_traffic && !watched.read {
+            let effect = if watched.is_known() { "ignores them" } else { "does not answer without them" };
+            let message = format!("{refusal}; the host has policies or drains, and this server {effect}");
+            let help = "let this server list and watch the kind; the chart grants that";
+            return Some(Diagnostic::new(Reason::ResourceForbidden, message).help(help).with_subject(object));
+        }
         // An installation that never had the permission gets no finding.
         let finding = Diagnostic::new(Reason::ResourceForbidden, format!("{refusal}; the last known state stays"));
         let was_readable = report.synced || report.objects > 0;
