@@ -186,7 +186,14 @@ impl HostsFile {
         findings.extend(self.unreadable.clone());
         findings.sort_unstable();
         let lost = self.unreadable.is_some();
-        FileBatch { observations, findings, ignored: BTreeMap::new(), complete: self.scanned && !lost, lost }
+        FileBatch {
+            observations,
+            findings,
+            ignored: BTreeMap::new(),
+            complete: self.scanned && !lost,
+            lost,
+            unread: Vec::new(),
+        }
     }
 }
 

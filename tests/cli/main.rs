@@ -42,4 +42,5 @@ mod sources;
 mod steering;
 mod traffic;
 mod transfers;
+mod unread;
 mod updates;

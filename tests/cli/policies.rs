@@ -93,7 +93,7 @@ fn in_demo(demo: &Path, command: &str) -> String {
 fn ttl_in(demo: &Path, name: &str) -> String {
     let zone = in_demo(demo, "records");
     let ttl = zone.lines().find_map(|line| Some(line.strip_prefix(&format!("{name}. "))?.split_once(" IN A ")?.0));
-    ttl.unwrap_or_else(|| panic!("{zone}")).to_owned()
+    ttl.expect(&zone).to_owned()
 }
 
 #[test]

@@ -167,8 +167,10 @@ fn damage_gives_the_last_good_records_or_servfail(#[case] damage: fn(&str) -> Op
     site.write(COPY, "");
     let program = site.start();
     assert_reported_and_updates_fail(&program, reason);
-    assert_eq!((program.dig(DYNAMIC).status.as_str(), program.serial(APEX)), ("SERVFAIL", serial));
-    assert!(has_record(&program) || transfer(program.server, APEX, "AXFR").is_empty());
+    assert_eq!(program.dig(DYNAMIC).status, "SERVFAIL");
+    for kind in ["AXFR", &format!("IXFR={serial}")] {
+        assert_eq!(transfer(program.server, APEX, kind).concat(), "", "{kind}");
+    }
     assert_eq!(fs::read_to_string(&file).ok(), damaged);
 
     site.write(RECORDS, &intact);

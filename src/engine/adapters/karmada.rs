@@ -118,7 +118,10 @@ impl<'a> Bound<'a> {
         });
         if !is_stale && let Some(Resource::Service(service)) = view.get(ResourceKind::DiscoveredService, &member, name)
         {
-            export.endpoints = Some(view.endpoints(&member, name));
+            // Kubernetes keeps an empty slice for a Service without pods, so no slice means that none has been read yet.
+            if !view.slices(&member, name).is_empty() {
+                export.endpoints = Some(view.endpoints(&member, name));
+            }
             if !service.load_balancer.is_empty() {
                 export.addresses.clone_from(&service.load_balancer);
             }

@@ -50,7 +50,7 @@ pub struct Hosts {
 }
 
 fn released(batch: FileBatch) -> Batch {
-    let FileBatch { observations, findings: diagnostics, ignored, complete, lost } = batch;
+    let FileBatch { observations, findings: diagnostics, ignored, complete, lost, .. } = batch;
     Batch { observations: sorted(&observations), findings: findings(diagnostics), ignored, complete, lost }
 }
 

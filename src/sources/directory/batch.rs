@@ -18,4 +18,6 @@ pub struct FileBatch {
     pub complete: bool,
     /// True while the directory itself cannot be read, and everything known is from before.
     pub lost: bool,
+    /// The files and folders that have been unusable since the start, and of which no object was recovered.
+    pub unread: Vec<String>,
 }

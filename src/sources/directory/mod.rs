@@ -146,6 +146,8 @@ pub struct Directory {
     discovery: Vec<DiscoveryResource>,
     inventories: Inventories,
     table: Table,
+    /// See [`FileBatch::unread`]. A file that appears later has no published names.
+    unread: Vec<String>,
     scanned: bool,
     lost: Option<String>,
     told_lost: bool,
@@ -177,6 +179,7 @@ impl Directory {
             discovery: Vec::new(),
             inventories: Inventories::new(&InventoryOptions::default().system_namespace),
             table: Table::default(),
+            unread: Vec::new(),
             scanned: false,
             lost: None,
             told_lost: false,
@@ -236,6 +239,7 @@ impl Directory {
         let changes = self.table.take_changes();
         let was_lost = std::mem::replace(&mut self.told_lost, self.lost.is_some());
         if self.scanned {
+            self.unread.retain(|path| !self.table.stale_paths(path).is_empty());
             let changed = changes.is_some() || was_lost != self.told_lost;
             let observations = self.inventories.merge(changes.unwrap_or_default());
             return changed.then(|| self.batch(observations));
@@ -244,12 +248,18 @@ impl Directory {
             return (was_lost != self.told_lost).then(|| self.batch(Vec::new()));
         }
         self.scanned = true;
+        self.unread = self.table.stale_paths("").into_iter().filter(|path| !self.has_objects_at(path)).collect();
         let mut observations = changes.unwrap_or_default();
         observations.retain(|observation| observation.object.is_none());
         observations.extend(self.table.all());
         observations.sort_by(|one, other| one.key.cmp(&other.key));
         let observations = self.inventories.merge(observations);
         Some(self.batch(observations))
+    }
+
+    /// Whether objects are known of a file at or below `path`.
+    fn has_objects_at(&self, path: &str) -> bool {
+        self.table.paths(path).iter().any(|known| member_of_folder(known).is_none() && self.table.has_objects(known))
     }
 
     /// Returns the findings of the latest batch, sorted.
@@ -275,6 +285,7 @@ impl Directory {
             ignored: self.table.ignored().clone(),
             complete: self.scanned && self.lost.is_none() && self.table.is_complete(),
             lost: self.lost.is_some(),
+            unread: self.unread.iter().map(|path| self.shown(path).to_string()).collect(),
         }
     }
 

@@ -68,8 +68,16 @@ fn event(batch: FileBatch) -> SourceEvent {
     } else {
         "some files of the federation directory cannot be read; their last good objects, if any, stay in use"
     };
-    let stale = (batch.lost || !batch.complete).then(|| stale.to_owned()).into_iter().collect();
-    let status = SourceStatus { lost: batch.lost, stale, findings: batch.findings, ..SourceStatus::default() };
+    let stale = (batch.lost || !batch.complete).then(|| stale.to_owned());
+    let unread = batch.unread.iter().map(|path| format!("{path} has never been read; queries for unknown names fail"));
+    let stale = stale.into_iter().chain(unread).collect();
+    let status = SourceStatus {
+        lost: batch.lost,
+        stale,
+        unknown: batch.unread,
+        findings: batch.findings,
+        ..SourceStatus::default()
+    };
     SourceEvent::new(DirectorySource::ID, vec![Change::Objects(batch.observations, None)], Some(status))
 }
 

@@ -83,7 +83,18 @@ impl StaticRecords {
         }
         let backups = self.files.read(self.settings.zone_files(), changed);
         self.files.zones.values().for_each(|file| self.watch.note(&file.path, &file.versions));
-        SourceEvent::new(SourceId("static records"), backups, Some(SourceStatus::with_findings(self.diagnostics())))
+        SourceEvent::new(SourceId("static records"), backups, Some(self.status()))
+    }
+
+    /// A Domain or the webhook can make a zone exist although its master file has never been read.
+    fn status(&self) -> SourceStatus {
+        let mut status = SourceStatus::with_findings(self.diagnostics());
+        for (apex, _) in self.files.zones.iter().filter(|(_, file)| file.zone.is_none()) {
+            status.stale.push(format!("the master file of {apex} has never been read; queries for its names fail"));
+            status.unknown.push(format!("the master file of {apex}"));
+            status.unknown_zones.push(apex.clone());
+        }
+        status
     }
 
     fn reread(&mut self, changed: Option<&[PathBuf]>) -> SourceEvent {

@@ -146,3 +146,78 @@ fn states(cluster: &Cluster, scope: Scope, answers: bool, is_saved: bool) -> imp
         Some((list, state))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use mcdns_model::{
+        ClusterName,
+        discovery::{DiscoveryOptions, SourceKind},
+    };
+    use rstest::rstest;
+    use support::api_server::{ApiServer, Fault, Resource};
+    use tokio::{sync::mpsc, time::timeout};
+
+    use super::{Arc, ListId, ListState, ResourceKind, Scope};
+    use crate::{
+        kubernetes::{HealthOptions, Kubernetes, Options},
+        objects::managed_selector,
+    };
+
+    /// Returns the watches of a host whose only member is `ohio`.
+    fn watches(host: &ApiServer, ohio: ApiServer, source: SourceKind) -> Kubernetes {
+        host.put_yaml(
+            "{apiVersion: v1, kind: Secret, type: Opaque,
+              metadata: {name: ohio, namespace: kube-federation-system}, data: {token: Zmlyc3Q=}}",
+        );
+        host.put_yaml(
+            "{apiVersion: core.kubefed.io/v1beta1, kind: KubeFedCluster,
+              metadata: {name: ohio, namespace: kube-federation-system},
+              spec: {apiEndpoint: 'https://ohio.example', secretRef: {name: ohio}}}",
+        );
+        let options = Options {
+            system_namespace: "kube-federation-system".to_owned(),
+            selector: managed_selector(),
+            health: HealthOptions::default(),
+            host_only: false,
+            endpoint_groups: Vec::new(),
+        };
+        Kubernetes::new(host.client(), options)
+            .with_connect(Arc::new(move |_: &ClusterName| Some(ohio.client())))
+            .with_discovery(DiscoveryOptions { sources: [source].into(), ..DiscoveryOptions::default() })
+            .with_report(Some(mcdns_report::Reader::new("mcdns")))
+    }
+
+    #[rstest]
+    #[case::slices(SourceKind::Labels, ResourceKind::DiscoveredService, "/endpointslices")]
+    #[case::nodes(SourceKind::Annotations, ResourceKind::DiscoveredService, "/nodes")]
+    #[case::gateways(SourceKind::GatewayRoutes, ResourceKind::HttpRoute, "/gateways")]
+    #[tokio::test(start_paused = true)]
+    async fn a_list_is_unread_until_its_inputs_are_read(
+        #[case] source: SourceKind,
+        #[case] kind: ResourceKind,
+        #[case] input: &str,
+        #[values(Fault::Status(403), Fault::Hang)] fault: Fault,
+    ) {
+        let (host, ohio) = (ApiServer::host(), ApiServer::member());
+        for (kind, plural) in [("Gateway", "gateways"), ("HTTPRoute", "httproutes")] {
+            ohio.add_resource(Resource { api_version: "gateway.networking.k8s.io/v1", kind, plural });
+        }
+        ohio.fail(input, fault);
+        let (sender, mut batches) = mpsc::channel(1);
+        let _handle = watches(&host, ohio.clone(), source).start(sender);
+        let list = ListId { scope: Scope::Member("ohio".into()), kind };
+        for expected in [ListState::Unread, ListState::Current] {
+            let mut state = None;
+            let follow = async {
+                while let Some(batch) = batches.recv().await {
+                    state = batch.lists.and_then(|lists| lists.states.get(&list).copied()).or(state);
+                }
+            };
+            assert!(timeout(Duration::from_mins(3), Box::pin(follow)).await.is_err(), "the watches have ended");
+            assert_eq!(state, Some(expected));
+            ohio.mend();
+        }
+    }
+}

@@ -6,7 +6,7 @@ use mcdns_core::{
     model::ExtensionKind,
 };
 use serde_json::{Value, json};
-use support::api_server::{ApiServer, Resource};
+use support::api_server::{ApiServer, Fault, Resource};
 
 use super::files::{Files, slice};
 use crate::world::{SYSTEM, View, World};
@@ -215,6 +215,7 @@ async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas(
     let world = watched(KarmadaMembers::Auto);
     world.host.put(replicas("web", [1, 1], &[]));
     world.member("k1").put(service(&json!({}), BOTH[0]));
+    world.member("k1").put_yaml(&slice("web", false));
     let mut view = world.observe();
     view.until("k1 has no endpoint", |view| has(view, &[BOTH[1]])).await;
     assert!(view.verdicts.is_empty() && view.handle.member_secrets().is_empty(), "there is no KubeFedCluster to write");
@@ -230,6 +231,16 @@ async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas(
     let entry = ExtensionKind::KarmadaCluster.host_key("", "k1");
     let finding = diagnostics.iter().find(|one| one.key() == Some(&entry)).expect("a finding");
     assert!(finding.message.contains("cannot read this cluster") && finding.message.contains("Karmada"), "{finding:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_count_while_the_slices_of_a_member_are_unread() {
+    let world = watched(KarmadaMembers::Auto);
+    world.host.put(replicas("web", [1, 1], &[]));
+    world.member("k1").put(service(&json!({}), "192.0.2.11"));
+    world.member("k1").fail("/endpointslices", Fault::Hang);
+    let mut view = world.observe();
+    view.until("the address of the member's Service", |view| has(view, &["192.0.2.11", BOTH[1]])).await;
 }
 
 #[tokio::test]
