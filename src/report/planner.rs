@@ -36,6 +36,8 @@ pub struct TooLarge;
 pub struct Planner {
     name: String,
     sequence: u64,
+    /// [`Index::origin`]; `None` until a lost report is written again.
+    origin: Option<u64>,
     parts: Vec<Part>,
     entries: usize,
     /// What the index in the host says; `None` if there is no valid one.
@@ -80,6 +82,7 @@ impl Planner {
         Self {
             name: name.to_owned(),
             sequence: shards.chain(index.iter().map(|(sequence, _)| *sequence)).fold(seen, u64::max),
+            origin: index.as_ref().map(|(_, index)| index.origin),
             is_outdated: index.as_ref().is_none_or(|(sequence, _)| *sequence < seen),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
             parts,
@@ -170,7 +173,9 @@ impl Planner {
         if objects.is_empty() && self.has_written && self.written.as_ref() == Some(&wanted) {
             return Ok(objects);
         }
-        let index = Index::new(wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
+        let origin = *self.origin.get_or_insert(sequence);
+        let index =
+            Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
         let summary = format!("index of {} entries in {} shards", self.entries, self.parts.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
         (self.sequence, self.written, self.is_outdated, self.has_written) = (sequence, Some(wanted), false, true);

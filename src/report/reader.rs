@@ -1,12 +1,15 @@
 //! Assembles versions of a report from its objects, and keeps the last good one.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use mcdns_api::report::SiteReportSpec;
-use mcdns_model::report::{ListId, ListState, Shard, SiteReport};
+use mcdns_model::{
+    Timestamp,
+    report::{ListId, ListState, Shard, SiteReport},
+};
 
 use crate::{
-    Objects, Unusable,
+    Objects, Planner, Unusable,
     wire::{Index, decode_shard},
 };
 
@@ -15,6 +18,10 @@ use crate::{
 pub struct Reader {
     name: String,
     latest: Option<Arc<SiteReport>>,
+    /// The origins of all versions so far.
+    origins: BTreeSet<u64>,
+    /// The lists of `latest` that come from an earlier version.
+    kept: Vec<ListId>,
     /// The objects of `latest`: the index, and the shards in order.
     index: Option<SiteReportSpec>,
     shards: Vec<(String, SiteReportSpec)>,
@@ -32,7 +39,14 @@ pub struct Version {
 impl Reader {
     /// A reader of the report whose index has this name.
     pub fn new(name: &str) -> Self {
-        Self { name: name.to_owned(), latest: None, index: None, shards: Vec::new() }
+        Self {
+            name: name.to_owned(),
+            latest: None,
+            kept: Vec::new(),
+            origins: BTreeSet::new(),
+            index: None,
+            shards: Vec::new(),
+        }
     }
 
     /// The name of the index.
@@ -68,16 +82,27 @@ impl Reader {
                 changed.extend(objects.get(&name).map(|spec| (number, name.clone(), spec.clone())));
             }
         }
-        if self.latest.as_ref().is_some_and(|latest| sequence <= latest.sequence) {
+        // A leader that rebuilds a lost report cannot know this reader's number, and its clock may be behind.
+        let is_rebuilt = self.origins.insert(index.origin);
+        if !is_rebuilt && self.latest.as_ref().is_some_and(|latest| sequence <= latest.sequence) {
             return Err(Unusable::Outdated(self.name.clone()));
         }
         self.shards.resize_with(shards.len(), Default::default);
         self.index = objects.get(&self.name).cloned();
         let mut report = SiteReport { sequence, domain: index.domain.clone(), scopes: index.scopes(), shards };
-        if let Some(previous) = &self.latest {
-            keep_unread(&mut report, previous);
-        }
+        // The kept entries are no longer in the host, so a stored copy has them as a report of their own.
+        let name_of_kept = format!("{}.kept", self.name);
+        let previous = self.latest.clone().or_else(|| Some(Self::new(&name_of_kept).read(objects).ok()??.report));
+        let kept = previous.map(|previous| keep_unread(&mut report, &previous)).unwrap_or_default();
         let mut objects = Vec::new();
+        if kept != self.kept {
+            let mut copy = Planner::resume(&name_of_kept, &Objects::new(), 0);
+            copy.set_lists(report.domain.clone(), kept.iter().map(|list| (list.clone(), ListState::Stale)));
+            for (key, entry) in report.shards[index.shards.len()..].iter().flat_map(|shard| shard.iter()) {
+                copy.set(key.clone(), Some(Arc::clone(entry)));
+            }
+            (objects, self.kept) = (copy.plan(Timestamp(0), Duration::ZERO).unwrap_or_default(), kept);
+        }
         for (number, name, spec) in changed {
             self.shards[number] = (name.clone(), spec.clone());
             objects.push((name, spec));
@@ -87,17 +112,18 @@ impl Reader {
     }
 }
 
-/// Keeps the previous entries of the lists that a new leader has not read, in an extra shard.
-fn keep_unread(report: &mut SiteReport, previous: &SiteReport) {
+/// Keeps the previous entries of the lists that a new leader has not read, in an extra shard. Returns those lists.
+fn keep_unread(report: &mut SiteReport, previous: &SiteReport) -> Vec<ListId> {
     let unread = report.lists().filter(|(list, state)| *state == ListState::Unread && previous.knows(list));
     let kept: Vec<ListId> = unread.map(|(list, _)| list).collect();
     if kept.is_empty() {
-        return;
+        return kept;
     }
     let entries = previous.shards.iter().flat_map(|shard| shard.iter());
     let entries = entries.filter(|(key, entry)| kept.binary_search(&ListId::of_entry(key, entry)).is_ok());
     report.shards.push(Arc::new(entries.map(|(key, entry)| (key.clone(), Arc::clone(entry))).collect::<Shard>()));
-    for ListId { scope, kind } in kept {
-        report.scopes.entry(scope).or_default().lists.insert(kind, ListState::Stale);
+    for ListId { scope, kind } in &kept {
+        report.scopes.entry(scope.clone()).or_default().lists.insert(*kind, ListState::Stale);
     }
+    kept
 }

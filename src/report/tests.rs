@@ -165,8 +165,11 @@ fn a_list_that_a_new_leader_has_not_read_keeps_its_entries() {
     let mut leader = planner(&objects, 9, &Shard::new());
     leader.set_lists("galactic".into(), [(list(), ListState::Unread)]);
     write(&mut leader, &mut objects, 0);
-    let report = reader.read(&objects).unwrap().unwrap().report;
-    assert!(report.knows(&list()) && entries(&report) == services(2));
+    let version = reader.read(&objects).unwrap().unwrap();
+    let after_restart = Reader::new(NAME).read(&version.objects.into_iter().collect()).unwrap().unwrap();
+    for report in [version.report, after_restart.report] {
+        assert!(report.knows(&list()) && entries(&report) == services(2));
+    }
     assert!(!Reader::new(NAME).read(&objects).unwrap().unwrap().report.knows(&list()));
 }
 

@@ -46,6 +46,9 @@ const STATES: [(ListState, &str); 3] =
 /// The contents of the index.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Index {
+    /// The sequence number at which a leader last built the report from nothing.
+    #[serde(default)]
+    pub(crate) origin: u64,
     pub(crate) domain: Arc<str>,
     scopes: Vec<WireScope>,
     pub(crate) shards: Vec<Slot>,
@@ -160,7 +163,7 @@ impl Slot {
 }
 
 impl Index {
-    pub(crate) fn new(domain: Arc<str>, scopes: &BTreeMap<Scope, ScopeReport>, shards: Vec<Slot>) -> Self {
+    pub(crate) fn new(origin: u64, domain: Arc<str>, scopes: &BTreeMap<Scope, ScopeReport>, shards: Vec<Slot>) -> Self {
         let list = |(kind, state): (&ResourceKind, &ListState)| {
             let (_, state) = STATES.iter().find(|(other, _)| other == state)?;
             Some((kind.reported_name()?.to_owned(), (*state).to_owned()))
@@ -171,7 +174,7 @@ impl Index {
             changed: report.changed,
             lists: report.lists.iter().filter_map(list).collect(),
         });
-        Self { domain, scopes: scopes.collect(), shards }
+        Self { origin, domain, scopes: scopes.collect(), shards }
     }
 
     /// Reads the index of a report, with its sequence number.

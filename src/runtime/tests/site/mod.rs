@@ -150,6 +150,7 @@ impl Site {
     }
 
     fn apply(&mut self, step: Step) {
+        self.now.0 += 1;
         match step {
             Step::Assign(place) => {
                 self.world.assign(place);

@@ -3,7 +3,7 @@
 use mcdns_model::traffic::{TrafficPolicy, Weights};
 
 use super::{
-    Site, Step,
+    HOST_ONLY, Site, Step,
     world::{Addresses, PRIMARY, STANDBY, WEB, member_of},
 };
 
@@ -112,4 +112,12 @@ fn a_pool_of_weight_0_does_not_answer_for_an_unknown_one() {
     site.lead_without(PRIMARY);
     assert_eq!(site.query(1, WEB), None);
     site.assert_outputs(WEB, &[PRIMARY]);
+}
+
+#[test]
+fn a_host_only_server_follows_a_report_that_a_leader_with_a_slow_clock_has_rebuilt() {
+    let mut site = Site::new();
+    site.run(&[Step::Stop(0), Step::LoseReport { is_whole: true }, Step::ShiftClock(0, -3_600_000)]);
+    site.run(&[Step::Assign((BOTH, PRIMARY)), Step::Start { server: 0, has_state: false }, Step::Heal]);
+    assert_eq!(site.query(HOST_ONLY, BOTH), Some(site.world.answer(BOTH)));
 }
