@@ -150,19 +150,26 @@ pub(crate) async fn explain(
     admin.require_federation("federation to explain")?;
     // External zones are not in the snapshot of the engine.
     let knows_zones = admin.runtime.status().knows_zones || admin.runtime.store().load().zones().len() > 0;
-    admin
-        .view(move |state| {
-            let (engine, question) = (state.engine(), Question { name: &name, record_type, client });
-            with_answers(
-                question,
-                engine,
-                state.clients(),
-                knows_zones,
-                engine.explain(&name),
-                state.source_diagnostics(),
-            )
-        })
-        .await
+    let store = Arc::clone(admin.runtime.store());
+    let explained = admin.view(move |state| {
+        let (engine, question) = (state.engine(), Question { name: &name, record_type, client });
+        let findings = state.source_diagnostics();
+        let mut explained =
+            with_answers(question, engine, state.clients(), knows_zones, engine.explain(&name), findings);
+        // Only the served snapshot withholds the denial of names that may be unread.
+        for answered in &mut explained.answers {
+            let served = answer(&store.load(), Condition::Ready, &name, answered.asked, client);
+            if served.rcode == "SERVFAIL" {
+                *answered = served;
+            }
+        }
+        if explained.answers.iter().any(|answered| answered.rcode == "SERVFAIL") {
+            let hint = |part| format!("the name or its primary may come from {part}, which this server has not read");
+            explained.explanation.hints.extend(state.unread().map(hint));
+        }
+        explained
+    });
+    explained.await
 }
 
 /// Returns the changes of a name, or the latest ones of all names.

@@ -26,7 +26,9 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
     let starting = admin.runtime.unready_reason();
     let summary = match (zones, status.knows_zones) {
         _ if let Some(apex) = keyless => format!("not ready: the DNSSEC keys of {apex} have not been read"),
-        _ if status.waits_for_addresses => "not ready: no resolver has answered for any load balancer yet".to_owned(),
+        _ if status.waits_for_addresses => {
+            format!("not ready: {}", starting.unwrap_or("no resolver has answered for any load balancer yet"))
+        }
         (0, false) => "not ready: no zones to serve".to_owned(),
         _ if let Some(reason) = starting => format!("not ready: {reason}"),
         (0, true) => "ready: there is no Domain yet, so every query is refused".to_owned(),

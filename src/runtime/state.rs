@@ -100,6 +100,7 @@ pub struct Setup {
 
 /// The engine, and everything that changes in step with it.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct State {
     engine: Engine,
     pub(crate) catalog: Catalog,
@@ -109,6 +110,8 @@ pub struct State {
     role: Role,
     reports: Reports,
     startup: Startup,
+    /// No federation was recovered from a state directory.
+    is_new: bool,
     /// Describes the lists that are neither read nor reported.
     unknown: Option<String>,
     /// Holds of other replicas, until the first objects of the host are read.
@@ -164,7 +167,8 @@ impl State {
             renews_state,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
-        let defers = syncs && !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
+        let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
+        let defers = syncs && is_new;
         let recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
         let clusters: BTreeMap<_, _> =
             recovered.filter(|(key, _)| key.kind == ResourceKind::Cluster).cloned().collect();
@@ -182,6 +186,7 @@ impl State {
             role: Role { leads: false, may_publish: !replicated },
             reports: Reports::default(),
             startup: if renews_state { Startup::new(now) } else { Startup::default() },
+            is_new,
             unknown: None,
             shared_holds: None,
             source_holds: BTreeMap::new(),
@@ -306,7 +311,7 @@ impl State {
             stale.push("the sources have not been read since the start; queries for unknown names fail".to_owned());
         }
         stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
-        stale.extend(self.catalog.diverged(now).map(|apex| {
+        stale.extend(self.catalog.diverged(now).filter(|_| !self.lacks_names()).map(|apex| {
             format!(
                 "{apex}: secondaries do not get the latest generation here, because this replica never had its \
                  content; do all replicas use the same settings, hosts file and resolvers?"
@@ -377,7 +382,14 @@ impl State {
 
     /// Why the server is not ready although it has zones, if so.
     pub fn unready_reason(&self) -> Option<&'static str> {
-        self.startup.unready_reason()
+        if self.is_new && self.sources.lack_names() {
+            // The file may have the primary or the policy of any name, so this server must not replace another.
+            Some("a file of the federation directory has never been read")
+        } else if self.unknown.is_some() && self.has_no_address() {
+            Some("no name has a known address, and some objects have not been read")
+        } else {
+            self.startup.unready_reason()
+        }
     }
 
     /// True while a successor is taking over.

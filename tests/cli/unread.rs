@@ -22,6 +22,8 @@ fn assert_incomplete(program: &Program) {
     assert_eq!(outputs(program), ("SERVFAIL".to_owned(), false));
     let codes = ["example.com A", "example.com SOA"].map(|question| program.dig(question).status);
     assert_eq!(codes, ["SERVFAIL", "NOERROR"]);
+    let (_, explained) = program.page("/explain?name=missing.example.com");
+    assert!(explained.contains("SERVFAIL") && explained.contains("this server has not read"), "{explained}");
 }
 
 #[track_caller]
@@ -36,8 +38,10 @@ fn a_file_of_objects_is_unknown_until_it_is_read_once() {
     site.write(RECORDS, UNPARSABLE);
     let program = site.start();
     assert_incomplete(&program);
+    assert_eq!(program.page("/readyz").0, 503);
     site.write(RECORDS, &intact);
     until_complete(&program);
+    until_equal("the server is ready", &200, || program.page("/readyz").0);
     program.stop().expect_code(0);
 
     site.write(RECORDS, UNPARSABLE);

@@ -147,7 +147,10 @@ impl KubernetesSource {
         let mut stale = Vec::new();
         let members = report.members.iter().map(|(name, cluster)| (format!("member {name}"), cluster));
         for (name, cluster) in std::iter::once(("the host cluster".to_owned(), &report.host)).chain(members) {
-            stale.extend(cluster.trouble().map(|trouble| format!("{name}: {trouble}; using its last known state")));
+            let failing = cluster.kinds.iter().filter(|kind| kind.error.is_some());
+            let has_state = failing.map(|kind| kind.synced || kind.objects > 0).max().unwrap_or(true);
+            let effect = if has_state { "using its last known state" } else { "not read since the start" };
+            stale.extend(cluster.trouble().map(|trouble| format!("{name}: {trouble}; {effect}")));
         }
         let missing: Vec<&str> = report.host.missing().collect();
         if !missing.is_empty() {

@@ -180,7 +180,8 @@ impl<S: Sink> Watch<S> {
                 }
                 Err(fault) => {
                     let is_forbidden = resource.may_be_forbidden && matches!(fault, Fault::Forbidden(_));
-                    let refusal = is_forbidden.then(|| fault.message());
+                    // The message names the verb of the attempt, and each new text would be a new finding.
+                    let refusal = is_forbidden.then(|| meter.refusal().unwrap_or_else(|| fault.message()));
                     if is_forbidden {
                         if meter.refusal().is_none() {
                             tracing::info!(kind = resource.name, error = refusal, "an optional kind is not watched");

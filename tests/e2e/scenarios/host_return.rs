@@ -137,7 +137,7 @@ fn a_replica_that_restarts_during_the_outage_says_that_it_reads_no_member() {
     mcdns.until_page("/readyz", |status, page| status == 200 && page.contains("c1") && page.contains("c2"));
     let explained = ask(&mcdns, &format!("explain {PLAIN}"));
     for cluster in ["c1", "c2"] {
-        let is_marked = |line: &str| line.contains(cluster) && line.contains("last known");
+        let is_marked = |line: &str| line.contains(cluster) && line.contains("may be stale");
         assert!(explained.lines().any(is_marked), "{explained}");
     }
     let plan = ask(&mcdns, "plan");
@@ -160,7 +160,7 @@ fn a_leader_that_knows_nothing_of_a_member_withdraws_only_the_addresses_that_it_
     site.backends[1].stop();
 
     let since = site.etcd.revision();
-    let new = site.replica().settings(&json!({"sources": {"kubernetes": {"health": {"grace": "1h"}}}})).start();
+    let mut new = site.replica().settings(&json!({"sources": {"kubernetes": {"health": {"grace": "1h"}}}})).start();
     new.until_page("/readyz", |_, page| page.contains("neither read nor reported"));
     site.until_in_outputs(SHARED, &[ONE]);
     site.world.api(2).balance(kinds::SERVICE, "test/plain", &[THREE]);

@@ -134,7 +134,7 @@ fn a_replica_without_state_denies_and_empties_nothing_while_karmada_cannot_list_
         let recorder = Recorder::start(&new, &[GLOBAL]);
         // A replica takes the Lease only after it has stopped waiting for its first lists.
         until_equal("the new replica leads", &Some(1.0), || new.metric("mcdns_leader", ""));
-        let page = new.until_page("/readyz", |status, page| status == 200 && page.contains("503"));
+        let page = new.until_page("/readyz", |status, page| (status == 200) == has_report && page.contains("503"));
         let answer = new.ask(GLOBAL).expect("an answer");
         if has_report {
             recorder.finish().assert_ready_with(GLOBAL, &[ONE, TWO]);
@@ -142,6 +142,7 @@ fn a_replica_without_state_denies_and_empties_nothing_while_karmada_cannot_list_
             world.host().clear(kinds::SITE_REPORT).expect("the reports are deleted");
         } else {
             assert_eq!(answer.code, "SERVFAIL");
+            assert!(page.contains("not ready: no name has a known address"), "{page}");
             assert!(page.contains("neither read nor reported") && !page.contains("last known state"), "{page}");
             is_down.store(false, Ordering::Relaxed);
             new.until_data(GLOBAL, &[ONE, TWO]);

@@ -188,8 +188,7 @@ fn mcdns_that_starts_while_the_host_is_down_answers_from_what_it_knew() {
     mcdns.revive();
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     let asker = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[ONE, TWO]]), (FIRST, &[&[ONE]]), (SECOND, &[&[TWO]])]);
-    let (code, _) = mcdns.page("/readyz").expect("a page");
-    assert_eq!(code, 200, "what can be answered is answered");
+    mcdns.until_ready();
     assert_eq!(mcdns.ask("example.com SOA").expect("an answer").data, serial);
     wait_out_outage();
     asker.finish(ENOUGH);

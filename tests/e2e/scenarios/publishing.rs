@@ -103,6 +103,10 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
         let (succeeded, stdout, stderr) = command(&line.split(' ').chain(flags).collect::<Vec<_>>());
         (succeeded, stdout + &stderr)
     };
+    until_equal("the report is current", &true, || {
+        let (succeeded, output) = live("simulate --fail-cluster c1");
+        succeeded && output.contains("1 name would move")
+    });
     // With another Lease, a command finds no report and falls back to the DNSEndpoints.
     let other = mcdns.folder().join("other.yaml");
     std::fs::write(&other, "{version: 1, sources: {kubernetes: {lease: {name: other}}}}").expect("a settings file");

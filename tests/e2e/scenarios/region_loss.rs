@@ -94,7 +94,8 @@ fn a_host_only_server_steers_and_signs_discovered_names_before_and_after_the_los
     let recorder = Recorder::start(&survivor, &NAMES);
     survivor.revive();
     survivor.until_ready();
-    assert_valid(&survivor, &ds, TOKYO);
+    assert_delv_validates(survivor.server, &ds, &[NAMES[0], NAMES[1], IN_OHIO]);
+    assert_eq!(survivor.ask(MISSING).expect("a response").code, "SERVFAIL", "it may have been created since the stop");
     let recording = recorder.finish();
     for name in NAMES {
         recording.assert_ready_with(name, &[TOKYO]);

@@ -230,7 +230,8 @@ impl<S: Storage> Keeper<S> {
             }
             _ => {
                 return Err(StoreError::Lost(format!(
-                    "it is missing, although the zone had keys (restore it, or start over with `mcdns dnssec new-key {}`)",
+                    "it is missing, although the zone had keys (restore it from a backup or from the state directory of \
+                     another server, or start over with `mcdns dnssec new-key {}`)",
                     self.apex
                 )));
             }

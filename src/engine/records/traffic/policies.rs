@@ -185,6 +185,14 @@ impl Engine {
             match (health.first(), tracked.is_empty()) {
                 (Some((_, reason, _)), _) => condition("Healthy", false, reason, messages.join("; ")),
                 (None, true) => condition("Healthy", false, "NoRecords", "it governs no record".to_owned()),
+                (None, false)
+                    if let Some(why) = self.context().describe_unknown()
+                        && tracked
+                            .iter()
+                            .any(|(key, one)| key.workload().is_some() && one.view.active_pools.is_empty()) =>
+                {
+                    condition("Healthy", false, "PoolsUnknown", why)
+                }
                 (None, false) => condition("Healthy", true, "Healthy", "no address fails its check".to_owned()),
             },
         ];

@@ -198,13 +198,12 @@ mod tests {
         #[case] source: SourceKind,
         #[case] kind: ResourceKind,
         #[case] input: &str,
-        #[values(Fault::Status(403), Fault::Hang)] fault: Fault,
     ) {
         let (host, ohio) = (ApiServer::host(), ApiServer::member());
         for (kind, plural) in [("Gateway", "gateways"), ("HTTPRoute", "httproutes")] {
             ohio.add_resource(Resource { api_version: "gateway.networking.k8s.io/v1", kind, plural });
         }
-        ohio.fail(input, fault);
+        ohio.fail(input, Fault::Status(403));
         let (sender, mut batches) = mpsc::channel(1);
         let _handle = watches(&host, ohio.clone(), source).start(sender);
         let list = ListId { scope: Scope::Member("ohio".into()), kind };

@@ -233,7 +233,7 @@ async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas(
     assert!(finding.message.contains("cannot read this cluster") && finding.message.contains("Karmada"), "{finding:?}");
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn replicas_count_while_the_slices_of_a_member_are_unread() {
     let world = watched(KarmadaMembers::Auto);
     world.host.put(replicas("web", [1, 1], &[]));
