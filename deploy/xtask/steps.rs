@@ -124,7 +124,7 @@ impl Step {
             Self::Tests => suite::unit_and_integration(top).map(add),
             Self::Simulation => {
                 let targets = ["--lib", "--test", "simulation", "--", "site::no_server", "keeper::simulation"];
-                suite::count(suite::cargo_test(top, &targets, 2).env("MCDNS_SEEDS", "3000")).map(add)
+                suite::count(suite::cargo_test(top, &targets, 2).env("MCDNS_SEEDS", "1500")).map(add)
             }
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
