@@ -158,8 +158,19 @@ fn check_zone_rights(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     const DNSSEC: &str = "settings.serve.zones[1].dnssec.enabled=true";
     const RECORDS: &str = r#"["configmaps"] ["dns-records-x5facme.example.com"]"#;
     const KEYS: &str = r#"["secrets"] ["dns-dnssec-0x2f25.2.0.192.in-addr.arpa"]"#;
-    let reads = |account: &str, object: &str| vec![format!(r#"{account} in fed: {object} ["list","watch"]"#)];
-    let writes = |object: &str| vec![format!(r#"mcdns in fed: {object} ["list","watch","update"]"#)];
+    const MARKERS: &str = r#"["configmaps"] ["dns-zones"]"#;
+    let reads = |account: &str, object: &str| {
+        vec![
+            format!(r#"{account} in fed: {object} ["list","watch"]"#),
+            format!(r#"{account} in fed: {MARKERS} ["list"]"#),
+        ]
+    };
+    let writes = |object: &str| {
+        vec![
+            format!(r#"mcdns in fed: {object} ["list","watch","update"]"#),
+            format!(r#"mcdns in fed: {MARKERS} ["list","update"]"#),
+        ]
+    };
     let creates_secrets = vec![r#"mcdns in fed: ["secrets"] null ["create"]"#.to_owned()];
     for (mode, feature, expected) in [
         ("hostReader.create=false", UPDATE, vec![writes(RECORDS)]),
