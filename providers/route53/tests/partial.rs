@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{dns::OwnerName, plan::WantedName, steering::Target};
+use mcdns_core::{dns::OwnerName, model::Timestamp, plan::WantedName, steering::Target};
 use mcdns_publish::{Scope, WantedSource};
 use rstest::rstest;
 
@@ -15,7 +15,11 @@ use crate::{
 };
 
 /// A source whose workload had these targets, and has none now.
-struct Lost(&'static [&'static str]);
+struct Lost {
+    targets: &'static [&'static str],
+    /// A health check has emptied the names.
+    is_withdrawn: bool,
+}
 
 impl WantedSource for Lost {
     fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {
@@ -26,13 +30,17 @@ impl WantedSource for Lost {
         Some(None)
     }
 
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        owners.iter().filter(|owner| self.is_withdrawn && **owner == name(GLOBAL)).cloned().collect()
+    }
+
     fn incomplete(&self) -> Option<String> {
         Some("a member is unread".to_owned())
     }
 
     fn known_targets(&self, _: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let target = |text: &&str| text.parse().map_or_else(|_| Target::HostName((*text).into()), Target::Address);
-        [(name(GLOBAL), self.0.iter().map(target).collect())].into()
+        [(name(GLOBAL), self.targets.iter().map(target).collect())].into()
     }
 }
 
@@ -59,11 +67,21 @@ async fn only_known_targets_are_withdrawn(
     let mut writer = place.writer(&managed());
     let mut batches = Vec::new();
     for _ in 0..2 {
-        let step = writer.step(&Lost(lost), Scope::Zone).await;
+        let step = writer.step(&Lost { targets: lost, is_withdrawn: false }, Scope::Zone).await;
         assert!(step.error.is_none() && writer.zone.quarantine().is_empty(), "{step:?}");
         while writer.zone.maintain().await {}
         batches.push(place.service.batches(&place.zone).len());
     }
     assert_eq!((&*place.global(""), batches[1]), (expected, batches[0]));
     place.assert_no_gap(&[GLOBAL]);
+}
+
+#[tokio::test]
+async fn an_emptied_name_is_deleted_only_if_all_its_targets_are_known() {
+    let (_place, writer) = published(&Federation::service(THREE), policy("tiers=a+b"), &managed()).await;
+    for (targets, is_deleted) in [(&["52.0.0.1"][..], false), (&["52.0.0.1", "52.0.0.2"], true)] {
+        let plan = writer.zone.preview(&Lost { targets, is_withdrawn: true }, Timestamp(0)).await.expect("a plan");
+        let changes = plan.changes.iter().chain(plan.held.iter().flat_map(|held| &held.changes));
+        assert_eq!(changes.map(|change| change.after().is_none()).collect::<Vec<_>>(), [is_deleted]);
+    }
 }

@@ -30,11 +30,15 @@ impl PublishedZone {
             let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
                 continue;
             };
+            let others = self.without(&published.group, known).filtered(|set| self.leads_to_target(set));
+            // The rules for deletions decide about a name that has nothing left, such as an omitted level.
+            if others.is_empty() && !amended.contains_key(owner) {
+                continue;
+            }
             let name = amended.entry(owner.clone()).or_insert_with(|| self.unwanted(owner));
             if name.wanted.unsettled.is_none() {
                 continue;
             }
-            let others = self.without(&published.group, known).filtered(|set| self.leads_to_target(set));
             if others.is_empty() {
                 // Failing addresses are better than no name.
                 let has_addresses = name.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);
