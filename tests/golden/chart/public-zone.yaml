@@ -335,6 +335,15 @@ rules:
 - apiGroups:
   - ""
   resourceNames:
+  - mcdns-zones
+  resources:
+  - configmaps
+  verbs:
+  - list
+  - update
+- apiGroups:
+  - ""
+  resourceNames:
   - mcdns-records-example.com
   resources:
   - configmaps

@@ -155,6 +155,21 @@ patches:
               ""
             ],
             "resourceNames": [
+              "mcdns-zones"
+            ],
+            "resources": [
+              "configmaps"
+            ],
+            "verbs": [
+              "list",
+              "update"
+            ]
+          },
+          {
+            "apiGroups": [
+              ""
+            ],
+            "resourceNames": [
               "mcdns-records-example.com"
             ],
             "resources": [
