@@ -69,8 +69,9 @@ impl<S: Storage> Keeper<S> {
             let marker = self.read_marker().await?;
             let stored = self.store.read().await?;
             let result = match self.parse(&stored)? {
-                // Keys without a marker are from an older release, unless their creation has only just begun.
-                Some(_) if marker == Ok(None) && self.read_marker().await? != marker => continue,
+                // Keys without a readable marker are from an older release, unless their creation has only just begun, or
+                // a starting API server has refused the first request.
+                Some(_) if !matches!(marker, Ok(Some(_))) && self.read_marker().await? != marker => continue,
                 Some(keys) => self.accept(&marker, stored, keys).await,
                 None => self.supply(&marker, &stored, now).await.map(|()| None),
             };

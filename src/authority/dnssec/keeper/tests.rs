@@ -2,7 +2,7 @@
 
 use super::{
     super::keys::ParentView,
-    world::{Access, Machine, finish, unrelated_keys},
+    world::{Access, Machine, finish, poll, unrelated_keys},
     *,
 };
 
@@ -121,4 +121,19 @@ fn no_first_key_is_created_while_the_marker_cannot_be_read() {
     machine.access.set(Access::MarkerForbidden);
     assert!(matches!(refresh(&machine.start()), Err(StoreError::Refused(_))));
     assert_eq!(machine.host.borrow().secret, None);
+}
+
+#[test]
+fn a_passing_refusal_of_the_marker_admits_no_unrelated_key() {
+    let (machine, _) = signed();
+    machine.host.borrow_mut().set_secret(Some(unrelated_keys().to_text()));
+    let new = machine.sibling(false).start();
+    new.store.access.set(Access::Forbidden);
+    let mut refreshing = Box::pin(new.refresh(0));
+    for _ in 0..2 {
+        assert!(poll(refreshing.as_mut()).is_pending());
+    }
+    new.store.access.set(Access::Full);
+    assert!(matches!(finish(refreshing), Err(StoreError::Lost(_))));
+    assert_eq!(new.in_use(), None);
 }
