@@ -192,7 +192,10 @@ impl Store {
         if wanted.is_some_and(|wanted| wanted != before.version.to_string()) {
             return Err(Refusal::Conflict);
         }
-        let object = if status { with_status(&before.value, object.get("status")) } else { object };
+        let mut object = if status { with_status(&before.value, object.get("status")) } else { object };
+        if !name.0.is_empty() {
+            object["metadata"]["namespace"] = json!(name.0);
+        }
         self.store(path, name, object)
     }
 
