@@ -12,7 +12,7 @@ use e2e::{
     objects::{SYSTEM, domain, merge, traffic_policy},
     recorder::Recorder,
     server::Etcd,
-    until_equal,
+    until_equal, wait_for,
     world::Member,
 };
 use serde_json::{Value, json};
@@ -135,11 +135,12 @@ fn a_replica_that_restarts_during_the_outage_says_that_it_reads_no_member() {
     mcdns.revive();
     mcdns.until_data(PLAIN, &[ONE, TWO]);
     mcdns.until_page("/readyz", |status, page| status == 200 && page.contains("c1") && page.contains("c2"));
-    let explained = ask(&mcdns, &format!("explain {PLAIN}"));
-    for cluster in ["c1", "c2"] {
-        let is_marked = |line: &str| line.contains(cluster) && line.contains("may be stale");
-        assert!(explained.lines().any(is_marked), "{explained}");
-    }
+    // The status of the source can reach `/readyz` before its batch reaches the engine.
+    wait_for("explain marks both members", || {
+        let explained = ask(&mcdns, &format!("explain {PLAIN}"));
+        let is_marked = |name: &str| explained.lines().any(|line| line.contains(name) && line.contains("may be stale"));
+        if is_marked("c1") && is_marked("c2") { Ok(()) } else { Err(explained) }
+    });
     let plan = ask(&mcdns, "plan");
     assert!(!plan.is_empty() && !plan.contains("publish.to"), "{plan}");
 
