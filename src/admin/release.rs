@@ -112,7 +112,10 @@ async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
             return Err(ApiError::internal());
         }
         let update = commit.updates.first().ok_or_else(|| no_match(&checksum))?;
-        let (objects, names) = (update.accepted.len(), update.changes.len());
+        // The entries of another site's report go in a later update.
+        let entries: usize = commit.updates[1..].iter().map(|one| one.exporters.len()).sum();
+        let names: usize = commit.updates.iter().map(|one| one.changes.len()).sum();
+        let objects = if update.accepted.is_empty() { entries } else { update.accepted.len() };
         tracing::warn!(checksum, objects, names, "hold released at the admin port");
         Ok(format!("released {}: {} changed", plural(objects, "object"), plural(names, "name")))
     });

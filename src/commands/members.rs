@@ -122,7 +122,8 @@ fn access(arguments: &Join, sources: Vec<String>) -> Access {
     let mut access = Access::default();
     access.sources = sources.into_iter().collect();
     let rights = Rights::of(&access.sources);
-    (access.resources, access.identity, access.revoke) = (rights.member, rights.identity, arguments.revoke_tokens);
+    // The host may be linked later, and linked sites recognise a cluster by its identity.
+    (access.resources, access.identity, access.revoke) = (rights.member, true, arguments.revoke_tokens);
     access.credential = match (arguments.eks_cluster.clone(), arguments.non_expiring_token) {
         (Some(cluster), _) => Some(Credential::Iam {
             cluster,

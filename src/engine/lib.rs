@@ -21,3 +21,4 @@ pub use options::{
     ZoneOptions,
 };
 pub use records::*;
+pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};

@@ -6,9 +6,11 @@ use std::{
     sync::Arc,
 };
 
+use ipnet::IpNet;
+
 use crate::{
-    ClusterName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
-    export::{ClientPolicy, Export},
+    ClusterName, LoadBalancerItem, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    export::{ClientPolicy, EndpointCount, Export},
 };
 
 /// The condition of a Domain that tells a server without a report that the site has discovered names.
@@ -17,7 +19,7 @@ pub const DISCOVERY_CONDITION: &str = "Discovery";
 pub const TRAFFIC_CONDITION: &str = "TrafficManagement";
 
 /// The kinds whose objects give exports or list clusters, each with its name in a report.
-pub const REPORTED_KINDS: [(ResourceKind, &str); 14] = [
+pub const REPORTED_KINDS: [(ResourceKind, &str); 16] = [
     (ResourceKind::DiscoveredService, "Service"),
     (ResourceKind::DiscoveredIngress, "Ingress"),
     (ResourceKind::HttpRoute, "HTTPRoute"),
@@ -32,7 +34,12 @@ pub const REPORTED_KINDS: [(ResourceKind, &str); 14] = [
     (ResourceKind::FlomeshImport, "Flomesh ServiceImport"),
     (ResourceKind::FlomeshPolicy, "GlobalTrafficPolicy"),
     (ResourceKind::NacosService, "Nacos service"),
+    (ResourceKind::Service, "record Service"),
+    (ResourceKind::Ingress, "record Ingress"),
 ];
+
+/// The longest name in the report of an agent, in bytes. Servers repeat these names in their own reports.
+const MAX_AGENT_NAME: usize = 1024;
 
 /// All objects of one kind in one cluster. A server takes a list either from its own reading or from the report.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +77,24 @@ pub enum Entry {
     Cluster(Arc<Object>),
     /// An object that asks for names.
     Exporter(Exporter),
+    /// A member whose Services have been listed. Only a linked site reports it.
+    Member(Networks),
+    /// A Service or an Ingress that a record object at any site may refer to. Only a linked site reports it.
+    Backend(Arc<Backend>),
+}
+
+/// The networks of a member's Nodes and Pods, each with its availability zone.
+pub type Networks = Arc<[(IpNet, Option<Box<str>>)]>;
+
+/// What record objects need of a Service or an Ingress.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Backend {
+    /// Its load balancers; `None` if only its endpoints exist.
+    pub addresses: Option<Vec<LoadBalancerItem>>,
+    /// The endpoints of a Service.
+    pub endpoints: Option<EndpointCount>,
+    /// The Services behind the hosts of an Ingress, as in [`Resource::IngressBackends`].
+    pub rules: BTreeMap<String, Vec<Arc<str>>>,
 }
 
 /// What the adapter of an object has produced.
@@ -119,19 +144,27 @@ pub struct Substitution {
     pub lists: BTreeSet<ListId>,
     /// The lists that may hold published names, and are neither read nor reported.
     pub unknown: BTreeSet<ListId>,
+    /// The state of each list that the site reports.
+    pub states: BTreeMap<ListId, ListState>,
+    /// The site's own link, which limits the report of an agent.
+    pub link: Option<crate::site::Link>,
 }
 
 impl ListId {
+    /// Stands for all lists of the sites whose reports are missing.
+    pub const OTHER_SITES: Self = Self { scope: Scope::World, kind: ResourceKind::Member };
+
     /// Returns the list that an object is in.
     pub fn of(key: &ObjectKey) -> Self {
-        Self { scope: key.scope.clone(), kind: key.kind }
+        let kind = if key.kind == ResourceKind::Member { ResourceKind::Service } else { key.kind };
+        Self { scope: key.scope.clone(), kind }
     }
 
     /// Returns the list that the object of an entry is in.
     pub fn of_entry(key: &ObjectKey, entry: &Entry) -> Self {
         match entry {
             Entry::Cluster(object) => Self::of_cluster(object),
-            Entry::Exporter(_) => Self::of(key),
+            _ => Self::of(key),
         }
     }
 
@@ -145,6 +178,7 @@ impl ListId {
     pub fn inputs(&self) -> &'static [ResourceKind] {
         use ResourceKind as Kind;
         match self.kind {
+            Kind::Service => &[Kind::EndpointSlice],
             Kind::DiscoveredService => &[Kind::DiscoveredSlice, Kind::NodeAddresses],
             Kind::DiscoveredIngress | Kind::ServiceExport | Kind::FlomeshExport => {
                 &[Kind::DiscoveredService, Kind::DiscoveredSlice]
@@ -161,6 +195,11 @@ impl ListId {
 }
 
 impl ResourceKind {
+    /// Whether its entries serve record objects, so that only a linked site reports them.
+    pub fn is_for_records(self) -> bool {
+        matches!(self, Self::Member | Self::Service | Self::Ingress)
+    }
+
     /// Returns its name in a report; `None` if its objects are not reported.
     pub fn reported_name(self) -> Option<&'static str> {
         REPORTED_KINDS.iter().find(|(kind, _)| *kind == self).map(|(_, name)| *name)
@@ -174,14 +213,60 @@ impl ResourceKind {
 
 impl fmt::Display for ListId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} objects", self.kind.reported_name().unwrap_or(self.kind.as_str()))?;
+        if *self == Self::OTHER_SITES {
+            return f.write_str("the reports of other sites");
+        }
+        let name = self.kind.reported_name().filter(|_| !self.kind.is_for_records());
+        write!(f, "{} objects", name.unwrap_or(self.kind.as_str()))?;
         if let Scope::Member(cluster) = &self.scope { write!(f, " in member {cluster}") } else { Ok(()) }
     }
 }
 
 impl Entry {
+    /// Says why a site with this link may not report the entry; `None` if it may.
+    pub fn violation(&self, key: &ObjectKey, link: &crate::site::Link) -> Option<&'static str> {
+        if link.role == crate::site::SiteRole::Server {
+            return None;
+        }
+        let (exports, policies) = match self {
+            Self::Exporter(exporter) => (&exporter.exports[..], &exporter.client_policies[..]),
+            _ => (&[][..], &[][..]),
+        };
+        let uses = || {
+            let exports = exports.iter().map(|(record, export)| (record, &export.cluster));
+            exports.chain(policies.iter().map(|(record, cluster, _)| (record, cluster)))
+        };
+        let cluster = match (self, &key.scope) {
+            (Self::Cluster(_), _) => Some(&key.name),
+            (_, Scope::Member(cluster)) => Some(cluster),
+            _ => None,
+        };
+        let namespace = matches!(self, Self::Exporter(_) | Self::Backend(_)).then_some(&key.namespace);
+        let mut namespaces = uses().map(|(record, _)| &record.name.namespace).chain(namespace);
+        let names =
+            uses().flat_map(|(record, _)| record.host().into_iter().chain([&record.name.namespace, &record.name.name]));
+        if uses().map(|(_, cluster)| cluster).chain(cluster).any(|cluster| !link.clusters.contains(cluster)) {
+            Some("is about a cluster that spec.clusters of the Site does not list")
+        } else if link.namespaces.as_ref().is_some_and(|listed| namespaces.any(|one| !listed.contains(one))) {
+            Some("is about a namespace that spec.namespaces of the Site does not list")
+        } else if matches!(self, Self::Member(networks) if !networks.is_empty()) {
+            Some("has networks of clients, which only a server may report")
+        } else if exports.iter().any(|(_, export)| !(0..=i64::from(i32::MAX)).contains(&export.ttl)) {
+            // The lowest TTL counts, so this one would invalidate the name for all clusters.
+            Some("has a TTL that is out of range")
+        } else if names.chain([&key.namespace, &key.name]).any(|name| name.len() > MAX_AGENT_NAME) {
+            Some("has a name that is too long")
+        } else {
+            None
+        }
+    }
+
     /// Whether the two differ in no more than numbers of endpoints, with the same exports ready.
     pub fn is_equal_but_for_counts(&self, other: &Self) -> bool {
+        if let (Self::Backend(one), Self::Backend(other)) = (self, other) {
+            let is_ready = |backend: &Backend| backend.endpoints.map(|count| count.ready > 0);
+            return (&one.addresses, &one.rules, is_ready(one)) == (&other.addresses, &other.rules, is_ready(other));
+        }
         let (Self::Exporter(one), Self::Exporter(other)) = (self, other) else { return self == other };
         let without_counts = |exporter: &Exporter| {
             let mut exporter = exporter.clone();
@@ -200,7 +285,10 @@ impl Entry {
 impl SiteReport {
     /// Whether the report says what is in a list.
     pub fn knows(&self, list: &ListId) -> bool {
-        self.scopes.get(&list.scope).is_some_and(|scope| scope.lists.get(&list.kind) != Some(&ListState::Unread))
+        self.scopes.get(&list.scope).is_some_and(|scope| {
+            // A report from before the site was linked says nothing about the objects behind records.
+            scope.lists.get(&list.kind).map_or(!list.kind.is_for_records(), |state| *state != ListState::Unread)
+        })
     }
 
     /// Returns the lists that the site reads.
@@ -216,7 +304,7 @@ impl SiteReport {
         self.shards.iter().flat_map(|shard| {
             shard.iter().map_while(|(key, entry)| match &**entry {
                 Entry::Cluster(object) => Some((&key.name, object)),
-                Entry::Exporter(_) => None,
+                _ => None,
             })
         })
     }

@@ -24,6 +24,7 @@ use thiserror::Error;
 
 pub use planner::{Planner, TooLarge};
 pub use reader::{Reader, Version};
+pub use wire::{decode_entry, encode_entry};
 
 /// The objects of a report by name.
 pub type Objects = BTreeMap<String, SiteReportSpec>;

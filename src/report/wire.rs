@@ -14,7 +14,7 @@ use mcdns_model::{
     check::shorten,
     discovery::SourceKind,
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside},
-    report::{Entry, Exporter, ListState, ScopeReport, Shard},
+    report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     traffic::TrafficPolicy,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -75,6 +75,10 @@ struct WireScope {
 struct WireShard {
     clusters: Vec<WireCluster>,
     objects: Vec<WireObject>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    members: BTreeMap<ClusterName, Networks>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    backends: Vec<WireBackend>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -92,6 +96,22 @@ struct WireCluster {
     offline: Option<Condition>,
     cordoned: bool,
     traffic_control: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    identity: Option<Arc<str>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WireBackend {
+    member: ClusterName,
+    kind: String,
+    namespace: Arc<str>,
+    name: Arc<str>,
+    addresses: Option<Vec<LoadBalancerItem>>,
+    /// Ready and total.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    endpoints: Option<(usize, usize)>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    rules: BTreeMap<String, Vec<Arc<str>>>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -237,12 +257,13 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 pub(crate) fn encode_shard(shard: &Shard, sequence: u64) -> Option<SiteReportSpec> {
     let mut wire = WireShard::default();
     for (key, entry) in shard {
-        match &**entry {
-            Entry::Cluster(object) => wire.clusters.extend(WireCluster::new(key, object)),
-            Entry::Exporter(exporter) => wire.objects.extend(WireObject::new(key, exporter)),
-        }
+        wire.push(key, entry);
     }
-    encode(&wire, sequence, format!("{} clusters, {} objects", wire.clusters.len(), wire.objects.len()))
+    encode(
+        &wire,
+        sequence,
+        format!("{} clusters, {} objects", wire.clusters.len(), wire.objects.len() + wire.backends.len()),
+    )
 }
 
 /// Reads the shard that an index names.
@@ -252,10 +273,63 @@ pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Resu
     if found != sequence {
         return Err(damaged("it belongs to another version of the report"));
     }
-    let entries =
-        wire.clusters.into_iter().map(WireCluster::open).chain(wire.objects.into_iter().map(WireObject::open));
-    let entries = entries.map(|entry| entry.map(|(key, entry)| (key, Arc::new(entry))));
-    entries.collect::<Option<_>>().ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
+    wire.open().ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
+}
+
+/// Returns one entry as the JSON of a shard.
+pub fn encode_entry(key: &ObjectKey, entry: &Entry) -> String {
+    let mut wire = WireShard::default();
+    wire.push(key, entry);
+    serde_json::to_string(&wire).unwrap_or_default()
+}
+
+/// The inverse of [`encode_entry`].
+pub fn decode_entry(key: &ObjectKey, text: &str) -> Option<Arc<Entry>> {
+    serde_json::from_str::<WireShard>(text).ok()?.open()?.remove(key)
+}
+
+impl WireShard {
+    fn push(&mut self, key: &ObjectKey, entry: &Entry) {
+        match entry {
+            Entry::Cluster(object) => self.clusters.extend(WireCluster::new(key, object)),
+            Entry::Exporter(exporter) => self.objects.extend(WireObject::new(key, exporter)),
+            Entry::Member(networks) => self.members.extend(member(&key.scope).map(|name| (name, networks.clone()))),
+            Entry::Backend(backend) => self.backends.extend(WireBackend::new(key, backend)),
+        }
+    }
+
+    /// Returns the entries; `None` if one has an unknown kind or source.
+    fn open(self) -> Option<Shard> {
+        let members = self.members.into_iter();
+        let entries = members
+            .map(|(name, networks)| Some((ObjectKey::observed_member(&name), Entry::Member(networks))))
+            .chain(self.clusters.into_iter().map(WireCluster::open))
+            .chain(self.objects.into_iter().map(WireObject::open))
+            .chain(self.backends.into_iter().map(WireBackend::open));
+        entries.map(|entry| entry.map(|(key, entry)| (key, Arc::new(entry)))).collect()
+    }
+}
+
+impl WireBackend {
+    fn new(key: &ObjectKey, backend: &Backend) -> Option<Self> {
+        Some(Self {
+            member: member(&key.scope)?,
+            kind: key.kind.as_str().to_owned(),
+            namespace: key.namespace.clone(),
+            name: key.name.clone(),
+            addresses: backend.addresses.clone(),
+            endpoints: backend.endpoints.map(|count| (count.ready, count.total)),
+            rules: backend.rules.clone(),
+        })
+    }
+
+    fn open(self) -> Option<(ObjectKey, Entry)> {
+        let Self { member, kind, namespace, name, addresses, endpoints, rules } = self;
+        let kind = [ResourceKind::Service, ResourceKind::Ingress].into_iter().find(|one| one.as_str() == kind)?;
+        let endpoints = endpoints.map(|(ready, total)| EndpointCount { ready, total });
+        let key = ObjectKey { scope: Scope::Member(member), kind, namespace, name };
+        Some((key, Entry::Backend(Backend { addresses, endpoints, rules }.into())))
+    }
 }
 
 impl WireCluster {
@@ -268,6 +342,7 @@ impl WireCluster {
             created: object.created,
             inventory: fact.inventory.map(|inventory| inventory.as_str().to_owned()),
             traffic_control: fact.is_under_traffic_control,
+            identity: fact.identity.clone(),
             secret,
             labels,
             region,
@@ -294,6 +369,7 @@ impl WireCluster {
             inventory,
             secret,
             is_under_traffic_control: self.traffic_control,
+            identity: self.identity,
             ..ClusterFact::default()
         };
         let object = Object { created: self.created, ..Object::new(Resource::Cluster(fact.into())) };
@@ -328,7 +404,8 @@ impl WireObject {
             exports: exports.into_iter().map(WireExport::open).collect::<Option<_>>()?,
             client_policies: client_policies.into_iter().map(policy).collect::<Option<_>>()?,
         };
-        let key = ObjectKey { scope: scope(member), kind: ResourceKind::from_reported_name(&kind)?, namespace, name };
+        let kind = ResourceKind::from_reported_name(&kind).filter(|kind| kind.is_discovered())?;
+        let key = ObjectKey { scope: scope(member), kind, namespace, name };
         Some((key, Entry::Exporter(exporter)))
     }
 }

@@ -20,6 +20,7 @@ use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Scope,
     report::{ListId, ListState, Lists, SiteReport, Substitution},
+    site::{Link, SiteRole},
 };
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,7 @@ use crate::SourceId;
 
 /// The lists of all sources, and the latest report.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Reports {
     sources: BTreeMap<SourceId, Lists>,
     report: Option<Arc<SiteReport>>,
@@ -39,6 +41,9 @@ pub(crate) struct Reports {
     /// The state of each list as the leader reports it.
     states: BTreeMap<ListId, ListState>,
     substituted: BTreeSet<ListId>,
+    /// The site's own link, and whether the Sites have been read.
+    link: Option<Link>,
+    knows_link: bool,
     has_unknown: bool,
     /// Nothing was unknown at some time since the start. A list that appears later has no published names.
     was_complete: bool,
@@ -77,6 +82,22 @@ impl Reports {
         &self.states
     }
 
+    /// Sets the site's own link, once the Sites are known.
+    pub(crate) fn set_link(&mut self, link: Option<&Link>) {
+        if !self.knows_link || self.link.as_ref() != link {
+            (self.link, self.knows_link, self.is_dirty) = (link.cloned(), true, true);
+        }
+    }
+
+    /// Whether a list is part of the report. Until the Sites are known, the last report shows whether the site is linked.
+    fn counts(&self, list: &ListId) -> bool {
+        match (&self.link, &list.scope) {
+            (Some(link), Scope::Member(name)) => link.role == SiteRole::Server || link.clusters.contains(name),
+            _ if !list.kind.is_for_records() => true,
+            _ => !self.knows_link && self.report.as_ref().is_some_and(|report| report.knows(list)),
+        }
+    }
+
     pub(crate) fn set_lists(&mut self, source: SourceId, lists: Lists) {
         let before = self.sources.get(&source);
         if before == Some(&lists) {
@@ -85,17 +106,23 @@ impl Reports {
         let was_current = |list| before.and_then(|before| before.states.get(list)) == Some(&ListState::Current);
         for (list, _) in lists.states.iter().filter(|(list, state)| **state == ListState::Current && !was_current(list))
         {
-            self.changed_at.insert(list.scope.clone(), self.sequence());
+            if self.counts(list) {
+                self.changed_at.insert(list.scope.clone(), self.sequence());
+            }
         }
         self.sources.insert(source, lists);
         self.is_dirty = true;
     }
 
-    /// The leader's own report is never newer than what it knows.
+    /// The leader's own report is never newer than what it knows. The exception is saved state at a linked site, because
+    /// other sites may have a later copy of the report than a restored host.
     pub(crate) fn set_report(&mut self, report: Arc<SiteReport>, leads: bool) {
         if leads {
             self.changed_at.values_mut().for_each(|at| *at = report.sequence);
-            for (_, at) in self.behind.iter_mut().filter(|(list, _)| !self.substituted.contains(list)) {
+            let is_saved = |list: &ListId| self.link.is_some() && !self.changed_at.contains_key(&list.scope);
+            for (_, at) in
+                self.behind.iter_mut().filter(|(list, _)| !self.substituted.contains(list) && !is_saved(list))
+            {
                 *at = at.map(|_| report.sequence);
             }
         }
@@ -104,7 +131,10 @@ impl Reports {
 
     pub(crate) fn note_observed(&mut self, observations: &[Observation]) {
         let sequence = self.sequence();
-        for Observation { key, .. } in observations.iter().filter(|one| one.key.kind.is_discovered()) {
+        let is_reported = |one: &&Observation| {
+            one.key.kind.is_discovered() || self.link.is_some() && matches!(one.key.scope, Scope::Member(_))
+        };
+        for Observation { key, .. } in observations.iter().filter(is_reported) {
             self.changed_at.insert(key.scope.clone(), sequence);
         }
     }
@@ -117,13 +147,14 @@ impl Reports {
     /// Decides for each list. Returns `None` if this server has no lists and no report.
     pub(crate) fn resolve(&mut self, engine: &Engine) -> Option<Substitution> {
         self.is_dirty = false;
-        if self.sources.is_empty() && self.report.is_none() {
+        if self.sources.is_empty() && self.report.is_none() && self.link.is_none() {
             return None;
         }
         let report = self.report.clone().unwrap_or_default();
         let is_host_only = self.sources.values().any(|lists| lists.is_host_only);
         let mut own: BTreeMap<ListId, ListState> =
             self.sources.values().flat_map(|lists| lists.states.clone()).collect();
+        own.retain(|list, _| self.counts(list));
         let watched: BTreeSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
         let known_before = std::mem::take(&mut self.behind);
         if is_host_only {
@@ -140,13 +171,13 @@ impl Reports {
         // A member that is not watched: its inventory cannot be read, or its deletion is held.
         let reported = report.clusters().filter(|(_, entry)| result.lists.contains(&ListId::of_cluster(entry)));
         let reported: BTreeSet<&ClusterName> = reported.map(|(name, _)| name).collect();
-        let listed: BTreeMap<_, _> = engine.cluster_states().collect();
+        let listed = engine.own_readings();
         let others: BTreeSet<ListId> =
             report.lists().map(|(list, _)| list).chain(known_before.keys().cloned()).collect();
         for list in others.into_iter().filter(|list| !is_host_only && !watched.contains(&list.scope)) {
             let Scope::Member(name) = &list.scope else { continue };
             if reported.contains(name) || listed.contains_key(name) {
-                let is_read = listed.get(name).is_some_and(|state| state.observed);
+                let is_read = listed.get(name).is_some_and(|reading| reading.is_observed);
                 self.decide(
                     list,
                     if is_read { ListState::Stale } else { ListState::Unread },
@@ -160,7 +191,7 @@ impl Reports {
             self.states.extend(std::mem::take(&mut result.unknown).into_iter().map(|list| (list, ListState::Stale)));
         }
         (self.substituted, self.has_unknown) = (result.lists.clone(), !result.unknown.is_empty());
-        Some(result)
+        Some(Substitution { states: self.states.clone(), link: self.link.clone(), ..result })
     }
 
     fn decide(
@@ -170,6 +201,9 @@ impl Reports {
         known_before: &BTreeMap<ListId, Option<u64>>,
         result: &mut Substitution,
     ) {
+        if !self.counts(&list) {
+            return;
+        }
         let changed_at = || self.changed_at.get(&list.scope).copied().unwrap_or(self.recovered_at);
         let known_at = match state {
             ListState::Current => {

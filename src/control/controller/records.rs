@@ -39,7 +39,11 @@ impl DesiredRecords {
         let discovery = "the zone may have discovered names, which other servers take from the SiteReport";
         let traffic = "the host has TrafficPolicies or Drains, which a new server must read before it answers";
         let markers = [
-            (!state.lists().is_empty()).then_some((DISCOVERY_CONDITION, "SourcesEnabled", discovery)),
+            state.lists().keys().any(|list| !list.kind.is_for_records()).then_some((
+                DISCOVERY_CONDITION,
+                "SourcesEnabled",
+                discovery,
+            )),
             state.engine().host_manages_traffic().then_some((TRAFFIC_CONDITION, "InUse", traffic)),
         ];
         for (name, conditions) in &mut domains {

@@ -1,6 +1,7 @@
 //! Runs the adapters that a change concerns, and keeps the discovered records of the model up to date.
 
 mod findings;
+mod remote;
 mod reported;
 mod usage;
 
@@ -22,7 +23,7 @@ use super::{
 };
 use crate::{
     options::Options,
-    store::{Discovered, Exported, Model},
+    store::{Discovered, Exported, Model, RemoteEntry},
 };
 
 /// The engine's state for discovery.
@@ -40,6 +41,14 @@ pub(crate) struct Discovery {
     /// The latest report, and its entries in the lists that are taken from it.
     report: Arc<SiteReport>,
     substitutes: BTreeMap<ObjectKey, Arc<Entry>>,
+    /// The entries of other sites, the preferred one first.
+    remote: BTreeMap<ObjectKey, Vec<RemoteEntry>>,
+    /// The own entries of objects whose exports are merged with those of other sites, or displaced by them.
+    unmerged: BTreeMap<ObjectKey, Arc<Entry>>,
+    /// The members, Services and Ingresses whose reported entries must be stored in the model again.
+    stale_backends: BTreeSet<ObjectKey>,
+    /// What other sites have changed since the last update, in words.
+    pub(crate) remote_change: Option<String>,
     /// The objects whose entries in the report may have changed since the last update.
     pub(crate) changed_exporters: BTreeSet<ObjectKey>,
 }
@@ -137,6 +146,7 @@ impl Discovery {
                     (Arc::clone(object), view.output)
                 })
             };
+            let found = self.merge(&key, found, model);
             let mut records = self.withdraw(&key, model);
             if let Some((object, output)) = found {
                 records.extend(output.exports.iter().map(|(record, _)| record.clone()));
@@ -184,7 +194,7 @@ impl Discovery {
     }
 
     fn enter(&mut self, key: &ObjectKey, object: &Arc<Object>, output: Output, model: &mut Model) {
-        let Output { exports, client_policies, imported, findings, mut dependencies, deadline } = output;
+        let Output { exports, objects, client_policies, imported, findings, mut dependencies, deadline } = output;
         let has_result = !exports.is_empty() || !client_policies.is_empty() || !imported.is_empty();
         self.imports.replace(key, imported);
         if !has_result && findings.is_empty() && dependencies.is_empty() && deadline.is_none() {
@@ -197,7 +207,8 @@ impl Discovery {
         }
         self.deadlines.extend(deadline.map(|deadline| (deadline, key.clone())));
         let records = exports.iter().map(|(record, export)| (record.clone(), export.cluster.clone())).collect();
-        for (record, export) in exports {
+        for (index, (record, export)) in exports.into_iter().enumerate() {
+            let object = objects.get(index).unwrap_or(object);
             let discovered = model.discovered.entry(record).or_insert_with_key(|record| Discovered {
                 host: record.host().map(ToString::to_string),
                 ..Discovered::default()

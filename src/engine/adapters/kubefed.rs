@@ -15,11 +15,8 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, Endpoint, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordKind, Resource, ResourceKind,
-    Scope,
-    discovery::SourceKind,
-    export::{EndpointCount, Export},
-    steering::Terms,
+    ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordKind, Resource, ResourceKind, Scope,
+    discovery::SourceKind, export::Export, report::Backend, steering::Terms,
 };
 
 use super::{ClaimRules, NameClaim, NameTemplate, Names, Placement};
@@ -42,6 +39,8 @@ pub(super) struct Objects<'a> {
     placement: Option<&'a Object>,
     status: Option<&'a Object>,
     members: Members<'a>,
+    /// What reports say in place of `members`.
+    backends: &'a BTreeMap<ClusterName, Arc<Backend>>,
 }
 
 #[derive(Clone, Copy)]
@@ -53,12 +52,26 @@ enum Members<'a> {
 impl<'a> Objects<'a> {
     pub(super) fn service((name, facts): (&'a NamespacedName, &'a ServiceFacts)) -> Self {
         let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
-        Self { name, record: facts.record.as_ref(), placement, status, members: Members::Services(&facts.shards) }
+        Self {
+            name,
+            record: facts.record.as_ref(),
+            placement,
+            status,
+            members: Members::Services(&facts.shards),
+            backends: &facts.backends,
+        }
     }
 
     pub(super) fn ingress((name, facts): (&'a NamespacedName, &'a IngressFacts)) -> Self {
         let (placement, status) = (facts.placement.as_deref(), facts.status.as_deref());
-        Self { name, record: facts.record.as_ref(), placement, status, members: Members::Ingresses(&facts.shards) }
+        Self {
+            name,
+            record: facts.record.as_ref(),
+            placement,
+            status,
+            members: Members::Ingresses(&facts.shards),
+            backends: &facts.backends,
+        }
     }
 
     pub(super) fn kind(self) -> RecordKind {
@@ -105,15 +118,21 @@ impl<'a> Objects<'a> {
     }
 
     /// Derives the export of the Service or Ingress in a member.
-    pub(super) fn export(self, cluster: &ClusterName) -> Option<Export<&'a [LoadBalancerItem]>> {
-        let (object, endpoints) = match self.members {
+    pub(super) fn export(self, model: &Model, cluster: &ClusterName) -> Option<Export<&'a [LoadBalancerItem]>> {
+        let load_balancers = |object: &'a Arc<Object>| {
+            if let Resource::LoadBalancer(addresses) = &object.resource { Some(addresses) } else { None }
+        };
+        let (addresses, endpoints) = match self.members {
+            _ if model.reported.replaces(cluster, self.member_kinds()[0]) => {
+                let backend = self.backends.get(cluster)?;
+                (backend.addresses.as_ref()?, backend.endpoints)
+            }
             Members::Services(shards) => {
                 let shard = shards.get(cluster)?;
-                (shard.service.as_ref()?, Some(count_endpoints(shard)))
+                (load_balancers(shard.service.as_ref()?)?, Some(shard.count_endpoints()))
             }
-            Members::Ingresses(ingresses) => (ingresses.get(cluster)?, None),
+            Members::Ingresses(ingresses) => (load_balancers(ingresses.get(cluster)?)?, None),
         };
-        let Resource::LoadBalancer(addresses) = &object.resource else { return None };
         let spec = self.record.map(|record| &record.resource);
         let allows_unready = matches!(spec, Some(Resource::ServiceRecord(spec)) if spec.allow_without_endpoints);
         Some(Export { endpoints, allows_unready, ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..]) })
@@ -127,15 +146,26 @@ impl<'a> Objects<'a> {
         services: &mut BTreeSet<NamespacedName>,
     ) -> Vec<(String, usize)> {
         let Some(Resource::IngressRecord(spec)) = self.record.map(|record| &record.resource) else { return Vec::new() };
-        let rules = model.resource(ResourceKind::IngressBackends, &Scope::Member(cluster.clone()), self.name);
-        let Some((_, Resource::IngressBackends(rules))) = rules else { return Vec::new() };
+        let own = model.resource(ResourceKind::IngressBackends, &Scope::Member(cluster.clone()), self.name);
+        let rules = match (self.backends.get(cluster), own) {
+            (Some(backend), _) => &backend.rules,
+            (None, Some((_, Resource::IngressBackends(rules)))) => rules,
+            _ => return Vec::new(),
+        };
+        let endpoints = |service: &NamespacedName| {
+            let facts = model.services.get(service)?;
+            if model.reported.replaces(cluster, ResourceKind::Service) {
+                facts.backends.get(cluster)?.endpoints
+            } else {
+                facts.shards.get(cluster).map(ServiceShard::count_endpoints)
+            }
+        };
         let count = |host: &String| {
             let host = host.trim_end_matches('.').to_ascii_lowercase();
             let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
             let names = [&*host, &*wildcard, ""].into_iter().find_map(|rule| rules.get(rule)).into_iter().flatten();
             let behind: BTreeSet<_> = names.map(|name| NamespacedName::new(&self.name.namespace, name)).collect();
-            let shards = behind.iter().filter_map(|service| model.services.get(service)?.shards.get(cluster));
-            let ready = shards.map(|shard| count_endpoints(shard).ready).reduce(usize::saturating_add);
+            let ready = behind.iter().filter_map(endpoints).map(|count| count.ready).reduce(usize::saturating_add);
             services.extend(behind);
             Some((host, ready?))
         };
@@ -182,13 +212,14 @@ impl<'a> Objects<'a> {
     /// The members that hold any of the objects.
     pub(super) fn clusters(self) -> BTreeSet<&'a ClusterName> {
         match self.members {
-            Members::Services(shards) => shards.keys().collect(),
-            Members::Ingresses(ingresses) => ingresses.keys().collect(),
+            Members::Services(shards) => shards.keys().chain(self.backends.keys()).collect(),
+            Members::Ingresses(ingresses) => ingresses.keys().chain(self.backends.keys()).collect(),
         }
     }
 
     pub(super) fn is_in(self, cluster: &ClusterName) -> bool {
         match self.members {
+            _ if self.backends.contains_key(cluster) => true,
             Members::Services(shards) => shards.contains_key(cluster),
             Members::Ingresses(ingresses) => ingresses.contains_key(cluster),
         }
@@ -200,18 +231,6 @@ impl<'a> Objects<'a> {
             matches!(&self.record?.resource, Resource::ServiceRecord(spec) if !spec.external_name.is_empty());
         is_renamed.then(|| self.name.name.to_string())
     }
-}
-
-/// Counts the endpoints of a Service. EndpointSlices override the Endpoints object.
-fn count_endpoints(shard: &ServiceShard) -> EndpointCount {
-    let objects = shard.slices.values().chain(shard.endpoints.iter().filter(|_| shard.slices.is_empty()));
-    objects.fold(EndpointCount::default(), |EndpointCount { ready, total }, object| {
-        let endpoints: &[Endpoint] = if let Resource::Endpoints(all) = &object.resource { &all.endpoints } else { &[] };
-        EndpointCount {
-            ready: ready + endpoints.iter().filter(|one| one.ready).count(),
-            total: total + endpoints.len(),
-        }
-    })
 }
 
 /// Strips a trailing dot; an empty field is unset.

@@ -32,6 +32,8 @@ pub(super) type Children = BTreeMap<Dependency, BTreeSet<Arc<str>>>;
 #[derive(Debug, Default)]
 pub(super) struct Output {
     pub(super) exports: Vec<(RecordId, Export)>,
+    /// The object of each export, if other sites have contributed any.
+    pub(super) objects: Vec<Arc<Object>>,
     pub(super) client_policies: Vec<(RecordId, ClusterName, ClientPolicy)>,
     /// Names in the zone of `sources.clusterSet`.
     pub(super) imported: ImportedNames,

@@ -139,7 +139,7 @@ impl<'a> Workload<'a> {
     pub(crate) fn export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
         match self.adapter {
             Adapter::KubeFed(objects) => {
-                self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(cluster))
+                self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(self.model, cluster))
             }
             // Karmada, ErieCanal and Nacos give addresses in clusters that are not read.
             Adapter::Discovery(_, discovered) => match self.effective(discovered).in_cluster(cluster) {
@@ -166,7 +166,7 @@ impl<'a> Workload<'a> {
         let count = |ready: usize| u32::try_from(ready).unwrap_or(u32::MAX);
         let (endpoints, by_host) = match self.adapter {
             Adapter::KubeFed(objects) => (
-                objects.export(cluster).and_then(|export| export.endpoints),
+                objects.export(self.model, cluster).and_then(|export| export.endpoints),
                 objects.ready_by_host(self.model, cluster, services),
             ),
             Adapter::Discovery(_, discovered) => {

@@ -154,7 +154,7 @@ impl From<&TrafficChanges> for crate::TrafficChanges {
 
 impl From<&crate::ClusterState> for ClusterState {
     fn from(state: &crate::ClusterState) -> Self {
-        let crate::ClusterState { ref object, health, standing, cordoned, ref locality, observed } = *state;
+        let crate::ClusterState { ref object, health, standing, cordoned, ref locality, observed, .. } = *state;
         Self { object: Object::shared(object), health, standing, cordoned, locality: locality.clone(), observed }
     }
 }

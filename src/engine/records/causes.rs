@@ -106,6 +106,9 @@ impl Engine {
                 self.model.apply(&leaves)
             });
             for touched in leaves.flatten().into_iter().chain(self.model.apply(observation)) {
+                if self.model.reported.link.is_some() {
+                    self.discovery.changed_exporters.extend(touched.entry_of(&observation.key));
+                }
                 if touched == Touched::Resource {
                     if observation.key.kind == ResourceKind::DomainRules {
                         all.insert(Touched::Domain(observation.key.namespaced_name()));
@@ -131,11 +134,20 @@ impl Engine {
                 all.insert(touched);
             }
         }
-        for (record, key) in self.discovery.refresh(&mut self.model, &self.options, self.now) {
+        let mut changed = self.discovery.refresh(&mut self.model, &self.options, self.now);
+        for key in self.discovery.refresh_backends(&mut self.model) {
+            let touched = Touched::by_entry(&key);
+            if let Touched::Record(record) = &touched {
+                changed.insert(record.clone(), key);
+            }
+            all.insert(touched);
+        }
+        for (record, key) in changed {
             if !is_start {
                 let cluster = self.clusters.states.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
                 let entry = entry(&key, cluster.map(|cluster| &*cluster.object));
-                let is_gone = !self.model.contains(&key) && !self.discovery.is_substituted(&key);
+                let is_reported = self.discovery.is_substituted(&key) || self.discovery.is_remote(&key);
+                let is_gone = !self.model.contains(&key) && !is_reported;
                 let event = Arc::new(Event { is_gone, cause: cause(&key), key, entry });
                 let names = self.records.get(&record).into_iter().flat_map(RecordState::names);
                 events.before.extend(names.map(|name| (name.clone(), event.clone())));

@@ -42,7 +42,7 @@ impl Engine {
             findings.extend(own.map(|finding| finding.with_subject(&subject).at_origin(state.object.origin.as_ref())));
         }
         for (name, member) in &self.model.members {
-            if member.observed && !self.clusters.states.contains_key(name) {
+            if member.observed && !self.clusters.states.contains_key(name) && !self.is_own_cluster(name) {
                 findings.push(self.unlisted_member(name).at_origin(member.origin.as_ref()));
             }
         }
@@ -127,6 +127,11 @@ fn unready(state: &ClusterState) -> Option<Diagnostic> {
     let reason = cluster.ready.as_ref().and_then(|ready| ready.reason.as_deref());
     let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
     let finding = Diagnostic::new(Reason::ClusterNotReady, format!("the cluster is {}{reason}", state.health.as_str()));
+    if let Some(site) = &state.site {
+        return Some(
+            finding.help(format!("site {site} reads this cluster; `mcdns sites` shows the state of that site")),
+        );
+    }
     Some(match cluster.inventory {
         // Its Secret has no conditions.
         Some(Inventory::ArgoCd) => finding,

@@ -55,14 +55,15 @@ impl Engine {
     /// Builds all zones, including that of the cluster set.
     pub(super) fn build_zones(&self) -> Zones {
         let Some(ClusterSetOptions { zone: apex, .. }) = self.cluster_set() else {
-            return Zones::build(&self.model, &self.options, &self.clusters.levels, self.zones.signed.clone());
+            return Zones::build(&self.model, &self.options, &self.clusters.levels, self.zones.signed.clone(), None);
         };
         let mut options = self.options.clone();
         let position = options.zones.iter().position(|zone| zone.apex == *apex);
         let mut zone = position.map_or_else(|| ZoneOptions::new(apex.clone()), |at| options.zones.remove(at));
         zone.is_lost |= !self.has_default_view;
         options.zones.push(zone);
-        let mut zones = Zones::build(&self.model, &options, &self.clusters.levels, self.zones.signed.clone());
+        let mut zones =
+            Zones::build(&self.model, &options, &self.clusters.levels, self.zones.signed.clone(), Some(apex));
         if let Some(zone) = zones.list.iter_mut().find(|zone| zone.apex == *apex && zone.domains.is_empty()) {
             zone.is_cluster_set = true;
             let configured = position.and_then(|at| self.options.zones[at].soa.negative_ttl);

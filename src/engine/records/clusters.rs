@@ -6,6 +6,7 @@ use mcdns_answer::Levels;
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
     health::{Health, Standing},
+    site::SiteName,
 };
 
 use crate::{
@@ -29,6 +30,8 @@ pub struct ClusterState {
     pub locality: Locality,
     /// True if the member cluster itself is observed.
     pub observed: bool,
+    /// The other site whose reading counts, if any.
+    pub site: Option<SiteName>,
 }
 
 /// All clusters that the host knows.
@@ -107,7 +110,8 @@ impl Clusters {
                 *first = now.min(*first);
             }
             let first_unready = self.first_unready.get(name).copied();
-            let mut locality = Locality::of_cluster(cluster, model.members.get(name));
+            let nodes = model.members.get(name).filter(|_| !model.reported.elsewhere.contains(name));
+            let mut locality = Locality::of_cluster(cluster, nodes);
             if health != Health::Ready && locality.written_region.is_none() {
                 // KubeFed leaves region and zones out while it cannot reach a cluster, which is still where it was.
                 let before = self.states.get(name).map(|state| &state.locality);
@@ -129,6 +133,7 @@ impl Clusters {
                 cordoned,
                 locality,
                 observed: model.is_listed(name, ResourceKind::Member),
+                site: model.reported.remote.clusters.get(name).map(|cluster| cluster.site.clone()),
             };
             states.insert(name.clone(), state);
         }

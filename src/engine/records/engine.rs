@@ -269,7 +269,18 @@ impl Engine {
         let host_names_changed = self.host_users.settle();
         let resettled = std::mem::take(&mut self.resettled);
         let exporters = std::mem::take(&mut self.discovery.changed_exporters);
-        Update { patch, accepted, changes, refused, host_names_changed, resettled, exporters, ..Update::default() }
+        let asked = self.discovery.remote_change.take();
+        Update {
+            patch,
+            accepted,
+            changes,
+            refused,
+            host_names_changed,
+            asked,
+            resettled,
+            exporters,
+            ..Update::default()
+        }
     }
 
     /// Lets all addresses rotate except those of static records.

@@ -443,6 +443,7 @@ impl Engine {
             reason = format!("{reason}; {unreadable}");
         }
         reason.extend(workload.and_then(|it| it.exporters(&one.cluster)).map(|exporters| format!(" ({exporters})")));
+        reason.extend(self.site_of(workload, &one.cluster).map(|site| format!("; reported by site {site}")));
         let addresses: Vec<String> = one.addresses.iter().map(ToString::to_string).collect();
         let mut targets: Vec<String> = one.targets.iter().map(ToString::to_string).collect();
         targets.retain(|target| !addresses.contains(target));

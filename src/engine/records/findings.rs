@@ -35,6 +35,7 @@ impl Engine {
         findings.extend(self.dynamic_findings());
         findings.extend(self.discovery.relevant_findings(&self.model, |host| self.is_outside_domains(host)));
         findings.extend(self.unknown_finding());
+        findings.extend(self.left_out_findings());
         findings.extend(self.wildcard_findings());
         findings.extend(self.cluster_set_findings());
         findings.extend(self.policy_findings());

@@ -13,6 +13,7 @@
 //! | DNSEndpoints of others; records from dynamic updates | `foreign/`, `dynamic.rs` |
 //! | The zone of the MCS API and its views | `cluster_set.rs` |
 //! | Policies, probes and drains | `traffic/` |
+//! | This site's report; the clusters of other sites | `report.rs`, `remote.rs` |
 //! | The deletion guard | `hold/` |
 //! | Names that wait for a resolver or an unknown member | `unsettled.rs`, `partial.rs` |
 //! | Deadlines; what survives a restart | `clock.rs`, `memory.rs` |
@@ -45,6 +46,7 @@ mod memory;
 mod partial;
 mod recompute;
 mod record_state;
+mod remote;
 mod report;
 mod sharing;
 mod status;
@@ -67,6 +69,7 @@ pub use explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenCon
 
 pub use hold::{DeletionGuard, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
 pub use memory::Memory;
+pub use remote::OwnReading;
 
 pub use status::{ClusterEntry, RecordCondition, RecordStatus};
 pub use traffic::*;

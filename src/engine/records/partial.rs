@@ -29,7 +29,7 @@ struct RecordTargets {
 
 impl KnownTargets {
     fn of(&self, key: &RecordId) -> Option<&RecordTargets> {
-        self.0.get(&key.workload()?.endpoint_name())?.get(key)
+        self.0.get(&group_of(key))?.get(key)
     }
 
     /// Returns the records that have had targets.
@@ -44,7 +44,9 @@ impl Engine {
         if self.unknown_lists().next().is_none() {
             return self.known_targets.0.clear();
         }
-        let Some(workload) = key.workload() else { return };
+        if !self.context().may_lack_targets(key) {
+            return;
+        }
         let (mut names, mut seen, mut usable, mut waiting) =
             (Vec::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         let context = self.context();
@@ -71,7 +73,7 @@ impl Engine {
             }
             None => {}
         }
-        let record = self.known_targets.0.entry(workload.endpoint_name()).or_default().entry(key.clone()).or_default();
+        let record = self.known_targets.0.entry(group_of(key)).or_default().entry(key.clone()).or_default();
         record.names.extend(names);
         record.targets = &(&record.targets | &seen) - &waiting;
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);
@@ -164,6 +166,11 @@ impl Engine {
         }
         known
     }
+}
+
+/// The records of a workload share a DNSEndpoint. A record object stands for itself.
+fn group_of(key: &RecordId) -> String {
+    key.workload().map_or_else(|| key.to_string(), |workload| workload.endpoint_name())
 }
 
 /// A load balancer is published by its host name or by its addresses.

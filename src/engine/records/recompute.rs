@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, RecordId, steering::Target};
+use mcdns_model::{ClusterName, RecordId, Scope, steering::Target};
 
 use super::{
     claims::{Claimant, Claims},
@@ -106,8 +106,9 @@ impl Engine {
         if !clusters.is_empty() {
             records.extend(self.traffic.governed().cloned());
             // Whether an unknown list matters depends on its cluster.
-            if !self.model.reported.unknown.is_empty() {
-                records.extend(self.model.discovered.keys().cloned());
+            let mut unknown = self.model.reported.all_unknown();
+            if unknown.any(|list| matches!(&list.scope, Scope::Member(cluster) if clusters.contains(cluster))) {
+                records.extend(self.records.keys().cloned());
             }
         }
         let sharing = self.share_hosts(&records);

@@ -169,7 +169,7 @@ impl Engine {
 
     /// What is not settled yet about the record; none if everything is known.
     pub(super) fn unsettled(&self, key: &RecordId, computed: &Computed) -> Option<Unsettled> {
-        let unknown = key.workload().and_then(|_| self.context().describe_unknown());
+        let unknown = self.context().describe_unknown().filter(|_| self.context().may_lack_targets(key));
         let unknown = unknown.filter(|_| !self.does_without_unknown(key, computed));
         // Only the wait for a resolver ends by itself.
         let may_end = unknown.is_none();

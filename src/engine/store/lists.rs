@@ -25,6 +25,7 @@ impl Model {
                 member.is_some_and(|member| member.origin.is_some())
                     || self.contains(&ObjectKey::imports_listed(cluster))
             }
+            _ if self.reported.replaces(cluster, ResourceKind::Service) => self.reported.members.contains_key(cluster),
             _ => member.is_some_and(|member| member.observed),
         }
     }

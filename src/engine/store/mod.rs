@@ -4,11 +4,14 @@
 //! one record are kept together ([`RecordFacts`]), so that a change leads to its record by one look-up,
 //! whatever the size of the federation.
 
+mod backends;
 mod exports;
 mod lists;
 mod output;
+mod remote;
 mod reported;
 
+pub use self::remote::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub(crate) use self::{exports::Discovered, exports::Exported, exports::SharedHost, lists::Lookup, lists::stale_kinds};
 
 use std::{
@@ -18,7 +21,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, EndpointId, HostAddressesFact, MemberFacts, NamespacedName, Object, ObjectKey, Observation, RecordId,
-    RecordKind, Requester, Resource, ResourceKind, Scope, export::ClientPolicy,
+    RecordKind, Requester, Resource, ResourceKind, Scope, export::ClientPolicy, report::Backend,
 };
 
 /// All facts that a record depends on by its name; `S` is what one member holds for it.
@@ -33,6 +36,8 @@ pub(crate) struct RecordFacts<S> {
     pub(crate) status: Option<Arc<Object>>,
     /// What the members hold.
     pub(crate) shards: BTreeMap<ClusterName, S>,
+    /// What reports say in place of `shards`.
+    pub(crate) backends: BTreeMap<ClusterName, Arc<Backend>>,
 }
 
 /// Facts of a service record.
@@ -95,7 +100,14 @@ pub(crate) enum Touched {
 
 impl<S> Default for RecordFacts<S> {
     fn default() -> Self {
-        Self { record: None, placement: None, status: None, shards: BTreeMap::new() }
+        Self { record: None, placement: None, status: None, shards: BTreeMap::new(), backends: BTreeMap::new() }
+    }
+}
+
+impl<S> RecordFacts<S> {
+    fn is_empty(&self) -> bool {
+        let has_objects = self.record.is_some() || self.placement.is_some() || self.status.is_some();
+        !has_objects && self.shards.is_empty() && self.backends.is_empty()
     }
 }
 
@@ -235,7 +247,9 @@ impl Model {
 
     /// Returns the object that users know a cluster by: its entry in another inventory, or else its KubeFedCluster.
     pub(crate) fn cluster_subject(&self, key: ObjectKey) -> ObjectKey {
-        let reported = || self.reported.clusters.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
+        let remote = || self.reported.remote.clusters.get(&key.name).map(|cluster| &cluster.object);
+        let reported =
+            || self.reported.clusters.get(&key.name).or_else(remote).filter(|_| key.kind == ResourceKind::Cluster);
         match self.host_object(&key).or_else(reported).map(|object| &object.resource) {
             Some(Resource::Cluster(cluster)) => cluster.entry_key(&key.name).unwrap_or(key),
             _ => key,
@@ -362,7 +376,7 @@ impl Model {
     fn with_ingress(&mut self, name: &NamespacedName, change: impl FnOnce(&mut IngressFacts) -> bool) -> bool {
         let facts = self.ingresses.entry(name.clone()).or_default();
         let changed = change(facts);
-        if facts.record.is_none() && facts.placement.is_none() && facts.status.is_none() && facts.shards.is_empty() {
+        if facts.is_empty() {
             self.ingresses.remove(name);
         }
         changed
@@ -370,10 +384,6 @@ impl Model {
 }
 
 impl ServiceFacts {
-    fn is_empty(&self) -> bool {
-        self.record.is_none() && self.placement.is_none() && self.status.is_none() && self.shards.is_empty()
-    }
-
     fn with_shard(&mut self, cluster: &ClusterName, change: impl FnOnce(&mut ServiceShard) -> bool) -> bool {
         let shard = self.shards.entry(cluster.clone()).or_default();
         let changed = change(shard);
@@ -438,7 +448,7 @@ fn is_generic(kind: ResourceKind) -> bool {
 }
 
 /// Sets or removes the object under a key; true if that changes anything.
-fn replace<K: Ord + Clone>(map: &mut BTreeMap<K, Arc<Object>>, key: &K, object: Option<&Arc<Object>>) -> bool {
+fn replace<K: Ord + Clone, V: Clone + PartialEq>(map: &mut BTreeMap<K, V>, key: &K, object: Option<&V>) -> bool {
     match object {
         Some(object) => map.insert(key.clone(), object.clone()).is_none_or(|before| before != *object),
         None => map.remove(key).is_some(),

@@ -6,10 +6,12 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, ConditionStatus, NamespacedName, Object, Resource, ResourceKind, Scope, report::ListId,
+    ClusterName, ConditionStatus, NamespacedName, Object, Resource, ResourceKind, Scope,
+    report::{ListId, ListState, Networks},
+    site::{Link, SiteRole},
 };
 
-use super::Model;
+use super::{Model, Remote};
 
 /// What the model takes from the report, apart from exports.
 #[derive(Debug, Clone, Default)]
@@ -19,11 +21,44 @@ pub(crate) struct Reported {
     pub(crate) lists: BTreeSet<ListId>,
     /// The lists that are neither read nor reported.
     pub(crate) unknown: BTreeSet<ListId>,
+    /// The state of each list that this site reports.
+    pub(crate) states: BTreeMap<ListId, ListState>,
+    /// This site's own link.
+    pub(crate) link: Option<Link>,
+    /// The members whose Services a report has.
+    pub(crate) members: BTreeMap<ClusterName, Networks>,
+    pub(crate) remote: Remote,
+    /// The clusters of other sites, and the own ones that they displace.
+    pub(crate) elsewhere: BTreeSet<ClusterName>,
 }
 
 impl Reported {
-    /// Whether any list of a member is taken from the report.
+    pub(crate) fn is_agent(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.role == SiteRole::Agent)
+    }
+
+    /// Whether what this site reads in a scope does not count.
+    pub(crate) fn is_elsewhere(&self, scope: &Scope) -> bool {
+        matches!(scope, Scope::Member(cluster) if self.elsewhere.contains(cluster))
+    }
+
+    /// Whether a report of any site replaces the objects of a kind in a member.
+    pub(crate) fn replaces(&self, cluster: &ClusterName, kind: ResourceKind) -> bool {
+        self.elsewhere.contains(cluster)
+            || !self.lists.is_empty() && self.lists.contains(&ListId { scope: Scope::Member(cluster.clone()), kind })
+    }
+
+    /// Returns the lists of all sites that count, and are neither read nor reported.
+    pub(crate) fn all_unknown(&self) -> impl Iterator<Item = &ListId> {
+        self.unknown.iter().filter(|list| !self.is_elsewhere(&list.scope)).chain(&self.remote.unknown)
+    }
+
+    /// Whether any list of a member is taken from the report of any site.
     pub(crate) fn covers(&self, cluster: &ClusterName) -> bool {
+        self.elsewhere.contains(cluster) || self.has_list_of(cluster)
+    }
+
+    fn has_list_of(&self, cluster: &ClusterName) -> bool {
         let first = ListId { scope: Scope::Member(cluster.clone()), kind: ResourceKind::Domain };
         self.lists.range(&first..).next().is_some_and(|list| list.scope == first.scope)
     }
@@ -38,12 +73,26 @@ impl Model {
         own.filter(|cluster| !is_substituted(cluster)).or_else(reported)
     }
 
-    /// Returns all clusters. The report supplies what only a member that has not been read here could say.
+    /// Returns the clusters of all sites.
     pub(crate) fn cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, Arc<Object>> {
+        let (mut entries, remote) = (self.own_cluster_entries(system_namespace), &self.reported.remote);
+        entries.retain(|name, _| !remote.displaced.contains(name));
+        entries.extend(remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.object.clone())));
+        for name in remote.cordoned.union(&remote.under_traffic_control) {
+            if let Some(Object { resource: Resource::Cluster(fact), .. }) = entries.get_mut(name).map(Arc::make_mut) {
+                fact.cordoned |= remote.cordoned.contains(name);
+                fact.is_under_traffic_control |= remote.under_traffic_control.contains(name);
+            }
+        }
+        entries
+    }
+
+    /// Returns this site's clusters. The report supplies what only a member that has not been read here could say.
+    pub(crate) fn own_cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, Arc<Object>> {
         let own = self.clusters.keys().filter(|key| key.namespace == *system_namespace).map(|key| &key.name);
         let entry = |name: &ClusterName| {
             let entry = self.cluster_entry(system_namespace, name)?;
-            let reported = self.reported.clusters.get(name).filter(|_| self.reported.covers(name));
+            let reported = self.reported.clusters.get(name).filter(|_| self.reported.has_list_of(name));
             Some((
                 name.clone(),
                 reported.and_then(|reported| completed(entry, reported)).unwrap_or_else(|| entry.clone()),

@@ -139,10 +139,16 @@ reasons! {
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.
         DuplicateCluster = "duplicate-cluster",
+        /// Two sites give the same name to different clusters.
+        ClusterNameTaken = "cluster-name-taken",
+        /// Two sites give different names to the same cluster.
+        ClusterNamesDiffer = "cluster-names-differ",
         /// The federation directory defines an object twice.
         DuplicateDefinition = "duplicate-definition",
     }
     Misplaced {
+        /// An agent leaves objects out of its report, because its Site does not permit them.
+        OutsideSite = "outside-site",
         /// A KubeFedCluster or a Drain is outside the system namespace.
         OutsideSystemNamespace = "outside-system-namespace",
         /// An object of the host is in a member's folder, or the reverse.
@@ -155,6 +161,8 @@ reasons! {
     Held {
         /// Deleted objects stay in effect until they return or the hold is released.
         DeletionHeld = "deletion-held",
+        /// Many entries vanished from the report of a site, and stay in effect until they return or are released.
+        ReportLossHeld = "report-loss-held",
         /// The host is being restored from a backup.
         RestoreInProgress = "restore-in-progress",
         /// All SkyDNS keys of a zone were deleted at once, and stay in effect until they return or are released.

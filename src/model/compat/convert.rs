@@ -87,6 +87,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
             is_under_traffic_control: labels.remove(TRAFFIC_CONTROL_LABEL).is_some(),
             unreadable: unreadable.into_iter().map(|(kind, why)| (kind.into(), why)).collect(),
             is_host: false,
+            identity: None,
             inventory,
             ready,
             offline,

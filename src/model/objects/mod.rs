@@ -63,6 +63,8 @@ pub struct ClusterFact {
     pub is_under_traffic_control: bool,
     /// Whether it is known to be the host, by the annotation `mcdns.io/in-cluster`.
     pub is_host: bool,
+    /// The UID of its namespace `kube-system`, if that has been read. It is reported, but not stored.
+    pub identity: Option<Arc<str>>,
 }
 
 /// A cluster's readiness according to its inventory.

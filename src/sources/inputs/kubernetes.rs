@@ -80,8 +80,11 @@ impl KubernetesSource {
         let unread = (reader.is_none() && !discovery_resources(&discovery).is_empty()).then(BTreeSet::new);
         let rows = discovery_resources(&discovery).into_iter().map(|one| one.resource);
         let in_karmada = rows.filter(|row| karmada.is_some() && row.is_in_karmada()).collect();
-        let mut watches =
-            Kubernetes::new(client, options).with_karmada(karmada).with_discovery(discovery).with_report(reader);
+        let mut watches = Kubernetes::new(client, options)
+            .with_karmada(karmada)
+            .with_discovery(discovery)
+            .with_report(reader)
+            .with_site_facts(!settings.site_options().name.is_empty());
         watches.recover(recovered);
         let (sender, batches) = mpsc::channel(QUEUE);
         let handle = Arc::new(watches.start(sender));

@@ -152,7 +152,7 @@ pub(super) struct Aggregator {
 
 impl Aggregator {
     pub(super) fn new(setup: Kubernetes, clients: Clients, report: watch::Sender<Arc<Report>>) -> Self {
-        let Kubernetes { client, options, discovery, karmada, adopted, connect, report_reader } = setup;
+        let Kubernetes { client, options, discovery, karmada, adopted, connect, report_reader, is_site } = setup;
         let discovered = discovery_resources(&discovery);
         let mut inventories = Inventories::new(&options.system_namespace);
         let mut adopted =
@@ -224,6 +224,7 @@ impl Aggregator {
             clients: Arc::clone(&clients),
             secrets,
             resources,
+            is_site,
         };
         let mut aggregator = Self {
             options,
@@ -433,6 +434,11 @@ impl Aggregator {
                 self.inventories.set_uid(&name, uid);
                 self.sync_members(Vec::new());
             }
+            Message::Identity(from, uid) => {
+                let Some((name, member)) = self.member(&from) else { return };
+                member.identity = Some(uid.into());
+                self.update_cluster(&name);
+            }
             Message::Probed(from, outcome, at) => {
                 let Some((name, member)) = self.member(&from) else { return };
                 let outcome = member.client_error().cloned().map(ProbeOutcome::Misconfigured).or(outcome);
@@ -602,6 +608,7 @@ impl Aggregator {
         if let Resource::Cluster(fact) = &written.object.resource {
             let mut fact = fact.clone();
             if let Some(member) = self.members.get_mut(name) {
+                fact.identity.clone_from(&member.identity);
                 let own = member.monitor.conditions();
                 let is_fresh = member.has_fresh_health(fresh);
                 member.written_counts = is_fresh || own.is_none();

@@ -18,25 +18,39 @@ use super::{
 
 /// Largest answer of a probe that is read, in octets.
 const MAX_ANSWER: u64 = 64 << 10;
+/// Largest Namespace that is read, in octets.
+const MAX_NAMESPACE: u64 = 1 << 20;
 
 /// How long a renewal waits for an API server that answers but is not ready, as one that has just started does.
 const RENEWAL_LIMIT: Duration = Duration::from_secs(5);
 /// The pause between the probes of a renewal.
 const RENEWAL_PAUSE: Duration = Duration::from_millis(250);
+/// How long the identity of a member, or the refusal to tell it, counts while the member stays ready.
+const IDENTITY_PERIOD: Duration = Duration::from_mins(10);
 
 /// Probes a member once per period, starting at once, and again when its client changes or a renewal is asked for.
 pub(super) async fn follow(
     name: ClusterName,
     link: watch::Receiver<Link>,
     options: HealthOptions,
+    identifies: bool,
     sender: Sender,
     signals: Arc<Signals>,
 ) {
     let mut prober = Prober { name, link, options, sender, signals: Arc::clone(&signals) };
+    let mut identified: Option<(u64, Instant)> = None;
     while !prober.sender.is_closed() {
         let epoch = prober.link.borrow().epoch;
+        let probe = async {
+            // Another cluster may be behind a new client, or return from an outage.
+            let is_ready = prober.probe().await == Some(ProbeOutcome::Ready);
+            identified.take_if(|(known, at)| !is_ready || *known != epoch || at.elapsed() >= IDENTITY_PERIOD);
+            if identifies && is_ready && identified.is_none() && prober.identify().await {
+                identified = Some((epoch, Instant::now()));
+            }
+        };
         let mut is_renewal = tokio::select! {
-            _ = prober.probe() => false,
+            () = probe => false,
             // A probe in progress may have begun during the outage.
             () = signals.renew_health.notified() => true,
         };
@@ -79,6 +93,15 @@ impl Prober {
         outcome
     }
 
+    /// Reports the identity of the member; false if it must be asked again.
+    async fn identify(&self) -> bool {
+        let Some(client) = self.link.borrow().client.clone() else { return false };
+        match identity(&client, self.options.timeout).await {
+            Ok(Some(uid)) => self.sender.message(Message::Identity(self.sender.id(), uid)).await,
+            other => other.is_ok(),
+        }
+    }
+
     /// Probes until the member is ready by its threshold, or clearly is not.
     async fn renew(&self) {
         let (end, mut successes) = (Instant::now() + RENEWAL_LIMIT, 0);
@@ -116,6 +139,18 @@ pub(super) async fn probe(cluster: &str, client: &Client, timeout: Duration) -> 
         tracing::debug!(error = ?outcome);
     }
     outcome
+}
+
+/// Returns the UID of the namespace `kube-system`; `None` if the member refuses to tell it.
+pub(super) async fn identity(client: &Client, timeout: Duration) -> Result<Option<String>, Fault> {
+    match ask::whole(client, "/api/v1/namespaces/kube-system", Form::Objects, timeout, MAX_NAMESPACE).await {
+        Ok(text) => {
+            let namespace: serde_json::Value = serde_json::from_slice(&text).unwrap_or_default();
+            Ok(namespace["metadata"]["uid"].as_str().map(str::to_owned))
+        }
+        Err(Fault::Forbidden(_) | Fault::NotFound) => Ok(None),
+        Err(fault) => Err(fault),
+    }
 }
 
 fn outcome(fault: Fault, timeout: Duration) -> ProbeOutcome {

@@ -265,14 +265,11 @@ impl Keeper {
         if self.common.inventories.argocd_namespace.is_none() || self.identified == Some(server) {
             return true;
         }
-        match ask::whole(client, "/api/v1/namespaces/kube-system", Form::Objects, CONNECT_TIME, MAX_TOKEN).await {
-            Ok(text) => {
-                let namespace: Value = serde_json::from_slice(&text).unwrap_or_default();
-                if let Some(uid) = namespace["metadata"]["uid"].as_str() {
-                    self.sender.message(Message::Identified(self.sender.id(), uid.to_owned())).await;
-                }
+        match super::health::identity(client, CONNECT_TIME).await {
+            Ok(Some(uid)) => {
+                self.sender.message(Message::Identified(self.sender.id(), uid)).await;
             }
-            Err(Fault::Forbidden(_) | Fault::NotFound) => {}
+            Ok(None) => {}
             Err(_) => return false,
         }
         self.identified = Some(server);

@@ -286,6 +286,8 @@ pub(super) struct Member {
     pub(super) monitor: Monitor,
     /// The error in its inventory entry or Secret.
     pub(super) misconfigured: Option<String>,
+    /// The UID of its namespace `kube-system`.
+    pub(super) identity: Option<Arc<str>>,
     /// What the last probe found, whatever the thresholds make of it.
     pub(super) last_probe: Option<ProbeOutcome>,
     /// What cannot be read, as last reported; `None` until everything was tried.
@@ -321,6 +323,8 @@ pub(super) struct Common {
     /// Shows whether changes of Secrets are being watched.
     pub(super) secrets: Arc<Meter>,
     pub(super) resources: Vec<Subscription>,
+    /// Whether the installation has a site name, so that it can be linked.
+    pub(super) is_site: bool,
 }
 
 impl Member {
@@ -352,7 +356,14 @@ impl Member {
         cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);
         let keeper = Keeper::new(name, common, &link, sender);
         tasks.spawn(keeper.run(reaches, Arc::clone(&signals)));
-        tasks.spawn(health::follow(name.clone(), links, common.health, sender.clone(), Arc::clone(&signals)));
+        tasks.spawn(health::follow(
+            name.clone(),
+            links,
+            common.health,
+            common.is_site,
+            sender.clone(),
+            Arc::clone(&signals),
+        ));
         let thresholds =
             Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
         Self {
@@ -360,6 +371,7 @@ impl Member {
             cluster,
             monitor: Monitor::new(thresholds),
             misconfigured: None,
+            identity: None,
             last_probe: None,
             unreadable: None,
             observed: false,

@@ -153,6 +153,7 @@ pub struct Kubernetes {
     adopted: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
     report_reader: Option<mcdns_report::Reader>,
+    is_site: bool,
 }
 
 impl fmt::Debug for Kubernetes {
@@ -198,7 +199,16 @@ impl Kubernetes {
     /// The host that `client` connects to.
     pub fn new(client: Client, options: Options) -> Self {
         let discovery = DiscoveryOptions::default();
-        Self { client, options, discovery, karmada: None, adopted: BTreeMap::new(), connect: None, report_reader: None }
+        Self {
+            client,
+            options,
+            discovery,
+            karmada: None,
+            adopted: BTreeMap::new(),
+            connect: None,
+            report_reader: None,
+            is_site: false,
+        }
     }
 
     /// Also watches the kinds that these sources need. Adopted objects of other sources are reported as gone.
@@ -216,6 +226,12 @@ impl Kubernetes {
     /// Also follows the site's report.
     pub(crate) fn with_report(self, report_reader: Option<mcdns_report::Reader>) -> Self {
         Self { report_reader, ..self }
+    }
+
+    /// Also reads what a site that can be linked must report: the identity of each member, and the state of the lists
+    /// for record objects.
+    pub(crate) fn with_site_facts(self, is_site: bool) -> Self {
+        Self { is_site, ..self }
     }
 
     /// Adds what was known before a restart. It stays known until its kind was listed completely in its cluster;

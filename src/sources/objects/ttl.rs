@@ -18,7 +18,7 @@ pub(super) fn annotated(kind: ResourceKind, meta: &wire::Meta<'_>, warnings: &mu
     use ResourceKind as Kind;
     let is_label = meta.labels.as_ref().is_some_and(|labels| labels.value(TTL_ANNOTATION).is_some());
     // Slices inherit the labels of their Service.
-    if is_label && kind.reported_name().is_some() {
+    if is_label && kind.is_discovered() && kind.reported_name().is_some() {
         let field = format!("metadata.labels[{TTL_ANNOTATION}]");
         warnings.push(
             FieldError::new(Reason::IneffectiveField, field, "has no effect").help("move it under `annotations`"),

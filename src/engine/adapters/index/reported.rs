@@ -40,10 +40,12 @@ impl Discovery {
         for list in before.symmetric_difference(lists) {
             stale.extend(Self::keys_of(list.kind, &list.scope, model));
         }
-        self.stale.extend(stale.into_iter().map(|key| (key.clone(), key)));
+        for key in stale {
+            self.mark_stale(key);
+        }
     }
 
-    /// Whether an object is known from the report.
+    /// Whether an object is known from this site's report.
     pub(crate) fn is_substituted(&self, key: &ObjectKey) -> bool {
         self.substitutes.contains_key(key)
     }
@@ -58,13 +60,21 @@ impl Discovery {
 
     /// Returns the objects that may have an entry in the report.
     pub(crate) fn exporters(&self) -> impl Iterator<Item = &ObjectKey> {
-        self.derived.keys()
+        self.derived.keys().chain(self.unmerged.keys()).chain(self.substitutes.keys())
     }
 
     /// Returns the entry of an object, if it gives names or policies. Objects from files are not reported.
     pub(crate) fn entry(&self, key: &ObjectKey, model: &Model) -> Option<Arc<Entry>> {
         if let Some(entry) = self.substitutes.get(key) {
             return Some(Arc::clone(entry));
+        }
+        if key.kind.is_for_records() {
+            let list = ListId::of(key);
+            let is_own = model.reported.states.contains_key(&list) && !model.reported.lists.contains(&list);
+            return is_own.then(|| model.own_entry(key))?.map(Arc::new);
+        }
+        if self.is_merged(key, model) {
+            return self.unmerged.get(key).cloned();
         }
         let (derived, (object, _)) = self.derived.get(key).zip(model.resource_at(key))?;
         let mut exporter = Exporter { created: object.created, ..Exporter::default() };

@@ -18,6 +18,7 @@ impl Discovery {
         match key.kind {
             ResourceKind::ServiceImport | ResourceKind::ImportsListed => self.options.has(SourceKind::ClusterSet),
             ResourceKind::FlomeshPolicy => self.options.has(SourceKind::Flomesh),
+            _ if self.unmerged.contains_key(key) => true,
             _ => self.derived.get(key).is_some_and(|derived| !derived.records.is_empty()),
         }
     }

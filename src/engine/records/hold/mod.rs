@@ -156,6 +156,28 @@ impl Engine {
         Some(self.apply(&[], &InventoryReport::default(), now))
     }
 
+    /// The thresholds in force.
+    pub fn deletion_guard(&self) -> DeletionGuard {
+        self.holds.local.guard
+    }
+
+    /// Whether a hold with this checksum was released at this site.
+    pub fn is_released(&self, checksum: &str) -> bool {
+        self.holds.released.contains(checksum)
+    }
+
+    /// How many holds were released at this site.
+    pub fn release_count(&self) -> u64 {
+        self.holds.released.len() as u64
+    }
+
+    /// Returns a checksum for entries in the report of a site. It is released neither here nor in `released`.
+    pub fn report_checksum(&self, site: &str, keys: &BTreeSet<ObjectKey>, released: &BTreeSet<String>) -> String {
+        let mut checksums =
+            (0..u32::MAX).map(|round| hash(stored::checksum_lines(keys).chain([site.to_owned()]), round));
+        checksums.find(|checksum| !self.is_released(checksum) && !released.contains(checksum)).unwrap_or_default()
+    }
+
     /// A number that changes whenever a hold begins, changes or ends.
     pub fn holds_revision(&self) -> u64 {
         self.holds.local.revision
@@ -171,6 +193,11 @@ impl Holds {
     /// True if the object is deleted and still in effect.
     pub fn contains(&self, key: &ObjectKey) -> bool {
         self.hold_of(key).is_some() || self.is_settling(key)
+    }
+
+    /// Notes that a hold in the report of another site has begun, changed or ended.
+    pub(super) fn note_change(&mut self) {
+        self.local.revision += 1;
     }
 
     /// The part that is stored.

@@ -39,13 +39,17 @@ impl Engine {
     pub fn holds(&self) -> Vec<HoldSummary> {
         let holds = self.holds.visible(&self.options.system_namespace);
         let holds = holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold)));
-        holds.chain(self.holds.restores.summaries()).collect()
+        let remote = self.model.reported.remote.holds.iter();
+        let remote = remote.map(|hold| HoldSummary::new("objects", &hold.checksum, hold.message.clone()));
+        holds.chain(remote).chain(self.holds.restores.summaries()).collect()
     }
 
     /// The objects of each of [`Engine::holds`], by checksum.
     pub fn objects_by_hold(&self) -> BTreeMap<&str, Vec<&ObjectKey>> {
         let holds = self.holds.visible(&self.options.system_namespace);
-        holds.map(|(_, hold)| (&*hold.checksum, hold.keys.iter().collect())).collect()
+        let remote = self.model.reported.remote.holds.iter().map(|hold| (&hold.checksum, &*hold.keys));
+        let holds = holds.map(|(_, hold)| (&hold.checksum, &hold.keys)).chain(remote);
+        holds.map(|(checksum, keys)| (checksum.as_str(), keys.iter().collect())).collect()
     }
 
     /// Condition `Held` of the KubeFedClusters that have one: for holds in their member, and for those in the host if no

@@ -36,11 +36,13 @@ impl Default for DeletionGuard {
 }
 
 impl DeletionGuard {
-    pub(super) fn is_many(&self, count: usize) -> bool {
+    /// Whether this number of objects reaches the threshold.
+    pub fn is_many(&self, count: usize) -> bool {
         self.min_objects > 0 && count as u64 >= u64::from(self.min_objects)
     }
 
-    pub(super) fn is_most(&self, part: usize, total: usize) -> bool {
+    /// Whether this share of objects reaches the threshold.
+    pub fn is_most(&self, part: usize, total: usize) -> bool {
         part as u64 * 100 >= total as u64 * u64::from(self.percent)
     }
 }

@@ -7,9 +7,8 @@ use std::{
 
 use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
 use mcdns_model::{
-    ClusterName, NamespacedName, Resource, ResourceKind, Scope,
+    ClusterName, Resource, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, Severity, shorten},
-    level_label,
     traffic::{ExternalTarget, Location},
 };
 
@@ -29,13 +28,7 @@ impl Engine {
     pub fn client_map(&self, options: &ClientOptions, geoip: Option<Arc<GeoTable>>) -> ClientMap {
         let mut members = self.members();
         for (cluster, member) in &mut members {
-            let scope = Scope::Member(cluster.clone());
-            for (name, node) in self.model.members.get(cluster).into_iter().flat_map(|facts| &facts.nodes) {
-                let found = self.model.resource(ResourceKind::NodeNetworks, &scope, &NamespacedName::new("", name));
-                let Some((_, Resource::NodeNetworks(networks))) = found else { continue };
-                let label = node.availability_zone.as_deref().and_then(level_label);
-                member.networks.extend(networks.iter().map(|network| (*network, label.clone())));
-            }
+            member.networks = self.model.networks(cluster).to_vec();
         }
         ClientMap::new(options, &members, geoip)
     }

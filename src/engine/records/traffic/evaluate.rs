@@ -158,7 +158,7 @@ impl<'a> Context<'a> {
         }
 
         // A standby must not answer only because the primary is unknown. It may if a known primary fails.
-        let unknown = key.workload().and_then(|_| self.best_unknown_rank(&policy));
+        let unknown = self.best_unknown_rank(&policy).filter(|_| self.may_lack_targets(&key));
         if unknown.is_some_and(|best| evaluation.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
             evaluation.pools.clear();
         }

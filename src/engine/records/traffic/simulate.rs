@@ -164,6 +164,8 @@ impl Engine {
         let entry = |(name, entry): (ClusterName, _)| (NamespacedName::new(namespace, &name), entry);
         copy.model.clusters = self.model.cluster_entries(namespace).into_iter().map(entry).collect();
         copy.model.reported.clusters.clear();
+        copy.model.reported.remote.clusters.clear();
+        copy.model.reported.remote.displaced.clear();
         copy.model.reported.lists.retain(|list| list.kind.inventory().is_none());
         copy.clusters.last_localities = self.clusters.last_localities.clone();
         copy.preset_cordons(self.asked_cordons().clone());

@@ -26,7 +26,7 @@ use mcdns_plan::Infrastructure;
 use super::wire::{NameMap, WireKey, address_rrsets};
 use crate::{
     options::{INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, ZoneOptions, default_soa},
-    store::Model,
+    store::{Model, SiteServers},
 };
 
 /// A Domain that counts.
@@ -86,7 +86,14 @@ pub(crate) struct Zones {
 }
 
 impl Zones {
-    pub(crate) fn build(model: &Model, options: &Options, levels: &Levels, signed: BTreeSet<OwnerName>) -> Self {
+    /// Builds all zones. The zone `local` differs from site to site, so other sites are not its name servers.
+    pub(crate) fn build(
+        model: &Model,
+        options: &Options,
+        levels: &Levels,
+        signed: BTreeSet<OwnerName>,
+        local: Option<&OwnerName>,
+    ) -> Self {
         let mut findings = Vec::new();
         let domains = read_domains(model, options, &mut findings);
         let configured = options.zones.iter().filter(|zone| !zone.is_lost);
@@ -106,7 +113,8 @@ impl Zones {
             let set = settings.get(&apex).copied();
             match set.filter(|set| is_presigned(set)) {
                 Some(set) => list.push(presigned_zone(set, !here.is_empty(), options, &mut findings)),
-                None => list.push(zone(apex, here, set, options)),
+                None if local == Some(&apex) => list.push(zone(apex, here, set, options, &SiteServers::default())),
+                None => list.push(zone(apex, here, set, options, &model.reported.remote.servers)),
             }
         }
         let by_apex = list.iter().enumerate().map(|(index, zone)| (zone.apex.clone(), index)).collect();
@@ -319,7 +327,15 @@ impl ZoneInfo {
     }
 }
 
-fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, options: &Options) -> ZoneInfo {
+fn zone(
+    apex: OwnerName,
+    domains: Vec<DomainInfo>,
+    set: Option<&ZoneOptions>,
+    options: &Options,
+    sites: &SiteServers,
+) -> ZoneInfo {
+    let first = sites.first.as_ref().unwrap_or(&options.advertise);
+    let has_configured_servers = set.is_some_and(|zone| !zone.name_servers.is_empty());
     let static_zone = set.and_then(|zone| zone.static_zone.clone());
     let static_servers = static_zone.as_deref().map_or_else(Vec::new, |static_zone| servers_of(static_zone, &apex));
     // What a master file says about its servers stays as it is, even if an address is missing.
@@ -330,12 +346,12 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
         _ if !static_servers.is_empty() => static_servers,
         (_, Some(DomainInfo { name_server: Some(server), .. })) => vec![server.clone()],
         _ => {
-            let server = default_server(&apex, options.advertise.clone());
+            let server = default_server(&apex, first.clone());
             advertised.insert(server.name.clone());
             vec![server]
         }
     };
-    let name_servers: Vec<NameServer> = name_servers
+    let mut name_servers: Vec<NameServer> = name_servers
         .into_iter()
         .map(|server| {
             // A server name inside the zone without an address would make the zone unreachable.
@@ -345,9 +361,16 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
                 return server;
             }
             advertised.insert(server.name.clone());
-            NameServer { addresses: options.advertise.clone(), ..server }
+            NameServer { addresses: first.clone(), ..server }
         })
         .collect();
+    for (site, addresses) in sites.joined.iter().filter(|_| !as_written && !has_configured_servers) {
+        let Ok(name) = apex.child(format!("ns-{site}").as_bytes()) else { continue };
+        if name_servers.iter().all(|server| server.name != name) {
+            advertised.insert(name.clone());
+            name_servers.push(NameServer { name, addresses: addresses.clone() });
+        }
+    }
     let generated = BTreeMap::from([(apex.clone(), vec![name_server_rrset(&name_servers)])]);
     let primary = name_servers.first().map_or_else(|| apex.clone(), |server| server.name.clone());
     let base = match static_zone.as_deref() {
@@ -368,7 +391,7 @@ fn zone(apex: OwnerName, domains: Vec<DomainInfo>, set: Option<&ZoneOptions>, op
         is_cluster_set: false,
         is_presigned: false,
         name_servers,
-        has_configured_servers: set.is_some_and(|zone| !zone.name_servers.is_empty()),
+        has_configured_servers,
         admission: Arc::default(),
     };
     for NameServer { name, addresses } in zone.name_servers.clone() {
@@ -396,7 +419,7 @@ fn presigned_zone(set: &ZoneOptions, has_domain: bool, options: &Options, findin
         findings.push(Diagnostic::new(FindingCode::ZoneSigned, message).help(help));
     }
     let file = ZoneOptions { static_zone: set.static_zone.clone(), ..ZoneOptions::new(apex.clone()) };
-    ZoneInfo { is_presigned: true, ..zone(apex, Vec::new(), Some(&file), options) }
+    ZoneInfo { is_presigned: true, ..zone(apex, Vec::new(), Some(&file), options, &SiteServers::default()) }
 }
 
 /// Merges sets of one type; the first TTL stays.

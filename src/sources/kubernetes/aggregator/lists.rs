@@ -100,13 +100,15 @@ impl Aggregator {
                 lists.states.extend(kinds.iter().map(|&kind| (ListId { scope: scope.clone(), kind }, state)));
             }
         }
+        lists.states.retain(|list, _| self.common.is_site || !list.kind.is_for_records());
         lists
     }
 
     /// Returns the finding about the report, if it is needed and cannot be used.
     pub(super) fn report_finding(&self) -> Option<Diagnostic> {
         let watch = self.site_report.as_ref().filter(|watch| {
-            watch.latest.is_some() || watch.sent.as_ref().is_some_and(|lists| !lists.states.is_empty())
+            watch.latest.is_some()
+                || watch.sent.as_ref().is_some_and(|lists| lists.states.keys().any(|list| !list.kind.is_for_records()))
         })?;
         let (report, install) = (watch.meter.report(), "apply the CRDs of this release, and upgrade the chart");
         let (why, help) = if let Some(refusal) = watch.meter.refusal() {
@@ -136,7 +138,12 @@ fn states(cluster: &Cluster, scope: Scope, answers: bool, is_saved: bool) -> imp
     let kinds = cluster.watches.iter().map(|watched| watched.kind).filter(|kind| kind.reported_name().is_some());
     kinds.filter_map(move |kind| {
         let list = ListId { scope: scope.clone(), kind };
-        let watches = cluster.watches.iter().filter(|one| one.kind == kind || list.inputs().contains(&one.kind));
+        let needs_endpoints = kind == ResourceKind::Service && !cluster.is_synced(ResourceKind::EndpointSlice);
+        let watches = cluster.watches.iter().filter(|one| {
+            one.kind == kind
+                || list.inputs().contains(&one.kind)
+                || needs_endpoints && one.kind == ResourceKind::Endpoints
+        });
         let states = watches.map(|watched| match watched.is_known() {
             true if answers && !watched.meter.is_failing() => ListState::Current,
             false if !is_saved => ListState::Unread,
@@ -187,9 +194,36 @@ mod tests {
             .with_connect(Arc::new(move |_: &ClusterName| Some(ohio.client())))
             .with_discovery(DiscoveryOptions { sources: [source].into(), ..DiscoveryOptions::default() })
             .with_report(Some(mcdns_report::Reader::new("mcdns")))
+            .with_site_facts(true)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_member_is_identified_once_that_is_permitted() {
+        let (host, ohio) = (ApiServer::host(), ApiServer::member());
+        ohio.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
+        ohio.put_yaml("{apiVersion: v1, kind: Namespace, metadata: {name: kube-system, uid: one}}");
+        ohio.fail("/kube-system", Fault::Status(403));
+        let (sender, mut batches) = mpsc::channel(1);
+        let _handle = watches(&host, ohio.clone(), SourceKind::Labels).start(sender);
+        for (minutes, expected) in [(1, None), (11, Some("one"))] {
+            let mut identity = None;
+            let follow = async {
+                while let Some(batch) = batches.recv().await {
+                    for object in batch.observations.iter().flat_map(|one| &one.object) {
+                        if let mcdns_model::Resource::Cluster(cluster) = &object.resource {
+                            identity.clone_from(&cluster.identity);
+                        }
+                    }
+                }
+            };
+            assert!(timeout(Duration::from_mins(minutes), Box::pin(follow)).await.is_err(), "the watches have ended");
+            assert_eq!(identity.as_deref(), expected);
+            ohio.mend();
+        }
     }
 
     #[rstest]
+    #[case::records(SourceKind::Labels, ResourceKind::Service, "/endpointslices")]
     #[case::slices(SourceKind::Labels, ResourceKind::DiscoveredService, "/endpointslices")]
     #[case::nodes(SourceKind::Annotations, ResourceKind::DiscoveredService, "/nodes")]
     #[case::gateways(SourceKind::GatewayRoutes, ResourceKind::HttpRoute, "/gateways")]

@@ -310,7 +310,7 @@ fn the_dnsendpoint_of_a_former_lead_follows_the_host_while_a_list_is_unknown() {
     let mut published = engine.endpoints_of(&engine.records_written_to(name)[0]).expect("a record");
     published[0].targets.push("192.0.2.3".to_owned());
     let unknown = [ListId { scope: Scope::Member("paris".into()), kind: ResourceKind::GrpcRoute }].into();
-    engine.substitute(Substitution { report: std::sync::Arc::default(), lists: [].into(), unknown });
+    engine.substitute(Substitution { unknown, ..Substitution::default() });
     world.policy("shop/web", "");
     world.pods("shop/web", [0, 1]);
     assert!(world.files.engine.amends_endpoint(name));

@@ -1,0 +1,124 @@
+//! Merges the entries of other sites with the results of the adapters.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    ClusterName, Object, ObjectKey, Resource, Timestamp,
+    report::{Entry, Exporter, ListId, ListState},
+    site::SiteName,
+};
+
+use super::{Discovery, Output};
+use crate::store::{Model, RemoteEntry};
+
+impl Discovery {
+    /// Replaces what other sites report about an object.
+    pub(crate) fn set_remote(&mut self, key: ObjectKey, entries: Vec<RemoteEntry>) {
+        let before = self.remote.get(&key).map_or(&[][..], Vec::as_slice);
+        let Some(RemoteEntry { site, .. }) = entries.first().or(before.first()).filter(|_| *before != *entries) else {
+            return;
+        };
+        self.remote_change.get_or_insert_with(|| format!("the report of site {site} changed"));
+        if entries.is_empty() {
+            self.remote.remove(&key);
+        } else {
+            self.remote.insert(key.clone(), entries);
+        }
+        self.mark_stale(key);
+    }
+
+    /// Has the next update look at an object or an entry again.
+    pub(crate) fn mark_stale(&mut self, key: ObjectKey) {
+        if key.kind.is_for_records() {
+            self.stale_backends.insert(key);
+        } else {
+            self.stale.insert(key.clone(), key);
+        }
+    }
+
+    /// Whether another site reports an object.
+    pub(crate) fn is_remote(&self, key: &ObjectKey) -> bool {
+        self.remote.contains_key(key)
+    }
+
+    /// Returns the other site that reports an export of an object in a pool.
+    pub(crate) fn site_of(&self, key: &ObjectKey, pool: &ClusterName) -> Option<&SiteName> {
+        let has_pool = |one: &&RemoteEntry| matches!(&*one.entry, Entry::Exporter(all) if all.exports.iter().any(|(_, export)| export.cluster == *pool));
+        self.remote.get(key)?.iter().find(has_pool).map(|one| &one.site)
+    }
+
+    /// Stores the changed entries for record objects in the model. Returns their keys.
+    pub(crate) fn refresh_backends(&mut self, model: &mut Model) -> BTreeSet<ObjectKey> {
+        for key in &self.stale_backends {
+            let remote = self.remote.get(key).and_then(|entries| entries.first()).map(|one| &one.entry);
+            let entry =
+                remote.or_else(|| self.substitutes.get(key).filter(|_| !model.reported.is_elsewhere(&key.scope)));
+            model.set_reported(key, entry.map(|entry| &**entry));
+            self.changed_exporters.insert(key.clone());
+        }
+        std::mem::take(&mut self.stale_backends)
+    }
+
+    /// Whether the exports of an object in the model are not just this site's.
+    pub(super) fn is_merged(&self, key: &ObjectKey, model: &Model) -> bool {
+        self.is_remote(key) || model.reported.is_elsewhere(&key.scope)
+    }
+
+    /// Combines the own result for an object with the entries of other sites. Each pool comes from one site: current
+    /// entries precede stale ones, and then the own one precedes the others.
+    pub(super) fn merge(
+        &mut self,
+        key: &ObjectKey,
+        own: Option<(Arc<Object>, Output)>,
+        model: &Model,
+    ) -> Option<(Arc<Object>, Output)> {
+        if self.unmerged.remove(key).is_some() {
+            self.changed_exporters.insert(key.clone());
+        }
+        if !self.is_merged(key, model) {
+            return own;
+        }
+        let (object, mut output) = own.unwrap_or_else(|| (reported(None), Output::default()));
+        let own = Exporter {
+            created: object.created,
+            exports: std::mem::take(&mut output.exports),
+            client_policies: std::mem::take(&mut output.client_policies),
+        };
+        let is_empty = own.exports.is_empty() && own.client_policies.is_empty();
+        let mut layers: Vec<(bool, &Exporter, Option<&RemoteEntry>)> = Vec::new();
+        if !is_empty && !model.reported.is_elsewhere(&key.scope) {
+            let state = model.reported.states.get(&ListId::of(key));
+            layers.push((state.is_some_and(|state| *state != ListState::Current), &own, None));
+        }
+        for one in self.remote.get(key).into_iter().flatten() {
+            if let Entry::Exporter(exporter) = &*one.entry {
+                layers.push((one.is_stale, exporter, Some(one)));
+            }
+        }
+        layers.sort_by_key(|(is_stale, ..)| *is_stale);
+        let has_current = layers.iter().any(|(is_stale, ..)| !is_stale);
+        let mut taken = BTreeSet::new();
+        for (is_stale, exporter, remote) in layers {
+            for (index, (record, export)) in exporter.exports.iter().enumerate() {
+                // No grace period withdraws a pool outside the clusters.
+                let is_superseded = is_stale && has_current && export.outside.is_some();
+                if !taken.contains(&export.cluster) && !is_superseded {
+                    let created = remote.map(|remote| remote.ages.get(index).copied().or(exporter.created));
+                    output.objects.push(created.map_or_else(|| Arc::clone(&object), reported));
+                    output.exports.push((record.clone(), export.clone()));
+                }
+            }
+            taken.extend(exporter.exports.iter().map(|(_, export)| export.cluster.clone()));
+            output.client_policies.extend(exporter.client_policies.iter().cloned());
+        }
+        if !is_empty && object.origin.is_none() {
+            self.unmerged.insert(key.clone(), Arc::new(Entry::Exporter(own)));
+            self.changed_exporters.insert(key.clone());
+        }
+        Some((object, output))
+    }
+}
+
+fn reported(created: Option<Timestamp>) -> Arc<Object> {
+    Arc::new(Object { created, ..Object::new(Resource::Reported) })
+}

@@ -1,0 +1,120 @@
+//! The objects behind record objects as entries of a report, in both directions.
+
+use std::sync::Arc;
+
+use mcdns_model::{
+    ClusterName, Endpoint, NamespacedName, Object, ObjectKey, RecordId, RecordKind, Resource, ResourceKind, Scope,
+    export::EndpointCount,
+    level_label,
+    report::{Backend, Entry, Networks},
+};
+
+use super::{Model, ServiceShard, Touched, replace};
+
+impl ServiceShard {
+    /// Counts the endpoints. EndpointSlices override the Endpoints object.
+    pub(crate) fn count_endpoints(&self) -> EndpointCount {
+        let objects = self.slices.values().chain(self.endpoints.iter().filter(|_| self.slices.is_empty()));
+        let counts = objects.map(|object| {
+            let all: &[Endpoint] = if let Resource::Endpoints(all) = &object.resource { &all.endpoints } else { &[] };
+            EndpointCount { ready: all.iter().filter(|one| one.ready).count(), total: all.len() }
+        });
+        counts.sum()
+    }
+}
+
+impl Model {
+    /// Returns the keys for which [`Model::own_entry`] may have an entry.
+    pub(crate) fn own_entry_keys(&self) -> impl Iterator<Item = ObjectKey> {
+        let services = self.services.iter().flat_map(|(name, facts)| {
+            facts.shards.keys().map(move |cluster| ResourceKind::Service.key(Scope::Member(cluster.clone()), name))
+        });
+        let ingresses = self.ingresses.iter().flat_map(|(name, facts)| {
+            facts.shards.keys().map(move |cluster| ResourceKind::Ingress.key(Scope::Member(cluster.clone()), name))
+        });
+        services.chain(ingresses).chain(self.members.keys().map(ObjectKey::observed_member))
+    }
+
+    /// Returns what this server has read of a member, a Service or an Ingress.
+    pub(crate) fn own_entry(&self, key: &ObjectKey) -> Option<Entry> {
+        let (Scope::Member(cluster), name) = (&key.scope, key.namespaced_name()) else { return None };
+        let addresses = |object: &Arc<Object>| {
+            if let Resource::LoadBalancer(items) = &object.resource { Some(items.clone()) } else { None }
+        };
+        let mut backend = Backend::default();
+        match key.kind {
+            ResourceKind::Service => {
+                let shard = self.services.get(&name)?.shards.get(cluster)?;
+                backend.addresses = shard.service.as_ref().and_then(addresses);
+                backend.endpoints = Some(shard.count_endpoints());
+            }
+            ResourceKind::Ingress => {
+                backend.addresses = addresses(self.ingresses.get(&name)?.shards.get(cluster)?);
+                let rules = self.resource(ResourceKind::IngressBackends, &key.scope, &name);
+                if let Some((_, Resource::IngressBackends(rules))) = rules {
+                    backend.rules.clone_from(rules);
+                }
+            }
+            _ => {
+                let networks = if self.reported.is_agent() { Networks::default() } else { self.own_networks(cluster) };
+                return self.contains(key).then_some(Entry::Member(networks));
+            }
+        }
+        Some(Entry::Backend(backend.into()))
+    }
+
+    /// Stores or removes the reported entry of a member, a Service or an Ingress.
+    pub(crate) fn set_reported(&mut self, key: &ObjectKey, entry: Option<&Entry>) {
+        let (Scope::Member(cluster), name) = (&key.scope, key.namespaced_name()) else { return };
+        let backend = if let Some(Entry::Backend(backend)) = entry { Some(backend) } else { None };
+        match key.kind {
+            ResourceKind::Service => self.with_service(&name, |facts| replace(&mut facts.backends, cluster, backend)),
+            ResourceKind::Ingress => self.with_ingress(&name, |facts| replace(&mut facts.backends, cluster, backend)),
+            _ => {
+                let networks = if let Some(Entry::Member(networks)) = entry { Some(networks) } else { None };
+                replace(&mut self.reported.members, cluster, networks)
+            }
+        };
+    }
+
+    /// Returns the networks of a member's Nodes and Pods.
+    pub(crate) fn networks(&self, cluster: &ClusterName) -> Networks {
+        let reported = self.reported.members.get(cluster).filter(|networks| !networks.is_empty());
+        reported.cloned().unwrap_or_else(|| self.own_networks(cluster))
+    }
+
+    fn own_networks(&self, cluster: &ClusterName) -> Networks {
+        let (scope, mut all) = (Scope::Member(cluster.clone()), Vec::new());
+        for (name, node) in self.members.get(cluster).into_iter().flat_map(|facts| &facts.nodes) {
+            let found = self.resource(ResourceKind::NodeNetworks, &scope, &NamespacedName::new("", name));
+            let Some((_, Resource::NodeNetworks(networks))) = found else { continue };
+            let label = node.availability_zone.as_deref().and_then(level_label);
+            all.extend(networks.iter().map(|network| (*network, label.clone())));
+        }
+        all.into()
+    }
+}
+
+impl Touched {
+    /// Returns what depends on the entry of a member, a Service or an Ingress.
+    pub(crate) fn by_entry(key: &ObjectKey) -> Self {
+        match (&key.scope, key.kind) {
+            (Scope::Member(cluster), ResourceKind::Member) => Self::Cluster(cluster.clone()),
+            (_, ResourceKind::Service) => Self::Record(RecordId::object(RecordKind::Service, key.namespaced_name())),
+            _ => Self::Record(RecordId::object(RecordKind::Ingress, key.namespaced_name())),
+        }
+    }
+
+    /// Returns the entry that changes with the object that has touched this.
+    pub(crate) fn entry_of(&self, object: &ObjectKey) -> Option<ObjectKey> {
+        let Scope::Member(cluster) = &object.scope else { return None };
+        match (self, object.kind) {
+            (_, ResourceKind::Ingress | ResourceKind::IngressBackends) => {
+                Some(ObjectKey { kind: ResourceKind::Ingress, ..object.clone() })
+            }
+            (Self::Record(record), _) => Some(ResourceKind::Service.key(object.scope.clone(), &record.name)),
+            (Self::Cluster(_), _) | (_, ResourceKind::NodeNetworks) => Some(ObjectKey::observed_member(cluster)),
+            _ => None,
+        }
+    }
+}
