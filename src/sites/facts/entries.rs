@@ -1,0 +1,294 @@
+//! The entries of one other site that are in effect: those of its report, and those whose loss is held.
+//!
+//! A rebuilt site has forgotten its objects, so its own deletion guard holds nothing. The same thresholds therefore
+//! apply here to each version of a report, for one kind in a cluster that remains, and for one kind in the whole site.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_engine::{DeletionGuard, Engine, RemoteHold};
+use mcdns_model::{
+    ClusterName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
+    report::{Entry, ListId, ListState, Shard, SiteReport},
+    site::{Link, SiteRole, facts::Statement},
+};
+use mcdns_report::{decode_entry, encode_entry};
+
+use crate::Peer;
+
+/// How long the rest of a hold stays after an entry has returned, as for objects.
+const RETURN_SECONDS: i64 = 60;
+/// The largest held entry that a server repeats in its own report, in bytes.
+const MAX_STATED: usize = 64 << 10;
+
+#[derive(Debug)]
+pub(super) struct Entries {
+    link: Link,
+    /// The site was linked while this server ran.
+    is_new: bool,
+    report: Option<Arc<SiteReport>>,
+    in_effect: Shard,
+    /// The lists that may have published names, and that no version of the report has had.
+    unknown: BTreeSet<ListId>,
+    hold: Hold,
+    /// The held entries in this site's own report, until they can be compared with the other site's.
+    stored: BTreeMap<ObjectKey, Statement>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Hold {
+    keys: Arc<BTreeSet<ObjectKey>>,
+    checksum: String,
+    /// Set once entries return: when the rest is removed, unless more follow.
+    until: Option<Timestamp>,
+}
+
+#[derive(Default)]
+pub(super) struct Changes {
+    /// The changed entries, each with its previous value.
+    pub(super) entries: BTreeMap<ObjectKey, Option<Arc<Entry>>>,
+    /// The entries whose statements may have changed.
+    pub(super) held: Vec<ObjectKey>,
+}
+
+impl Entries {
+    pub(super) fn new(link: &Link) -> Self {
+        let (report, in_effect, unknown, hold, stored) = Default::default();
+        Self { link: link.clone(), is_new: !link.has_reported, report, in_effect, unknown, hold, stored }
+    }
+
+    pub(super) fn is_agent(&self) -> bool {
+        self.link.role == SiteRole::Agent
+    }
+
+    pub(super) fn has_report(&self) -> bool {
+        self.report.is_some()
+    }
+
+    pub(super) fn get(&self, key: &ObjectKey) -> Option<&Arc<Entry>> {
+        self.in_effect.get(key)
+    }
+
+    pub(super) fn keys_in(&self, scope: Scope) -> impl Iterator<Item = &ObjectKey> {
+        let first = ObjectKey { scope: scope.clone(), ..ObjectKey::host(ResourceKind::Domain, "", "") };
+        self.in_effect.range(first..).map(|(key, _)| key).take_while(move |key| key.scope == scope)
+    }
+
+    /// Returns the clusters, each with whether it is only held.
+    pub(super) fn clusters(&self) -> impl Iterator<Item = (&ClusterName, &Arc<Object>, bool)> {
+        self.in_effect.iter().map_while(|(key, entry)| match &**entry {
+            Entry::Cluster(object) => Some((&key.name, object, self.hold.keys.contains(key))),
+            _ => None,
+        })
+    }
+
+    pub(super) fn unknown_lists(&self) -> impl Iterator<Item = &ListId> {
+        self.unknown.iter()
+    }
+
+    pub(super) fn checksum(&self) -> Option<&str> {
+        (!self.hold.keys.is_empty()).then_some(&self.hold.checksum)
+    }
+
+    pub(super) fn deadline(&self) -> Option<Timestamp> {
+        self.hold.until
+    }
+
+    pub(super) fn hold(&self, site: &str) -> Option<RemoteHold> {
+        let (checksum, keys) = (self.checksum()?.to_owned(), Arc::clone(&self.hold.keys));
+        let end =
+            self.hold.until.map(|_| format!(" until nothing has returned for {RETURN_SECONDS} s")).unwrap_or_default();
+        let message =
+            format!("the report of site {site} lost {} of its entries at once; they remain in effect{end}", keys.len());
+        Some(RemoteHold { checksum, message, keys })
+    }
+
+    pub(super) fn held_keys(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.hold.keys.iter().chain(self.stored.keys())
+    }
+
+    pub(super) fn statement(&self, key: &ObjectKey) -> Option<Statement> {
+        if !self.hold.keys.contains(key) {
+            return self.stored.get(key).cloned();
+        }
+        let entry = encode_entry(key, self.get(key)?);
+        (entry.len() <= MAX_STATED).then(|| Statement::Held { checksum: self.hold.checksum.clone(), entry })
+    }
+
+    /// Notes that this site's leader holds an entry, or no longer does.
+    pub(super) fn receive(&mut self, key: ObjectKey, statement: Option<Statement>, now: Timestamp) {
+        if let Some(statement) = statement {
+            self.stored.insert(key, statement);
+        } else if self.stored.remove(&key).is_none() && self.hold.keys.contains(&key) {
+            // The entry may have returned in a version that this replica has yet to read.
+            self.hold.until.get_or_insert(now.plus_seconds(RETURN_SECONDS));
+        }
+    }
+
+    /// Applies the latest report of the site, or its unlinking, and ends a hold that is over.
+    pub(super) fn follow(
+        &mut self,
+        site: &str,
+        peer: Option<&Peer>,
+        engine: &Engine,
+        released: &BTreeSet<String>,
+        now: Timestamp,
+    ) -> Changes {
+        let (mut changes, before) = (Changes::default(), self.hold.clone());
+        let Some((link, report)) = peer.and_then(|peer| Some((&peer.link, peer.report.as_ref()?))) else {
+            // A site with a new epoch keeps its entries until its next report.
+            if peer.is_none() {
+                changes.held.extend(self.held_keys().cloned());
+                changes
+                    .entries
+                    .extend(std::mem::take(&mut self.in_effect).into_iter().map(|(key, one)| (key, Some(one))));
+            }
+            return changes;
+        };
+        let is_released = |checksum: &str| released.contains(checksum) || engine.is_released(checksum);
+        if self.hold.until.is_some_and(|until| until <= now) || self.checksum().is_some_and(is_released) {
+            for key in std::mem::take(&mut self.hold).keys.iter() {
+                self.set(key, None, &mut changes);
+            }
+        }
+        if *link != self.link || !self.report.as_ref().is_some_and(|known| Arc::ptr_eq(known, report)) {
+            let held = self.apply(link, report, engine.deletion_guard(), now, &mut changes);
+            if !held.is_empty() {
+                Arc::make_mut(&mut self.hold.keys).extend(held);
+                (self.hold.checksum, self.hold.until) = (engine.report_checksum(site, &self.hold.keys, released), None);
+            }
+        }
+        for (key, statement) in std::mem::take(&mut self.stored) {
+            if let Statement::Held { checksum, entry } = statement
+                && !is_released(&checksum)
+                && find(report, &key).is_none()
+                && let Some(entry) = decode_entry(&key, &entry).filter(|entry| entry.violation(&key, link).is_none())
+            {
+                self.set(&key, Some(&entry), &mut changes);
+                // The leader reads its own statements too, perhaps after the hold has grown.
+                if Arc::make_mut(&mut self.hold.keys).insert(key.clone()) {
+                    self.hold.checksum = checksum;
+                }
+            }
+            changes.held.push(key);
+        }
+        if self.hold.keys.is_empty() {
+            self.hold.until = None;
+        }
+        if !Arc::ptr_eq(&before.keys, &self.hold.keys) {
+            changes.held.extend(before.keys.union(&self.hold.keys).cloned());
+        }
+        changes
+    }
+
+    /// Applies a version, except for the losses that it returns.
+    fn apply(
+        &mut self,
+        link: &Link,
+        report: &Arc<SiteReport>,
+        guard: DeletionGuard,
+        now: Timestamp,
+        changes: &mut Changes,
+    ) -> Vec<ObjectKey> {
+        let previous = self.report.replace(Arc::clone(report));
+        let has_joined =
+            link.role == SiteRole::Agent || report.site.as_ref().is_some_and(|one| one.name_servers.has_joined);
+        // A site that has only just joined has no published names.
+        let may_have_names = previous.is_none() && !(self.is_new && has_joined);
+        let unread = report.lists().filter(|(_, state)| *state == ListState::Unread).map(|(list, _)| list);
+        let unread: BTreeSet<ListId> = unread.collect();
+        self.unknown = if may_have_names { unread.clone() } else { &unread & &self.unknown };
+
+        let previous = previous.unwrap_or_default();
+        let mut keys: BTreeSet<ObjectKey> =
+            differing(report, &previous).chain(differing(&previous, report)).cloned().collect();
+        let was_unread = previous.lists().any(|(list, state)| state == ListState::Unread && !unread.contains(&list));
+        if was_unread || *link != self.link {
+            keys.extend(self.in_effect.keys().chain(report.shards.iter().flat_map(|shard| shard.keys())).cloned());
+            self.link = link.clone();
+        }
+        let mut lost = Vec::new();
+        for key in keys {
+            let is_permitted = |entry: &&Arc<Entry>| entry.violation(&key, link).is_none();
+            match (find(report, &key), self.get(&key).filter(is_permitted)) {
+                (None, Some(known))
+                    if self.hold.keys.contains(&key) || unread.contains(&ListId::of_entry(&key, known)) => {}
+                (None, Some(_)) => lost.push(key),
+                (entry, _) => {
+                    self.set(&key, entry.filter(is_permitted), changes);
+                    // A rebuilt cluster returns before its objects do.
+                    if self.hold.keys.contains(&key)
+                        && Arc::make_mut(&mut self.hold.keys).remove(&key)
+                        && is_object(&key)
+                    {
+                        self.hold.until = Some(now.plus_seconds(RETURN_SECONDS));
+                    }
+                }
+            }
+        }
+        let releases = |report: &SiteReport| report.site.as_ref().map_or(0, |header| header.releases);
+        let held =
+            if releases(report) > releases(&previous) { Vec::new() } else { self.take_held(&mut lost, report, guard) };
+        for key in &lost {
+            self.set(key, None, changes);
+        }
+        held
+    }
+
+    /// Takes those of the `lost` entries that reach the thresholds.
+    fn take_held(&self, lost: &mut Vec<ObjectKey>, report: &SiteReport, guard: DeletionGuard) -> Vec<ObjectKey> {
+        if !guard.is_many(lost.len()) {
+            return Vec::new();
+        }
+        let total = count(self.in_effect.keys().filter(|key| !self.hold.keys.contains(key)));
+        let mut groups = count(lost.iter());
+        groups
+            .retain(|group, part| guard.is_many(*part) && guard.is_most(*part, total.get(group).copied().unwrap_or(0)));
+        let is_all = groups.keys().any(|(scope, _)| scope.is_none());
+        let remaining: BTreeSet<Scope> = report.clusters().map(|(name, _)| Scope::Member(name.clone())).collect();
+        let is_held = |key: &mut ObjectKey| {
+            is_all
+                || remaining.contains(&key.scope)
+                    && groups.contains_key(&(Some(key.scope.clone()), ListId::of(key).kind))
+        };
+        lost.extract_if(.., is_held).collect()
+    }
+
+    fn set(&mut self, key: &ObjectKey, entry: Option<&Arc<Entry>>, changes: &mut Changes) {
+        let before = match entry {
+            Some(entry) => self.in_effect.insert(key.clone(), Arc::clone(entry)),
+            None => self.in_effect.remove(key),
+        };
+        changes.entries.entry(key.clone()).or_insert(before);
+    }
+}
+
+fn is_object(key: &ObjectKey) -> bool {
+    !matches!(key.kind, ResourceKind::Cluster | ResourceKind::Member)
+}
+
+/// Counts the keys of each kind, by scope and in all.
+fn count<'a>(keys: impl Iterator<Item = &'a ObjectKey>) -> BTreeMap<(Option<Scope>, ResourceKind), usize> {
+    let mut counts = BTreeMap::new();
+    for group in keys.flat_map(|key| [(None, key.kind), (Some(key.scope.clone()), key.kind)]) {
+        *counts.entry(group).or_default() += 1;
+    }
+    counts
+}
+
+fn find<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {
+    report.shards.iter().find_map(|shard| shard.get(key))
+}
+
+/// Returns the keys of the entries in `one` that the same shard of `other` does not have.
+fn differing<'a>(one: &'a SiteReport, other: &'a SiteReport) -> impl Iterator<Item = &'a ObjectKey> {
+    let pairs = one.shards.iter().enumerate().map(|(number, shard)| (shard, other.shards.get(number)));
+    pairs.filter(|(shard, other)| !other.is_some_and(|other| Arc::ptr_eq(shard, other))).flat_map(|(shard, other)| {
+        shard
+            .iter()
+            .filter(move |(key, entry)| other.and_then(|other| other.get(key)) != Some(entry))
+            .map(|(key, _)| key)
+    })
+}
