@@ -9,6 +9,8 @@
 //! No clocks are compared: own knowledge is dated by the report's sequence number at the time.
 
 #[cfg(test)]
+mod linked;
+#[cfg(test)]
 mod tests;
 
 use std::{

@@ -1,0 +1,333 @@
+use mcdns_model::{
+    NamespacedName, RecordId, RecordKind, WorkloadKind, WorkloadRef,
+    export::{Export, Outside},
+    report::{Entry, Exporter, SiteReport},
+    site::Contact,
+};
+use mcdns_sites::facts::admit;
+use proptest::{collection::vec, prelude::*};
+
+use super::*;
+
+const SERVERS: &[usize] = &[OHIO, TOKYO];
+
+fn workload(namespace: &str, name: &str) -> RecordId {
+    RecordId::of_workload(
+        &WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new(namespace, name) },
+        None,
+    )
+}
+
+fn keys(report: &SiteReport) -> Vec<String> {
+    report.shards.iter().flat_map(|shard| shard.keys()).map(ToString::to_string).collect()
+}
+
+#[test]
+fn servers_answer_with_the_clusters_of_all_sites_and_report_only_their_own() {
+    let mut world = World::unlinked();
+    world.expect(&[OHIO], &[1]);
+    assert_eq!(keys(&world.report(OHIO).report).len(), 2, "a cluster and its discovered Service");
+    world.link();
+    world.expect(SERVERS, &[1, 2, 3]);
+    assert!(keys(&world.report(OHIO).report).iter().all(|key| key.ends_with("ohio")));
+    for service in ["web", "api"] {
+        let clusters = world.sites[OHIO].state.engine().explain(&name(service)).record.unwrap().clusters;
+        let sites: Vec<_> = clusters.iter().map(|one| one.reason.split("reported by site ").nth(1)).collect();
+        assert_eq!(sites, [Some("factory"), None, Some("tokyo")]);
+    }
+    world.observe(AGENT, [backend("factory", 3, false), deleted(service("factory", "shop", "web", 3))].concat());
+    world.expect(SERVERS, &[1, 2]);
+    world.tell(OHIO, SiteEvent::Links(Links::new()));
+    world.expect(&[OHIO], &[1]);
+    assert_eq!(keys(&world.report(OHIO).report).len(), 2);
+}
+
+#[test]
+fn an_ingress_and_the_networks_of_nodes_reach_other_sites() {
+    let mut world = World::new();
+    let record = mcdns_model::IngressRecordFact { hosts: vec!["www.example.com".to_owned()], ttl: 0 };
+    world.observe(
+        OHIO,
+        vec![Observation::new(
+            ObjectKey::host(ResourceKind::IngressRecord, "shop", "www"),
+            Resource::IngressRecord(record),
+        )],
+    );
+    let member = |kind, namespace, resource| {
+        Observation::new(ObjectKey::member(&"tokyo".into(), kind, namespace, "www"), resource)
+    };
+    world.observe(
+        TOKYO,
+        vec![
+            member(ResourceKind::Ingress, "shop", Resource::LoadBalancer(targets(["192.0.2.9"]))),
+            member(ResourceKind::Node, "", Resource::Node(mcdns_model::NodeFact::default())),
+            member(ResourceKind::NodeNetworks, "", Resource::NodeNetworks(vec!["10.2.0.0/16".parse().unwrap()])),
+        ],
+    );
+    world.sites[OHIO].process(Input::Tick, world.now.plus_seconds(1));
+    world.now = world.now.plus_seconds(1);
+    let before = Arc::clone(world.sites[OHIO].state.clients());
+    world.settle();
+    world.wait(2);
+    assert_eq!(world.addresses(OHIO, &"www.example.com".parse().unwrap()), [9]);
+    let [ohio, tokyo] = [OHIO, TOKYO].map(|site| Arc::clone(world.sites[site].state.clients()));
+    assert!(ohio == tokyo && ohio != before);
+}
+
+#[test]
+fn the_clusters_of_a_silent_or_leaderless_site_get_the_grace_period() {
+    for lost in [Contact::Silent, Contact::Leaderless] {
+        let mut world = World::new();
+        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), lost(world.now.plus_seconds(-20))));
+        world.wait(39);
+        world.expect(&[OHIO], &[1, 2, 3]);
+        world.wait(1);
+        world.expect(&[OHIO], &[1, 3]);
+        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Heard));
+        world.expect(&[OHIO], &[1, 2, 3]);
+    }
+}
+
+#[test]
+fn a_cluster_with_two_names_counts_once_and_outlives_a_reader() {
+    let mut world = World::new();
+    world.join(TOKYO, "columbus", "ohio", 11);
+    world.expect(SERVERS, &[1, 2, 3]);
+    assert!(world.has_finding(TOKYO, Reason::ClusterNamesDiffer));
+    world.set_lists(OHIO, "ohio", ListState::Stale);
+    world.observe(OHIO, Vec::new());
+    world.expect(SERVERS, &[2, 3, 11]);
+}
+
+#[test]
+fn different_clusters_of_one_name_are_not_mixed() {
+    let mut world = World::new();
+    world.join(TOKYO, "ohio", "another", 11);
+    world.expect(SERVERS, &[1, 2, 3]);
+    assert!(world.has_finding(OHIO, Reason::ClusterNameTaken));
+}
+
+#[test]
+fn a_site_prefers_its_own_reading_but_obeys_the_cordon_of_any_reader() {
+    let mut world = World::new();
+    world.join(OHIO, "tokyo", "tokyo", 2);
+    world.set_address(TOKYO, "tokyo", 12);
+    world.expect(&[TOKYO], &[1, 3, 12]);
+    world.observe(TOKYO, vec![cluster("tokyo", "tokyo", true)]);
+    world.expect(SERVERS, &[1, 3]);
+}
+
+#[test]
+fn a_new_pod_keeps_reporting_a_member_that_it_cannot_read() {
+    let mut world = World::new();
+    world.set_lists(TOKYO, "tokyo", ListState::Unread);
+    world.restart(TOKYO, |key| key.scope == Scope::Host);
+    world.settle();
+    world.restart(OHIO, |_| true);
+    world.expect(SERVERS, &[1, 2, 3]);
+}
+
+#[test]
+fn a_missing_report_or_list_leaves_names_unknown_and_unpublished() {
+    let mut world = World::new();
+    let records = [workload("shop", "web"), RecordId::object(RecordKind::Service, NamespacedName::new("shop", "api"))];
+    let waits = |world: &World| {
+        let state = &world.sites[OHIO].state;
+        (state.unread().next().is_some(), records.each_ref().map(|record| state.engine().awaits_resolver(record)))
+    };
+    world.sites[TOKYO].report.clear();
+    world.restart(OHIO, |_| true);
+    assert_eq!(waits(&world), (true, [true; 2]));
+    world.set_lists(TOKYO, "tokyo", ListState::Unread);
+    world.restart(TOKYO, |key| key.scope == Scope::Host);
+    world.expect(&[OHIO], &[1, 3]);
+    assert_eq!(waits(&world), (true, [true; 2]));
+    world.join(TOKYO, "tokyo", "tokyo", 2);
+    world.expect(SERVERS, &[1, 2, 3]);
+    assert_eq!(waits(&world), (false, [false; 2]));
+}
+
+#[test]
+fn an_agent_leaves_out_what_its_site_does_not_list() {
+    let mut world = World::new();
+    world.join(AGENT, "ohio", "ohio", 11);
+    world.observe(AGENT, service("factory", "bank", "web", 12));
+    world.set_address(AGENT, "factory", 13);
+    world.expect(SERVERS, &[1, 2, 13]);
+    assert!(world.has_finding(AGENT, Reason::OutsideSite));
+}
+
+#[test]
+fn a_report_beyond_the_site_of_an_agent_is_refused() {
+    let world = World::new();
+    let (link, honest) = (&world.links["factory"], world.report(AGENT).report);
+    assert_eq!(admit(link, &honest), Ok(()));
+    let exporter = |namespace: &str, name: &str, cluster: &str, ttl| {
+        let export = Export { ttl, ..Export::new(SourceKind::Labels, cluster.into(), Vec::new()) };
+        Entry::Exporter(Exporter { exports: vec![(workload(namespace, name), export)], ..Exporter::default() })
+    };
+    let cases = [
+        ("ohio", exporter("shop", "web", "factory", 0), "spec.clusters"),
+        ("factory", exporter("shop", "web", "ohio", 0), "spec.clusters"),
+        ("factory", exporter("bank", "web", "factory", 0), "spec.namespaces"),
+        ("factory", exporter("shop", "web", "factory", -1), "TTL"),
+        ("factory", exporter("shop", &"w".repeat(2000), "factory", 0), "too long"),
+        ("factory", Entry::Member([("0.0.0.0/0".parse().unwrap(), None)].into()), "networks"),
+    ];
+    for (member, entry, words) in cases {
+        let key = ObjectKey::member(&member.into(), ResourceKind::DiscoveredService, "shop", "web");
+        let report = SiteReport { shards: vec![Arc::new([(key, entry.into())].into())], ..(*honest).clone() };
+        assert!(admit(link, &report).unwrap_err().contains(words), "{words}");
+    }
+    let report = SiteReport { statements: world.report(OHIO).report.statements.clone(), ..(*honest).clone() };
+    assert!(admit(link, &report).unwrap_err().contains("only a server"));
+}
+
+#[test]
+fn the_uid_that_an_agent_reports_displaces_no_cluster() {
+    let mut world = World::new();
+    world.links.get_mut("factory").unwrap().namespaces = None;
+    world.tell(OHIO, SiteEvent::Links(world.links.clone()));
+    world.observe(AGENT, vec![cluster("factory", "ohio", false)]);
+    world.set_lists(OHIO, "ohio", ListState::Stale);
+    world.observe(OHIO, Vec::new());
+    world.expect(&[OHIO], &[1, 2, 3]);
+}
+
+#[test]
+fn the_claim_of_an_agent_is_as_old_as_its_first_sighting_also_for_new_pods() {
+    let mut world = World::new();
+    let ages = |world: &World| {
+        [OHIO, TOKYO]
+            .map(|site| world.sites[site].state.engine().record_object(&workload("shop", "new")).unwrap().created)
+    };
+    world.observe(AGENT, service("factory", "shop", "new", 9));
+    let seen = Some(Timestamp(world.now.0 + 1));
+    for site in [OHIO, TOKYO, AGENT, OHIO] {
+        world.settle();
+        world.wait(100);
+        world.restart(site, |_| true);
+        assert_eq!(ages(&world), [seen; 2]);
+    }
+}
+
+/// Returns a world in which the agent has these further Services.
+fn with_many() -> (World, Vec<Observation>) {
+    let mut world = World::new();
+    let many: Vec<_> = (0..12).flat_map(|number| service("factory", "shop", &format!("s{number}"), 9)).collect();
+    world.observe(AGENT, many.clone());
+    world.settle();
+    (world, many)
+}
+
+fn serves(world: &mut World, service: &str) -> [bool; 2] {
+    world.settle();
+    [OHIO, TOKYO].map(|site| !world.addresses(site, &name(service)).is_empty())
+}
+
+fn release(world: &mut World, site: usize) {
+    for hold in world.sites[site].state.holds() {
+        world.sites[site].process(Input::Release(hold.checksum), world.now);
+    }
+}
+
+#[test]
+fn the_loss_of_a_rebuilt_site_is_held_across_new_pods_until_any_server_releases_it() {
+    let (mut world, many) = with_many();
+    // A release counts once.
+    for _ in 0..2 {
+        world.restart(AGENT, |key| !key.name.starts_with('s'));
+        world.settle();
+        world.restart(OHIO, |_| true);
+        world.wait(3600);
+        assert_eq!(serves(&mut world, "s0"), [true; 2]);
+        assert!(world.has_finding(OHIO, Reason::ReportLossHeld));
+        release(&mut world, TOKYO);
+        assert_eq!(serves(&mut world, "s0"), [false; 2]);
+        world.restart(OHIO, |_| true);
+        assert_eq!(serves(&mut world, "s0"), [false; 2]);
+        world.observe(AGENT, many.clone());
+        world.settle();
+    }
+}
+
+#[test]
+fn the_rest_of_a_hold_goes_a_minute_after_the_last_return() {
+    let (mut world, _) = with_many();
+    world.sites[AGENT].lists = Lists::default();
+    world.restart(AGENT, |_| false);
+    world.wait(1);
+    world.wait(3600);
+    world.expect(SERVERS, &[1, 2]);
+    world.join(AGENT, "factory", "rebuilt", 13);
+    world.expect(SERVERS, &[1, 2, 13]);
+    world.wait(59);
+    assert_eq!(serves(&mut world, "s0"), [true; 2]);
+    world.wait(1);
+    assert_eq!(serves(&mut world, "s0"), [false; 2]);
+}
+
+#[test]
+fn a_loss_that_its_own_site_has_released_is_not_held_again() {
+    let (mut world, many) = with_many();
+    world.observe(AGENT, deleted(many));
+    assert_eq!(serves(&mut world, "s0"), [true; 2]);
+    release(&mut world, AGENT);
+    assert_eq!(serves(&mut world, "s0"), [false; 2]);
+}
+
+#[test]
+fn the_first_site_keeps_ns1_and_another_inherits_it() {
+    let mut world = World::new();
+    let servers = |world: &World, site| {
+        ["ns1", "ns-ohio", "ns-tokyo", "ns-factory"]
+            .map(|label| world.addresses(site, &format!("{label}.example.com").parse().unwrap()).pop())
+    };
+    assert_eq!([servers(&world, OHIO), servers(&world, TOKYO)], [[Some(1), None, Some(2), None]; 2]);
+    world.links.remove("ohio");
+    world.tell(TOKYO, SiteEvent::Links(world.links.clone()));
+    assert_eq!(servers(&world, TOKYO), [Some(2), None, Some(2), None]);
+}
+
+#[test]
+fn a_service_in_two_registries_has_the_pools_of_both_while_both_are_followed() {
+    let mut world = World::new();
+    world.links.get_mut("factory").unwrap().clusters.insert("192.0.2.22".into());
+    world.tell(OHIO, SiteEvent::Links(world.links.clone()));
+    let key = ObjectKey::host(ResourceKind::NacosService, "shop", "cart");
+    for (site, address) in [(TOKYO, "192.0.2.21"), (AGENT, "192.0.2.22")] {
+        world.sites[site].lists.states.insert(ListId::of(&key), ListState::Current);
+        world.observe(site, Vec::new());
+        let outside = Some(Outside { region: None, availability_zone: None }.into());
+        let export = Export { outside, ..Export::new(SourceKind::Nacos, address.into(), targets([address])) };
+        let entry =
+            Entry::Exporter(Exporter { exports: vec![(workload("shop", "cart"), export)], ..Exporter::default() });
+        world.sites[site].planner.set(key.clone(), Some(entry.into()));
+    }
+    world.settle();
+    assert_eq!(world.addresses(OHIO, &name("cart")), [21, 22]);
+    world.tell(OHIO, SiteEvent::Contact("factory".into(), Contact::Silent(world.now)));
+    assert_eq!(world.addresses(OHIO, &name("cart")), [21]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn servers_follow_a_cluster_while_any_of_them_reads_it(steps in vec((1..4_usize, 0..6_usize), 1..8)) {
+        let mut world = World::new();
+        world.join(TOKYO, "ohio", "ohio", 1);
+        world.settle();
+        for ((readers, restarted), address) in steps.into_iter().zip(10..) {
+            for site in [OHIO, TOKYO] {
+                let reads = readers & (1 << site) != 0;
+                world.set_lists(site, "ohio", if reads { ListState::Current } else { ListState::Stale });
+                if reads { world.set_address(site, "ohio", address) } else { world.observe(site, Vec::new()) }
+            }
+            if restarted < 3 {
+                world.restart(restarted, |_| true);
+            }
+            world.expect(SERVERS, &[2, 3, address]);
+        }
+    }
+}
