@@ -19,6 +19,7 @@ pub mod proxy;
 pub mod redact;
 pub mod report;
 mod resource;
+pub mod site;
 pub mod steering;
 pub mod stored;
 pub mod text;

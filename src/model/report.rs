@@ -11,6 +11,7 @@ use ipnet::IpNet;
 use crate::{
     ClusterName, LoadBalancerItem, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     export::{ClientPolicy, EndpointCount, Export},
+    site::{SiteHeader, Statements},
 };
 
 /// The condition of a Domain that tells a server without a report that the site has discovered names.
@@ -122,6 +123,12 @@ pub struct SiteReport {
     pub scopes: BTreeMap<Scope, ScopeReport>,
     /// The entries.
     pub shards: Vec<Arc<Shard>>,
+    /// The author, if it is a linked site.
+    pub site: Option<SiteHeader>,
+    /// When a linked site wrote this version, by its own clock.
+    pub written: Option<Timestamp>,
+    /// The statements in each shard.
+    pub statements: Vec<Arc<Statements>>,
 }
 
 /// What a site has read of one cluster.

@@ -11,12 +11,13 @@ use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ObjectKey, ResourceKind, Scope, Timestamp,
     report::{Entry, ListId, ListState, ScopeReport, Shard},
+    site::{SiteHeader, Statement, StatementKey},
 };
 use thiserror::Error;
 
 use crate::{
     Objects,
-    wire::{Index, MAX_DATA, MAX_SHARDS, Slot, decode_shard, encode, encode_shard},
+    wire::{Contents, Index, MAX_DATA, MAX_SHARDS, Slot, decode_shard, encode, encode_shard},
 };
 
 /// The number of shards doubles when they have more entries than this on average.
@@ -43,18 +44,20 @@ pub struct Planner {
     /// What the index in the host says; `None` if there is no valid one.
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
+    header: Option<SiteHeader>,
     lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
     /// The report in the host is missing, or older than one that this replica has seen.
     is_outdated: bool,
-    /// False until the first version. That is written in any case, because other servers may have seen a later one.
+    /// False until the first version with this header. That is written in any case, because other servers may have seen
+    /// a later one.
     has_written: bool,
 }
 
 #[derive(Debug, Default)]
 struct Part {
-    wanted: Shard,
+    wanted: Contents,
     /// `None` if the host has no valid copy.
-    written: Option<Shard>,
+    written: Option<Contents>,
     /// The slot that the index in the host names.
     slot: Option<Slot>,
     /// When the part must be compared with the written one.
@@ -89,6 +92,7 @@ impl Planner {
             entries: 0,
             has_written: false,
             domain: "".into(),
+            header: None,
             lists: BTreeMap::new(),
         }
     }
@@ -103,8 +107,10 @@ impl Planner {
 
     /// Replaces the entries of all clusters.
     pub fn set_clusters(&mut self, clusters: Shard) {
-        let known =
-            self.parts.iter().flat_map(|part| part.wanted.keys().take_while(|key| key.kind == ResourceKind::Cluster));
+        let known = self
+            .parts
+            .iter()
+            .flat_map(|part| part.wanted.entries.keys().take_while(|key| key.kind == ResourceKind::Cluster));
         let gone: Vec<ObjectKey> = known.filter(|key| !clusters.contains_key(key)).cloned().collect();
         for (key, entry) in
             gone.into_iter().map(|key| (key, None)).chain(clusters.into_iter().map(|(key, entry)| (key, Some(entry))))
@@ -117,8 +123,8 @@ impl Planner {
     pub fn set(&mut self, key: ObjectKey, entry: Option<Arc<Entry>>) {
         let number = shard_of(&key, self.parts.len());
         let part = &mut self.parts[number];
-        let before = part.wanted.remove(&key);
-        let entry = entry.map(|entry| &*part.wanted.entry(key).or_insert(entry));
+        let before = part.wanted.entries.remove(&key);
+        let entry = entry.map(|entry| &*part.wanted.entries.entry(key).or_insert(entry));
         let due = match (&before, entry) {
             _ if before.as_ref() == entry => return,
             (Some(before), Some(entry)) if before.is_equal_but_for_counts(entry) => {
@@ -128,6 +134,24 @@ impl Planner {
         };
         part.due = Some(part.due.map_or(due, |other| other.min(due)));
         self.entries = self.entries + usize::from(entry.is_some()) - usize::from(before.is_some());
+    }
+
+    /// Sets what a linked site says about itself.
+    pub fn set_header(&mut self, header: Option<SiteHeader>) {
+        self.has_written &= self.header == header;
+        self.header = header;
+    }
+
+    /// Stores or removes a statement.
+    pub fn set_statement(&mut self, key: StatementKey, statement: Option<Arc<Statement>>) {
+        let number = bucket(&key, self.parts.len());
+        let part = &mut self.parts[number];
+        if part.wanted.statements.get(&key) != statement.as_ref() {
+            let before = part.wanted.statements.remove(&key);
+            self.entries = self.entries + usize::from(statement.is_some()) - usize::from(before.is_some());
+            part.wanted.statements.extend(statement.map(|statement| (key, statement)));
+            part.due = Some(Duration::ZERO);
+        }
     }
 
     /// When [`Planner::plan`] has work without another change, on the clock of its argument `elapsed`.
@@ -174,8 +198,9 @@ impl Planner {
             return Ok(objects);
         }
         let origin = *self.origin.get_or_insert(sequence);
-        let index =
+        let mut index =
             Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
+        (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
         let summary = format!("index of {} entries in {} shards", self.entries, self.parts.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
         (self.sequence, self.written, self.is_outdated, self.has_written) = (sequence, Some(wanted), false, true);
@@ -204,11 +229,16 @@ impl Planner {
 
     /// Doubles the number of shards. All of them are written in the next version.
     fn split(&mut self) {
-        let wanted: Vec<Shard> = self.parts.iter_mut().map(|part| std::mem::take(&mut part.wanted)).collect();
+        let wanted: Vec<Contents> = self.parts.iter_mut().map(|part| std::mem::take(&mut part.wanted)).collect();
         let count = self.parts.len() * 2;
         self.parts.resize_with(count, Part::default);
-        for (key, entry) in wanted.into_iter().flatten() {
-            self.parts[shard_of(&key, count)].wanted.insert(key, entry);
+        for Contents { entries, statements } in wanted {
+            for (key, entry) in entries {
+                self.parts[shard_of(&key, count)].wanted.entries.insert(key, entry);
+            }
+            for (key, statement) in statements {
+                self.parts[bucket(&key, count)].wanted.statements.insert(key, statement);
+            }
         }
         for part in &mut self.parts {
             part.due = Some(Duration::ZERO);
@@ -219,8 +249,8 @@ impl Planner {
 impl Part {
     /// The clusters whose entries differ from the written ones; `None` if those are unknown.
     fn changed_scopes(&self) -> Option<BTreeSet<Scope>> {
-        let written = self.written.as_ref()?;
-        let pairs = [(written, &self.wanted), (&self.wanted, written)].into_iter();
+        let (written, wanted) = (&self.written.as_ref()?.entries, &self.wanted.entries);
+        let pairs = [(written, wanted), (wanted, written)].into_iter();
         let changed = pairs.flat_map(|(one, other)| one.iter().filter(|(key, entry)| other.get(key) != Some(entry)));
         Some(changed.map(|(key, _)| key.scope.clone()).collect())
     }
@@ -228,7 +258,11 @@ impl Part {
 
 /// Only the writer needs this function, so it may change between releases.
 fn shard_of(key: &ObjectKey, shards: usize) -> usize {
+    bucket(&(&key.scope, &key.namespace, &key.name), shards)
+}
+
+fn bucket(key: &impl Hash, shards: usize) -> usize {
     let mut hasher = DefaultHasher::new();
-    (&key.scope, &key.namespace, &key.name).hash(&mut hasher);
+    key.hash(&mut hasher);
     usize::try_from(hasher.finish() % shards as u64).unwrap_or_default()
 }

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Reads the versions of one report in ascending order.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Reader {
     name: String,
     latest: Option<Arc<SiteReport>>,
@@ -69,7 +69,7 @@ impl Reader {
             return Ok(None);
         }
         let (sequence, index) = Index::read(objects, &self.name)?;
-        let (mut shards, mut changed) = (Vec::new(), Vec::new());
+        let (mut shards, mut statements, mut changed) = (Vec::new(), Vec::new(), Vec::new());
         for (number, slot) in index.shards.iter().enumerate() {
             let name = slot.object(&self.name, number);
             let is_named = |known: &&(String, SiteReportSpec)| {
@@ -77,8 +77,11 @@ impl Reader {
             };
             if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref()) {
                 shards.push(Arc::clone(&latest.shards[number]));
+                statements.push(Arc::clone(&latest.statements[number]));
             } else {
-                shards.push(Arc::new(decode_shard(objects, &name, slot.sequence)?));
+                let contents = decode_shard(objects, &name, slot.sequence)?;
+                shards.push(Arc::new(contents.entries));
+                statements.push(Arc::new(contents.statements));
                 changed.extend(objects.get(&name).map(|spec| (number, name.clone(), spec.clone())));
             }
         }
@@ -89,7 +92,15 @@ impl Reader {
         }
         self.shards.resize_with(shards.len(), Default::default);
         self.index = objects.get(&self.name).cloned();
-        let mut report = SiteReport { sequence, domain: index.domain.clone(), scopes: index.scopes(), shards };
+        let mut report = SiteReport {
+            sequence,
+            domain: index.domain.clone(),
+            scopes: index.scopes(),
+            shards,
+            site: index.site.clone(),
+            written: index.written,
+            statements,
+        };
         // The kept entries are no longer in the host, so a stored copy has them as a report of their own.
         let name_of_kept = format!("{}.kept", self.name);
         let previous = self.latest.clone().or_else(|| Some(Self::new(&name_of_kept).read(objects).ok()??.report));

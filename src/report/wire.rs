@@ -15,6 +15,7 @@ use mcdns_model::{
     discovery::SourceKind,
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
+    site::{SiteHeader, Statement, StatementKey, Statements},
     traffic::TrafficPolicy,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -44,7 +45,7 @@ const STATES: [(ListState, &str); 3] =
     [(ListState::Current, "current"), (ListState::Stale, "stale"), (ListState::Unread, "unread")];
 
 /// The contents of the index.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Index {
     /// The sequence number at which a leader last built the report from nothing.
     #[serde(default)]
@@ -52,6 +53,17 @@ pub(crate) struct Index {
     pub(crate) domain: Arc<str>,
     scopes: Vec<WireScope>,
     pub(crate) shards: Vec<Slot>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) site: Option<SiteHeader>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) written: Option<Timestamp>,
+}
+
+/// The contents of a shard.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Contents {
+    pub(crate) entries: Shard,
+    pub(crate) statements: Statements,
 }
 
 /// Where a shard is.
@@ -61,7 +73,7 @@ pub(crate) struct Slot {
     pub(crate) sequence: u64,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 struct WireScope {
     /// Absent for the host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,6 +91,8 @@ struct WireShard {
     members: BTreeMap<ClusterName, Networks>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     backends: Vec<WireBackend>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    statements: Vec<(StatementKey, Arc<Statement>)>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -207,7 +221,7 @@ impl Index {
             changed: report.changed,
             lists: report.lists.iter().filter_map(list).collect(),
         });
-        Self { origin, domain, scopes: scopes.collect(), shards }
+        Self { origin, domain, scopes: scopes.collect(), shards, site: None, written: None }
     }
 
     /// Reads the index of a report, with its sequence number.
@@ -254,9 +268,9 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 }
 
 /// Returns the object of a shard; `None` if it is too large.
-pub(crate) fn encode_shard(shard: &Shard, sequence: u64) -> Option<SiteReportSpec> {
-    let mut wire = WireShard::default();
-    for (key, entry) in shard {
+pub(crate) fn encode_shard(shard: &Contents, sequence: u64) -> Option<SiteReportSpec> {
+    let mut wire = WireShard { statements: shard.statements.clone().into_iter().collect(), ..WireShard::default() };
+    for (key, entry) in &shard.entries {
         wire.push(key, entry);
     }
     encode(
@@ -267,13 +281,15 @@ pub(crate) fn encode_shard(shard: &Shard, sequence: u64) -> Option<SiteReportSpe
 }
 
 /// Reads the shard that an index names.
-pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Result<Shard, Unusable> {
+pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Result<Contents, Unusable> {
     let damaged = |why: &str| Unusable::Damaged(name.to_owned(), why.to_owned());
-    let (found, wire): (_, WireShard) = decode(objects, name)?;
+    let (found, mut wire): (_, WireShard) = decode(objects, name)?;
     if found != sequence {
         return Err(damaged("it belongs to another version of the report"));
     }
-    wire.open().ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
+    let statements = wire.statements.drain(..).collect();
+    let contents = wire.open().map(|entries| Contents { entries, statements });
+    contents.ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
 }
 
 /// Returns one entry as the JSON of a shard.

@@ -4,12 +4,13 @@ use std::{collections::BTreeSet, future, time::Duration};
 
 use futures::future::BoxFuture;
 use mcdns_engine::{TrafficChanges, Update};
-use mcdns_model::{RecordId, check::Diagnostic};
+use mcdns_model::{RecordId, check::Diagnostic, site::StatementKey};
 
 use crate::{Published, SourceId, State};
 
 /// The result of one step. Its changes are already served.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Commit {
     /// True for the first commit, which has everything that was recovered or read at start-up.
     pub initial: bool,
@@ -17,6 +18,10 @@ pub struct Commit {
     pub updates: Vec<Update>,
     /// Changes of probes, policies and drains.
     pub traffic: TrafficChanges,
+    /// The links, the contact with a site or a linked site's report may have changed.
+    pub sites: bool,
+    /// The statements of this site that may have changed.
+    pub statements: BTreeSet<StatementKey>,
     /// Further records whose status may have changed.
     pub statuses: BTreeSet<RecordId>,
     /// Findings that were not reported before.

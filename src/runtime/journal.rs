@@ -7,7 +7,10 @@ use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Timestamp,
     check::{Diagnostic, Reason},
+    site::{Links, SiteName},
 };
+use mcdns_report::{Objects, Version};
+use mcdns_sites::{Roster, SavedRoster};
 use mcdns_state::{Change, History, HistoryLimits, StateDirectory, StateError, StateWarning, internal::Recovered};
 use serde_json::{Value, json};
 
@@ -32,6 +35,10 @@ pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 pub(crate) const LISTS_NOTE: &str = "lists";
 /// Starts the key of the note with a copy of each SiteReport.
 const REPORT_NOTES: &str = "report/";
+/// Key of the note with the links.
+pub(crate) const SITES_NOTE: &str = "sites";
+/// Starts the keys `site/SITE/OBJECT` of the notes with the reports of other sites.
+const SITE_REPORT_NOTES: &str = "site/";
 
 /// A locked state directory with its contents.
 pub type OpenState = (Arc<StateDirectory>, Recovered);
@@ -45,12 +52,35 @@ pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> 
 }
 
 /// Returns the copy of the site's report in a state directory.
-pub fn saved_report(state: Option<&OpenState>) -> mcdns_report::Objects {
+pub fn saved_report(state: Option<&OpenState>) -> Objects {
     let notes = state.into_iter().flat_map(|(_, recovered)| &recovered.notes);
     let copy = |(key, note): (&String, &Value)| {
         Some((key.strip_prefix(REPORT_NOTES)?.to_owned(), serde_json::from_value(note.clone()).ok()?))
     };
     notes.filter_map(copy).collect()
+}
+
+/// Returns the links and the reports of other sites in a state directory.
+pub fn saved_sites(state: Option<&OpenState>) -> (Links, BTreeMap<SiteName, Objects>) {
+    let Some((_, Recovered { notes, .. })) = state else { return Default::default() };
+    let roster: SavedRoster = mcdns_catalog::read_note(notes, SITES_NOTE).unwrap_or_default();
+    (roster.links, saved_site_reports(notes))
+}
+
+pub(crate) fn saved_site_reports(notes: &BTreeMap<String, Value>) -> BTreeMap<SiteName, Objects> {
+    let mut reports = BTreeMap::<_, Objects>::new();
+    for (key, note) in notes.iter().filter(|(_, note)| **note != json!({})) {
+        if let Some((site, object)) = split_site_key(key)
+            && let Ok(spec) = serde_json::from_value(note.clone())
+        {
+            reports.entry(site.into()).or_default().insert(object.to_owned(), spec);
+        }
+    }
+    reports
+}
+
+fn split_site_key(key: &str) -> Option<(&str, &str)> {
+    key.strip_prefix(SITE_REPORT_NOTES)?.split_once('/')
 }
 
 /// The findings about everything in the state directory that could not be read.
@@ -129,12 +159,35 @@ impl Journal {
         }
     }
 
-    pub(crate) fn record_report(&mut self, version: &mcdns_report::Version) {
+    pub(crate) fn record_report(&mut self, version: &Version) {
+        self.record_version(REPORT_NOTES, version);
+    }
+
+    pub(crate) fn record_site_report(&mut self, site: &str, version: &Version) {
+        self.record_version(&format!("{SITE_REPORT_NOTES}{site}/"), version);
+    }
+
+    pub(crate) fn record_roster(&mut self, roster: &Roster) {
+        if self.state.is_some() && roster.is_known() {
+            self.record_note(SITES_NOTE, roster.to_save().map_or(json!({}), |saved| json!(saved)));
+        }
+    }
+
+    /// Empties the notes with the reports of sites that were unlinked or linked again.
+    pub(crate) fn forget_site_reports(&mut self, roster: &Roster) {
+        let is_gone = |(site, _): (&str, &str)| roster.peers().get(site).is_none_or(|peer| peer.report.is_none());
+        let keys = self.notes.keys().filter(|key| split_site_key(key).is_some_and(is_gone));
+        for key in keys.cloned().collect::<Vec<_>>() {
+            self.record_note(&key, json!({}));
+        }
+    }
+
+    fn record_version(&mut self, prefix: &str, version: &Version) {
         if self.state.is_none() {
             return;
         }
         for (name, spec) in &version.objects {
-            self.record_note(&format!("{REPORT_NOTES}{name}"), json!(spec));
+            self.record_note(&format!("{prefix}{name}"), json!(spec));
         }
     }
 

@@ -56,7 +56,7 @@ pub mod internal {
     pub use crate::{
         commit::{Commit, Subscriber},
         event_loop::Components,
-        journal::{OpenState, open_state, saved_report},
+        journal::{OpenState, open_state, saved_report, saved_sites},
         source::{Change, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},
     };

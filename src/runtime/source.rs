@@ -97,6 +97,8 @@ pub enum Change {
     Lists(Lists),
     /// A new version of the site's report. It takes effect together with the objects that follow it.
     Report(mcdns_report::Version),
+    /// An input about sites. It takes effect together with the objects that follow it.
+    Site(mcdns_sites::SiteEvent),
 }
 
 /// The health of a source.

@@ -1,5 +1,7 @@
 //! The state machine: equal inputs at equal times give equal commits.
 
+mod sites;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -19,15 +21,17 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode},
     discovery::DiscoveryOptions,
     report::{ListId, ListState},
+    site::SiteOptions,
     traffic::{Confirmation, Drain},
 };
 use mcdns_serve::{Condition, SnapshotStore};
+use mcdns_sites::Sites;
 use mcdns_state::{History, HistoryLimits, StateError};
 
 use crate::{
     InitialSync, Overlay, SourceId, Status, error_chain, faults,
     internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
-    journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, TRAFFIC_NOTE},
+    journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, SITES_NOTE, TRAFFIC_NOTE, saved_site_reports},
     reports::Reports,
     startup::Startup,
     status::SourceStatuses,
@@ -98,6 +102,8 @@ pub struct Setup {
     pub expects_objects: bool,
     /// Readiness, publishing and denials wait until saved objects and verdicts are renewed. A prober must run.
     pub renews_state: bool,
+    /// The own site.
+    pub site: SiteOptions,
 }
 
 /// The engine, and everything that changes in step with it.
@@ -111,6 +117,9 @@ pub struct State {
     overlay: Option<Overlay>,
     role: Role,
     reports: Reports,
+    sites: Sites,
+    /// Readiness waits for the reports of the other server sites, if there are any.
+    awaits_servers: bool,
     startup: Startup,
     /// No federation was recovered from a state directory.
     is_new: bool,
@@ -167,6 +176,7 @@ impl State {
             replicated,
             expects_objects,
             renews_state,
+            site,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
@@ -192,6 +202,8 @@ impl State {
             overlay,
             role: Role { leads: false, may_publish: !replicated },
             reports: Reports::default(),
+            sites: Sites::new(site),
+            awaits_servers: true,
             startup: if renews_state { Startup::new(now) } else { Startup::default() },
             is_new,
             unknown: None,
@@ -204,6 +216,9 @@ impl State {
             records: 0,
             clients: ClientInputs::default(),
         };
+        if defers {
+            this.sites.config.await_host();
+        }
         this.engine.set_deletion_guard(deletion_guard);
         this.catalog.set_has_unknown_names(this.startup.withholds_denials());
         let mut commit = Commit { initial: true, ..Commit::default() };
@@ -234,6 +249,7 @@ impl State {
                 }
             }
             this.substitute();
+            this.sites.resolve(&mut this.engine, &mut first, now);
             this.compute(now, &mut commit, |engine| engine.apply(&first, &report, Some(now)));
         }
         this.advance(now, &mut commit);
@@ -288,7 +304,11 @@ impl State {
         let serials = self.writes_serials().then(|| self.catalog.next_serial_due(now)).flatten();
         let deadlines =
             [self.engine_deadline(now), self.review_deadline(now), serials, self.catalog.next_divergence(now)];
-        let deadlines = deadlines.into_iter().chain([self.clients.deadline(now), self.startup.next_deadline()]);
+        let deadlines = deadlines.into_iter().chain([
+            self.clients.deadline(now),
+            self.startup.next_deadline(),
+            self.sites.facts.next_deadline(),
+        ]);
         deadlines.flatten().min().filter(|_| !self.paused)
     }
 
@@ -390,7 +410,9 @@ impl State {
 
     /// Why the server is not ready although it has zones, if so.
     pub fn unready_reason(&self) -> Option<&'static str> {
-        if self.is_new && self.sources.lack_names() {
+        if let Some(reason) = self.site_unready_reason() {
+            Some(reason)
+        } else if self.is_new && self.sources.lack_names() {
             // The file may have the primary or the policy of any name, so this server must not replace another.
             Some("a file of the federation directory has never been read")
         } else if self.unknown.is_some() && self.has_no_address() {
@@ -428,6 +450,7 @@ impl State {
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
         findings.extend(self.engine.diagnose_clients(&self.clients.options));
         findings.extend(self.catalog.serial_findings(&self.engine));
+        findings.extend(self.sites.findings());
         findings.extend(self.overlay.iter().flat_map(Overlay::findings));
         findings
     }
@@ -463,6 +486,17 @@ impl State {
         let objects: Vec<_> =
             recovered.objects.drain(..).map(|(key, object)| Observation { key, object: Some(object) }).collect();
         self.engine.preset_cordons(read_note(&recovered.notes, CORDONS_NOTE).unwrap_or_default());
+        self.sites.recover(
+            read_note(&recovered.notes, SITES_NOTE).unwrap_or_default(),
+            &saved_site_reports(&recovered.notes),
+        );
+        if self.sites.roster.is_linked() {
+            commit.sites = true;
+            self.reports.set_link(self.sites.roster.own_link());
+            self.startup.await_sites(now);
+            // In the same step as the own objects, so that a restart changes no name.
+            self.sites.facts.resolve(&self.sites.roster, &mut self.engine, now);
+        }
         if !objects.is_empty() {
             // These are no news from the host, which would end the cordons.
             self.compute(now, commit, |engine| engine.apply(&objects, &InventoryReport::default(), Some(now)));
@@ -490,6 +524,11 @@ impl State {
             let survived = faults::survive(|| self.apply(event.source, change, now, commit));
             commit.failed |= survived.is_none();
         }
+        // Before the status, which may allow denials.
+        self.resolve_records(now, commit);
+        if commit.sites && !commit.initial {
+            self.resolve_sites(now, commit);
+        }
         if let Some(status) = event.status {
             let lacked_names = self.lacks_names();
             if self.sources.set(event.source, status, commit) {
@@ -505,13 +544,15 @@ impl State {
 
     fn apply(&mut self, source: SourceId, change: Change, now: Timestamp, commit: &mut Commit) {
         match change {
-            Change::Objects(observations, report) => {
+            Change::Objects(mut observations, report) => {
+                self.resolve_records(now, commit);
                 // The first objects of the host make this replica ready, so held names must come with them.
                 if let Some(shared) = self.shared_holds.take_if(|_| report.is_some() && !observations.is_empty()) {
                     self.engine.adopt_holds_with_next_batch(shared);
                 }
                 self.reports.note_observed(&observations);
                 self.substitute();
+                self.sites.resolve(&mut self.engine, &mut observations, now);
                 self.compute(now, commit, |engine| match &report {
                     Some(report) => engine.apply(&observations, report, Some(now)),
                     None => engine.load(&observations, Some(now)),
@@ -522,7 +563,13 @@ impl State {
                 }
             }
             Change::Lists(lists) => self.reports.set_lists(source, lists),
+            Change::Site(event) => self.handle_site_event(event, now, commit),
             Change::Report(version) => {
+                self.sites.set_own_report(Arc::clone(&version.report));
+                if self.sites.roster.is_linked() {
+                    commit.sites = true;
+                    self.schedule_review(now);
+                }
                 self.journal.record_report(&version);
                 self.reports.set_report(version.report, self.role.leads);
             }
@@ -572,6 +619,7 @@ impl State {
         let substitution = self.reports.is_dirty.then(|| self.reports.resolve(&self.engine)).flatten();
         let Some(substitution) = substitution else { return false };
         self.engine.substitute(substitution);
+        self.sites.invalidate();
         self.journal.record_note(LISTS_NOTE, serde_json::json!(self.reports.to_save()));
         true
     }
@@ -583,7 +631,9 @@ impl State {
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
-        let unknown = self.engine.unknown_lists().next().map(ToString::to_string);
+        self.sites.review(&self.engine, &update, now);
+        let of_others = self.sites.roster.awaits_link().then_some(&ListId::OTHER_SITES);
+        let unknown = self.engine.unknown_lists().next().or(of_others).map(ToString::to_string);
         if unknown != self.unknown {
             self.unknown = unknown;
             self.guard_unknown_names();
@@ -602,9 +652,8 @@ impl State {
     /// Does what time and the progress of the sources have made due.
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
-        if self.substitute() {
-            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
-        }
+        commit.sites |= self.sites.set_progress(sync.names, self.role.leads);
+        self.resolve_sites(now, commit);
         if sync.names {
             self.reports.note_synced();
         }
@@ -621,6 +670,7 @@ impl State {
         if self.engine_deadline(now).is_some_and(|at| at <= now) {
             self.compute(now, commit, |engine| engine.load(&[], Some(now)));
         }
+        self.settle_sites(now, commit);
         self.advance_startup(now);
         self.catalog.hold_local_transfers(self.lacks_names() || self.is_incomplete());
         self.awaits_addresses &= !sync.names || self.has_no_address();

@@ -41,6 +41,12 @@ reasons! {
     RefusedSetting {
         /// Proximity needs the distance to a region that has no coordinates.
         RegionWithoutCoordinates = "region-without-coordinates",
+        /// A site with `site.join` is not linked.
+        SiteNotLinked = "site-not-linked",
+        /// Linked servers differ in settings that affect answers.
+        SiteSettingsDiffer = "site-settings-differ",
+        /// No linked server is the coordinator.
+        CoordinatorMissing = "coordinator-missing",
     }
     Syntax {
         /// A file is not valid YAML or JSON, or not valid text.
@@ -85,6 +91,12 @@ reasons! {
         MemberMisconfigured = "member-misconfigured",
         /// The SiteReport is incomplete, damaged or of a newer format, or cannot be read.
         ReportUnusable = "report-unusable",
+        /// The heartbeats of a linked site have stopped, or no longer confirm its report.
+        SiteSilent = "site-silent",
+        /// The report of a linked site is damaged or too large, or exceeds what its Site permits.
+        SiteReportRefused = "site-report-refused",
+        /// A server lacks the report of a linked site that may have names.
+        SiteReportMissing = "site-report-missing",
         /// A command cannot list the clusters of an inventory.
         InventoryUnreadable = "inventory-unreadable",
         /// No server of a Nacos source can be read.

@@ -239,7 +239,10 @@ macro_rules! convert_events {
 }
 
 convert_events!(successor: super::input => internal, held_down [].into());
-convert_events!(released: internal => super::input, without internal::Change::Lists(_) | internal::Change::Report(_));
+convert_events!(
+    released: internal => super::input,
+    without internal::Change::Lists(_) | internal::Change::Report(_) | internal::Change::Site(_)
+);
 
 impl From<SourceStatus> for internal::SourceStatus {
     fn from(SourceStatus { sync, lost, stale, unread, findings }: SourceStatus) -> Self {
@@ -300,7 +303,7 @@ impl From<Setup> for internal::Setup {
             overlay,
             replicated,
             expects_objects,
-            renews_state: false,
+            ..Self::default()
         }
     }
 }

@@ -1,0 +1,133 @@
+//! Linked sites, and what their reports hold beside observations.
+
+pub mod config;
+pub mod facts;
+pub mod operations;
+pub mod records;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ClusterName, Timestamp};
+
+/// The name of a site.
+pub type SiteName = Arc<str>;
+
+/// The links in one host, including that of its own site.
+pub type Links = BTreeMap<SiteName, Link>;
+
+/// A part of the statements of a server.
+pub type Statements = BTreeMap<StatementKey, Arc<Statement>>;
+
+/// What a site runs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum SiteRole {
+    /// Everything.
+    #[default]
+    Server,
+    /// Only the watches and the report.
+    Agent,
+}
+
+/// What a Site object says.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Link {
+    /// What the site runs.
+    pub role: SiteRole,
+    /// Higher than that of every earlier link of any site. Reports of another epoch are ignored.
+    pub epoch: u64,
+    /// The server with the highest term above 0 is the coordinator.
+    pub coordinator_term: u64,
+    /// The clusters that an agent may report.
+    pub clusters: BTreeSet<ClusterName>,
+    /// The namespaces that an agent may report; `None` for all.
+    pub namespaces: Option<BTreeSet<Arc<str>>>,
+    /// A report of this epoch has been accepted.
+    pub has_reported: bool,
+}
+
+/// What the settings say about the own site.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SiteOptions {
+    /// Empty if the settings have none.
+    pub name: SiteName,
+    /// What the site runs.
+    pub role: SiteRole,
+    /// The site is inactive until it is linked.
+    pub join: bool,
+    /// A digest for each topic of the settings that must be equal at all sites.
+    pub settings: BTreeMap<String, String>,
+    /// The names of its publishers.
+    pub publishers: BTreeSet<String>,
+}
+
+/// What the report of a linked site says about the site itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SiteHeader {
+    /// The author.
+    pub name: SiteName,
+    /// The epoch of its link.
+    pub epoch: u64,
+    /// See [`SiteOptions::settings`].
+    pub settings: BTreeMap<String, String>,
+    /// The names of its publishers.
+    pub publishers: BTreeSet<String>,
+    /// The region of its host.
+    pub region: Option<Arc<str>>,
+    /// The addresses of its name server.
+    pub name_servers: facts::NameServers,
+    /// The highest term that it knows, with the coordinator of that term.
+    pub coordinator: Option<(u64, SiteName)>,
+    /// If false, a missing statement is unread rather than withdrawn.
+    pub is_complete: bool,
+    /// How many holds were released there. A loss that comes with a release is not held again.
+    pub releases: u64,
+}
+
+/// Whether the heartbeats and reports of a site arrive.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Contact {
+    /// Both do.
+    #[default]
+    Heard,
+    /// Since this time, heartbeats have arrived but have not confirmed the accepted report.
+    Leaderless(Timestamp),
+    /// Since this time, neither has.
+    Silent(Timestamp),
+}
+
+/// What a [`Statement`] is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum StatementKey {
+    /// The report of another site.
+    Fact(facts::Key),
+    /// Configuration.
+    Config(config::Key),
+    /// Cordons, drains and publishers.
+    Operation(operations::Key),
+    /// Dynamic records and keys.
+    Record(records::Key),
+}
+
+/// What a server tells the other servers beside its observations.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Statement {
+    /// For [`StatementKey::Fact`].
+    Fact(facts::Statement),
+    /// For [`StatementKey::Config`].
+    Config(config::Statement),
+    /// For [`StatementKey::Operation`].
+    Operation(operations::Statement),
+    /// For [`StatementKey::Record`].
+    Record(records::Statement),
+}

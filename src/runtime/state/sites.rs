@@ -1,0 +1,75 @@
+//! The part of the state machine that follows linked sites.
+
+use mcdns_model::{Timestamp, site::SiteRole};
+use mcdns_sites::{SiteEvent, Sites};
+
+use super::{Commit, State};
+
+impl State {
+    /// What this replica knows of all sites.
+    #[doc(hidden)]
+    pub fn sites(&self) -> &Sites {
+        &self.sites
+    }
+
+    pub(super) fn handle_site_event(&mut self, event: SiteEvent, now: Timestamp, commit: &mut Commit) {
+        if let SiteEvent::Report(site, version) = &event {
+            self.journal.record_site_report(site, version);
+        }
+        let changes_links = matches!(event, SiteEvent::Links(_));
+        if !matches!(event, SiteEvent::Operations(_) | SiteEvent::Records(_)) {
+            commit.sites = true;
+            self.schedule_review(now);
+        }
+        self.sites.handle(event);
+        if changes_links {
+            self.reports.set_link(self.sites.roster.own_link());
+            self.journal.forget_site_reports(&self.sites.roster);
+        }
+    }
+
+    /// Serves what has changed in the own lists and at other sites.
+    pub(super) fn resolve_sites(&mut self, now: Timestamp, commit: &mut Commit) {
+        let (is_substituted, mut observations) = (self.substitute(), Vec::new());
+        if self.sites.resolve(&mut self.engine, &mut observations, now) || is_substituted {
+            self.compute(now, commit, |engine| engine.load(&observations, Some(now)));
+        }
+    }
+
+    /// Serves the dynamic records that have changed at any site.
+    pub(super) fn resolve_records(&mut self, now: Timestamp, commit: &mut Commit) {
+        for (apex, records) in self.sites.records.resolve(&self.sites.roster) {
+            self.compute(now, commit, |engine| engine.replace_dynamic_records(&apex, &records));
+            self.schedule_review(now);
+        }
+    }
+
+    /// Runs the engine until it agrees with the sites.
+    pub(super) fn settle_sites(&mut self, now: Timestamp, commit: &mut Commit) {
+        for _ in 0..Sites::MAX_ROUNDS {
+            if !self.sites.needs_round(&self.engine, self.role.leads && self.role.may_publish, now) {
+                break;
+            }
+            self.resolve_sites(now, commit);
+        }
+        let roster = &self.sites.roster;
+        // Another server may have the policy of any name. A server that has been ready stays so while it is linked.
+        let lacks_server = || roster.unreported().any(|(_, peer)| peer.link.role == SiteRole::Server);
+        self.awaits_servers = roster.awaits_link() || self.awaits_servers && (!roster.is_known() || lacks_server());
+        if commit.sites {
+            self.journal.record_roster(roster);
+        }
+        commit.statements.extend(self.sites.take_changed());
+        if !commit.statements.is_empty() {
+            self.schedule_review(now);
+        }
+    }
+
+    /// Why the links keep this server from being ready, if they do.
+    pub(super) fn site_unready_reason(&self) -> Option<&'static str> {
+        if self.sites.roster.awaits_link() {
+            return Some("this site has site.join and is not linked; run `mcdns link`");
+        }
+        (self.awaits_servers && self.sites.roster.is_linked()).then_some("the report of another server site is missing")
+    }
+}

@@ -1,0 +1,50 @@
+//! The findings about links and about the reports of other sites.
+
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    site::Contact,
+};
+
+use crate::Roster;
+
+pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
+    let mut findings = Vec::new();
+    let mut add = |site: &str, reason: Reason, severity, text: &str, help: &str| {
+        let finding = Diagnostic::new(reason, format!("site {site} {text}")).about(format!("Site {site}"));
+        findings.push(finding.with_severity(severity).help(help));
+    };
+    let (own, coordinator) = (roster.name(), roster.coordinator());
+    if roster.is_known() && roster.awaits_link() {
+        add(own, Reason::SiteNotLinked, Severity::Warning, "has site.join and is not linked", "run `mcdns link`");
+    }
+    if roster.is_server() && !roster.is_coordinator() && !roster.servers().any(|(name, _)| Some(name) == coordinator) {
+        let text = "is linked to no coordinator";
+        add(own, Reason::CoordinatorMissing, Severity::Error, text, "run `mcdns coordinator SITE`");
+    }
+    let check = "check its Pods and their logs; if it is gone for good, run `mcdns unlink`";
+    for (site, _) in roster.unreported() {
+        let text = "has no report here, so queries for unknown names fail";
+        add(site, Reason::SiteReportMissing, Severity::Error, text, check);
+    }
+    for (site, peer) in roster.peers().iter().filter(|_| roster.is_server()) {
+        if let Some(why) = &peer.refusal {
+            let help = "run the same release at all sites, and run `mcdns link` again to make their Sites equal";
+            add(site, Reason::SiteReportRefused, Severity::Error, &format!("sent a refused report: {why}"), help);
+        }
+        let problem = match peer.contact {
+            Contact::Silent(_) => Some("is silent"),
+            Contact::Leaderless(_) if peer.refusal.is_none() => Some("has no leader that reports"),
+            _ => None,
+        };
+        if let Some(problem) = problem {
+            let text = format!("{problem}; its clusters count as unreachable, and its last report stays in force");
+            add(site, Reason::SiteSilent, Severity::Warning, &text, check);
+        }
+        let topics = roster.differences(peer).collect::<Vec<_>>().join(", ");
+        if !topics.is_empty() {
+            let text = format!("and site {own} have different settings for: {topics}");
+            add(site, Reason::SiteSettingsDiffer, Severity::Warning, &text, "install all servers with the same values");
+        }
+    }
+    findings
+}
