@@ -1,0 +1,114 @@
+//! Writes the version stamps of a linked site to its configuration objects.
+//!
+//! No answer waits for a stamp. A stamp names the hash of its spec, so one that lands after a further edit is void.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use mcdns_model::{
+    ObjectKey,
+    check::causes,
+    site::config::{STAMP_ANNOTATION, Stamp},
+};
+use mcdns_publish::Leadership;
+use mcdns_runtime::{RuntimeHandle, SourceId};
+use serde_json::json;
+use tokio::{
+    sync::Notify,
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+use crate::{
+    copies::place_of,
+    host::{ApiError, Host},
+    named::Problem,
+};
+
+/// The pause after a write: at most 20 a second.
+const WRITE_PAUSE: Duration = Duration::from_millis(50);
+/// The time limit of one request.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause before a stamp that has not arrived is written again.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// The task that writes stamps. Dropping it ends the task.
+pub(super) struct StampWriter {
+    wake: Arc<Notify>,
+    _task: JoinSet<()>,
+}
+
+struct Writer {
+    host: Host,
+    runtime: RuntimeHandle,
+    leadership: Arc<dyn Leadership>,
+}
+
+impl StampWriter {
+    pub(super) fn start(client: kube::Client, runtime: RuntimeHandle, leadership: Arc<dyn Leadership>) -> Self {
+        let (wake, mut task) = (Arc::new(Notify::new()), JoinSet::new());
+        task.spawn(Writer { host: Host::new(client), runtime, leadership }.run(wake.clone()));
+        Self { wake, _task: task }
+    }
+
+    /// Notes that stamps may be due.
+    pub(super) fn wake(&self) {
+        self.wake.notify_one();
+    }
+}
+
+impl Writer {
+    async fn run(self, wake: Arc<Notify>) {
+        let mut problem = Problem::new(SourceId("stamps"));
+        wake.notified().await;
+        loop {
+            self.leadership.until(true).await;
+            let due = self.runtime.view(|state| state.sites().config.due_stamps().map(|due| due.0.clone()).collect());
+            let Some(due): Option<Vec<ObjectKey>> = due.await else { return };
+            let refusal = self.write_all(&due).await;
+            problem.set(&self.runtime, refusal.clone());
+            if due.is_empty() {
+                wake.notified().await;
+            } else if refusal.is_none() {
+                _ = timeout(RETRY, wake.notified()).await;
+            } else if timeout(RETRY, self.leadership.until(false)).await.is_ok() {
+                problem.set(&self.runtime, None);
+            }
+        }
+    }
+
+    /// Writes the stamps that are still due, and describes the first refusal that needs an operator.
+    async fn write_all(&self, keys: &[ObjectKey]) -> Option<String> {
+        let (mut refusal, mut forbidden) = (None, BTreeSet::new());
+        for key in keys {
+            if forbidden.contains(&(key.kind, &key.namespace)) {
+                continue;
+            }
+            let wanted = key.clone();
+            let due = self.runtime.view(move |state| {
+                state.sites().config.due_stamp(&wanted).map(|(uid, stamp)| (uid.clone(), stamp.clone()))
+            });
+            let Some((uid, stamp)) = due.await? else { continue };
+            match self.write(key, &uid, &stamp).await {
+                Ok(()) | Err(ApiError::NotFound | ApiError::Conflict { .. } | ApiError::Terminating) => {}
+                // The watches report an outage of the host.
+                Err(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder) => break,
+                Err(error) => {
+                    forbidden.extend(error.is_of_the_kind().map(|_| (key.kind, &key.namespace)));
+                    refusal
+                        .get_or_insert_with(|| format!("the version of {key} cannot be written: {}", causes(&error)));
+                }
+            }
+            sleep(WRITE_PAUSE).await;
+        }
+        refusal
+    }
+
+    async fn write(&self, key: &ObjectKey, uid: &str, stamp: &Stamp) -> Result<(), ApiError> {
+        if !self.leadership.holds() {
+            return Err(ApiError::NotHolder);
+        }
+        // The UID is immutable, so the patch fails on an object that was recreated.
+        let patch = json!({"metadata": {"uid": uid, "annotations": {STAMP_ANNOTATION: stamp.annotation()}}});
+        self.host.merge(place_of(key).ok_or(ApiError::NotFound)?, &patch, TIMEOUT).await.map(drop)
+    }
+}

@@ -1,0 +1,110 @@
+//! Recreates a configuration object of another site in a host, from that site's report.
+
+use std::time::Duration;
+
+use mcdns_model::{
+    EndpointEntry, EndpointFamily, ObjectKey, Resource, ResourceKind,
+    check::causes,
+    site::config::{Content, STAMP_ANNOTATION, SiteCopy},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    host::{self, ApiError, Host, Place},
+    traffic,
+};
+
+/// The time limit of one request.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Returns the object with its stamp, so that storing it is no change. The error says what to do instead.
+pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
+    let key = &copy.content.key;
+    let Some((place, mut object)) = place_of(key).zip(body(&copy.content)) else {
+        return Err(format!("{key} cannot be copied, because reports have only a part of it; apply its manifest"));
+    };
+    object["apiVersion"] = json!(format!("{}/{}", place.resource.group, place.resource.version));
+    object["kind"] = json!(key.kind.as_str());
+    let annotations = json!({STAMP_ANNOTATION: copy.stamp.annotation()});
+    object["metadata"] = json!({"namespace": key.namespace, "name": key.name, "annotations": annotations});
+    Ok(object)
+}
+
+/// Creates the object, or replaces the spec of an existing copy. Its namespace must exist.
+pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> {
+    let (host, key, mut object) = (Host::new(client), &copy.content.key, manifest(copy)?);
+    let place = place_of(key).ok_or_else(|| format!("{key} cannot be copied"))?;
+    let result = match host.read(place, TIMEOUT).await {
+        Ok(mut existing) => {
+            object["metadata"] = existing["metadata"].take();
+            object["metadata"]["annotations"][STAMP_ANNOTATION] = json!(copy.stamp.annotation());
+            host.replace(place, &object, TIMEOUT).await
+        }
+        Err(ApiError::NotFound) => host.create(place, &object, TIMEOUT).await,
+        Err(error) => Err(error),
+    };
+    result.map(drop).map_err(|error| format!("{key} cannot be copied: {}", causes(&error)))
+}
+
+/// Returns the address of a shared object.
+pub(crate) fn place_of(key: &ObjectKey) -> Option<Place<'_>> {
+    let resource = match key.kind {
+        ResourceKind::Domain => host::DOMAINS,
+        ResourceKind::TrafficPolicy => host::POLICIES,
+        ResourceKind::Drain => host::DRAINS,
+        ResourceKind::ServiceRecord => host::SERVICE_RECORDS,
+        ResourceKind::IngressRecord => host::INGRESS_RECORDS,
+        ResourceKind::ServicePlacement => host::FEDERATED_SERVICES,
+        ResourceKind::IngressPlacement => host::FEDERATED_INGRESSES,
+        ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => host::ENDPOINTS,
+        ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => host::EXTERNAL_DNS_ENDPOINTS,
+        _ => return None,
+    };
+    Some(Place::object(resource, &key.namespace, &key.name))
+}
+
+/// Returns the fields beside the type and the metadata.
+fn body(Content { object, rules, .. }: &Content) -> Option<Value> {
+    let spec = match &object.resource {
+        Resource::Domain(domain) => {
+            return Some(without_defaults(json!({
+                "domain": domain.domain,
+                "nameServer": domain.name_server,
+                "allowedNamespaces": domain.allowed_namespaces,
+                "namespaceRules": rules.as_ref().map(|rules| &rules.namespace_rules),
+                "reserveServiceNames": rules.as_ref().map(|rules| rules.reserve_service_names),
+            })));
+        }
+        Resource::ServiceRecord(record) => without_defaults(json!({
+            "domainRef": record.domain_ref,
+            "recordTTL": record.ttl,
+            "dnsPrefix": record.dns_prefix,
+            "externalName": record.external_name,
+            "allowServiceWithoutEndpoints": record.allow_without_endpoints,
+        })),
+        Resource::IngressRecord(record) => without_defaults(json!({"hosts": record.hosts, "recordTTL": record.ttl})),
+        Resource::DnsEndpoint(entries) => json!({"endpoints": entries.iter().map(endpoint).collect::<Vec<_>>()}),
+        other => traffic::spec_of(other)?,
+    };
+    Some(json!({"spec": spec}))
+}
+
+fn endpoint(EndpointEntry { rrset, routing }: &EndpointEntry) -> Value {
+    let properties = routing.properties.iter().map(|(name, value)| json!({"name": name, "value": value}));
+    without_defaults(json!({
+        "dnsName": rrset.owner,
+        "recordType": rrset.record_type,
+        "recordTTL": rrset.ttl,
+        "targets": rrset.targets,
+        "setIdentifier": routing.set_identifier,
+        "providerSpecific": (!routing.properties.is_empty()).then(|| properties.collect::<Vec<_>>()),
+    }))
+}
+
+/// Empty lists stay, because an empty `allowedNamespaces` differs from an absent one.
+fn without_defaults(mut object: Value) -> Value {
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| ![Value::Null, json!(""), json!(0), json!(false)].contains(value));
+    }
+    object
+}

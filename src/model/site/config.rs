@@ -1,0 +1,233 @@
+//! The copies of configuration objects that linked servers exchange, and the stamps that order them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::SiteName;
+use crate::{
+    DomainRules, EndpointFamily, Object, ObjectKey, Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
+    stored::StoredObject,
+};
+
+/// The annotation that holds a [`Stamp`].
+pub const STAMP_ANNOTATION: &str = "mcdns.io/version";
+
+/// What a statement is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Key {
+    /// A configuration object.
+    Object(ObjectKey),
+    /// The holds that operators have released.
+    Releases,
+}
+
+/// What a server states about configuration.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Statement {
+    /// For [`Key::Object`].
+    Object(Arc<ObjectStatement>),
+    /// For [`Key::Releases`]: their checksums.
+    Releases(BTreeSet<String>),
+}
+
+/// What a server states about one object.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ObjectStatement {
+    /// The copy in its host.
+    pub copy: Option<SiteCopy>,
+    /// Tombstones: the stamps that losing copies must get, until their sites have written them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub defeats: BTreeMap<SiteName, Stamp>,
+}
+
+/// The copy of an object at one site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteCopy {
+    /// Its spec, with the creation time of the oldest copy.
+    pub content: Content,
+    /// Its version.
+    pub stamp: Stamp,
+}
+
+/// The version of a spec.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Stamp {
+    /// The [`Content::hash`] that the stamp is valid for.
+    pub hash: Arc<str>,
+    /// The time of the change in Unix milliseconds, or higher if the site had seen a higher version. It is negative for
+    /// a copy that must yield to all existing ones.
+    pub version: i64,
+    /// Set once a different copy has won.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_to: Option<Winner>,
+}
+
+/// The copy that another has lost to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Winner {
+    /// Its site.
+    pub site: SiteName,
+    /// Its version.
+    pub version: i64,
+}
+
+/// A configuration object with all resources that its spec gives.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredContent", into = "StoredContent")]
+pub struct Content {
+    /// Identifies it.
+    pub key: ObjectKey,
+    /// The object.
+    pub object: Arc<Object>,
+    /// The rules of a Domain.
+    pub rules: Option<Arc<DomainRules>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredContent {
+    key: ObjectKey,
+    object: StoredObject,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rules: Option<Arc<DomainRules>>,
+}
+
+/// How an [`Object`] relates to its copies at other sites.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Sharing {
+    /// The annotation, which is outdated after an edit. With `site`, the stamp of that site's copy.
+    pub stamp: Option<Stamp>,
+    /// When the spec was last written, according to the API server.
+    pub edited: Option<Timestamp>,
+    /// The other site whose spec the object has.
+    pub site: Option<SiteName>,
+    /// The copy in this host, if the object has another spec.
+    pub displaced: Option<Content>,
+}
+
+impl ObjectKey {
+    /// Whether linked servers exchange this object.
+    pub fn is_shared(&self, system_namespace: &str) -> bool {
+        use ResourceKind as Kind;
+        self.scope == Scope::Host
+            && match self.kind {
+                Kind::Domain | Kind::Drain => *self.namespace == *system_namespace,
+                Kind::TrafficPolicy
+                | Kind::ServiceRecord
+                | Kind::IngressRecord
+                | Kind::ServicePlacement
+                | Kind::IngressPlacement => true,
+                Kind::DnsEndpoint(EndpointFamily::KubeFed | EndpointFamily::ExternalDns) => {
+                    WorkloadRef::of_endpoint(&self.name).is_none()
+                }
+                _ => false,
+            }
+    }
+}
+
+impl Object {
+    /// Returns the other site whose spec it has, if any.
+    pub fn site(&self) -> Option<&SiteName> {
+        self.sharing.as_ref()?.site.as_ref()
+    }
+
+    /// Whether it exists only at other sites, so that nothing can be written to it.
+    pub fn is_remote(&self) -> bool {
+        self.sharing.as_ref().is_some_and(|sharing| sharing.site.is_some() && sharing.displaced.is_none())
+    }
+
+    /// Returns [`Sharing::stamp`].
+    pub fn stamp(&self) -> Option<&Stamp> {
+        self.sharing.as_ref()?.stamp.as_ref()
+    }
+
+    /// Returns the same object with this annotation.
+    #[must_use]
+    pub fn with_stamp(&self, stamp: Stamp) -> Self {
+        let sharing = Sharing { stamp: Some(stamp), ..self.sharing.as_deref().cloned().unwrap_or_default() };
+        Self { sharing: Some(sharing.into()), ..self.clone() }
+    }
+}
+
+impl Stamp {
+    /// Returns the lowest version that is newer than all that the stamp names.
+    pub fn next_version(&self) -> i64 {
+        self.lost_to.iter().map(|winner| winner.version).fold(self.version, i64::max).saturating_add(1)
+    }
+
+    /// Returns the value of [`STAMP_ANNOTATION`].
+    pub fn annotation(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+}
+
+impl Content {
+    /// Returns it without what concerns only one host: annotations, and the notes about a refused edit.
+    #[must_use]
+    pub fn normalized(&self) -> Self {
+        let mut object = Object { sharing: None, ..Object::clone(&self.object) };
+        if let Resource::Domain(domain) = &mut object.resource {
+            (domain.refused, domain.release) = (None, None);
+        }
+        let rules = self.rules.as_deref().map(|rules| DomainRules {
+            invalid: rules.invalid.clone().filter(|_| !rules.is_previous),
+            is_previous: false,
+            ..rules.clone()
+        });
+        let rules = rules.filter(|rules| *rules != DomainRules::default()).map(Arc::new);
+        Self { key: self.key.clone(), object: object.into(), rules }
+    }
+
+    /// Returns the hash of a normalized spec. It follows the stored format, so all releases compute the same.
+    pub fn hash(&self) -> Arc<str> {
+        let spec = StoredObject::from(&Object::new(self.object.resource.clone()));
+        let digest = Sha256::digest(serde_json::to_vec(&(spec, &self.rules)).unwrap_or_default());
+        data_encoding::HEXLOWER.encode(&digest[..8]).into()
+    }
+
+    /// False for a normalized spec that the engine refuses whatever other objects exist.
+    pub fn is_valid(&self) -> bool {
+        let is_ttl = |ttl: i64| (0..=i32::MAX.into()).contains(&ttl);
+        match &self.object.resource {
+            Resource::Domain(domain) => {
+                OwnerName::parse_host(&domain.domain, false).is_ok()
+                    && self.rules.as_ref().is_none_or(|rules| rules.invalid.is_none())
+            }
+            Resource::ServiceRecord(record) => !record.domain_ref.is_empty() && is_ttl(record.ttl),
+            Resource::IngressRecord(record) => is_ttl(record.ttl),
+            Resource::TrafficPolicy(_) | Resource::Drain(_) | Resource::Placement(_) | Resource::DnsEndpoint(_) => true,
+            _ => false,
+        }
+    }
+
+    /// Returns it with another creation time.
+    #[must_use]
+    pub fn created_at(mut self, created: Option<Timestamp>) -> Self {
+        if self.object.created != created {
+            Arc::make_mut(&mut self.object).created = created;
+        }
+        self
+    }
+}
+
+impl From<StoredContent> for Content {
+    fn from(StoredContent { key, object, rules }: StoredContent) -> Self {
+        Self { object: object.open(&key), key, rules }
+    }
+}
+
+impl From<Content> for StoredContent {
+    fn from(Content { key, object, rules }: Content) -> Self {
+        Self { key, object: object.as_ref().into(), rules }
+    }
+}

@@ -1,0 +1,506 @@
+//! Three servers with real engines. The tests play the hosts and carry the reports.
+
+use mcdns_engine::Options;
+use mcdns_model::{DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, Restored};
+
+use super::*;
+
+const NAMES: [&str; 3] = ["ohio", "tokyo", "paris"];
+const ALL: [usize; 3] = [0, 1, 2];
+
+type Report = BTreeMap<Key, Statement>;
+
+struct Server {
+    links: LinkState,
+    host: BTreeMap<ObjectKey, Arc<Object>>,
+    /// The reports in its host.
+    inbox: BTreeMap<SiteName, Report>,
+    saved: BTreeMap<ObjectKey, Observation>,
+    config: SharedConfig,
+    engine: Engine,
+    clock: i64,
+    may_stamp: bool,
+}
+
+fn engine() -> Engine {
+    Engine::new(Options { system_namespace: "fed".into(), ..Options::default() })
+}
+
+fn key(name: &str) -> ObjectKey {
+    ObjectKey::host(ResourceKind::IngressRecord, "shop", name)
+}
+
+fn record(ttl: i64) -> Resource {
+    Resource::IngressRecord(IngressRecordFact { hosts: vec!["web.example.com".to_owned()], ttl })
+}
+
+fn domain_key() -> ObjectKey {
+    ObjectKey::host(ResourceKind::Domain, "fed", "galactic")
+}
+
+fn domain(apex: &str) -> Resource {
+    Resource::Domain(DomainFact { domain: apex.to_owned(), ..DomainFact::default() }.into())
+}
+
+impl Server {
+    fn new(index: usize) -> Self {
+        let mut server = Self {
+            links: LinkState {
+                name: NAMES[index].into(),
+                shares: false,
+                has_joined: index > 0,
+                unread: Some([].into()),
+            },
+            host: BTreeMap::new(),
+            inbox: BTreeMap::new(),
+            saved: BTreeMap::new(),
+            config: SharedConfig::default(),
+            engine: engine(),
+            clock: 1_000_000,
+            may_stamp: true,
+        };
+        server.restart(false);
+        server
+    }
+
+    fn step(&mut self, observations: &[Observation]) {
+        let update = self.engine.load(observations, None);
+        self.config.review(&self.engine, &update);
+        self.saved.extend(update.accepted.into_iter().map(|one| (one.key.clone(), one)));
+    }
+
+    fn resolve(&mut self) {
+        let observations = self.config.resolve_with(self.links.clone(), &mut self.engine, Timestamp(self.clock));
+        self.step(&observations);
+    }
+
+    fn observe(&mut self, mut observations: Vec<Observation>) {
+        self.clock += 1;
+        for Observation { key, object } in observations.iter().filter(|one| one.restored().is_none()) {
+            set(&mut self.host, key, object.clone());
+        }
+        self.config.merge(self.links.clone(), &self.engine, &mut observations, Timestamp(self.clock));
+        self.step(&observations);
+    }
+
+    fn edited(&self, key: ObjectKey, resource: Resource) -> Observation {
+        let object = match self.host.get(&key) {
+            Some(old) => Object { object_generation: Some(self.clock), ..old.with_resource(resource) },
+            None => Object {
+                uid: Some(format!("{}-{}", self.links.name, self.clock).into()),
+                created: Some(Timestamp(self.clock)),
+                object_generation: Some(1),
+                ..Object::new(resource)
+            },
+        };
+        Observation { key, object: Some(object.into()) }
+    }
+
+    fn apply(&mut self, ttl: i64) {
+        self.observe(vec![self.edited(key("web"), record(ttl))]);
+    }
+
+    fn apply_domain(&mut self, apex: &str, rules: Option<DomainRules>) {
+        let object = rules.map(|rules| Object::new(Resource::DomainRules(rules.into())).into());
+        let rules = Observation { key: rules_key(&domain_key()).unwrap(), object };
+        self.observe(vec![rules, self.edited(domain_key(), domain(apex))]);
+    }
+
+    fn delete(&mut self) {
+        self.observe(vec![Observation { key: key("web"), object: None }]);
+    }
+
+    fn restart(&mut self, has_state: bool) {
+        (self.config, self.engine) = (SharedConfig::default(), engine());
+        self.saved.retain(|_, one| has_state && one.object.is_some());
+        let saved = serde_json::to_string(&Vec::from_iter(self.saved.values())).unwrap();
+        self.step(&serde_json::from_str::<Vec<Observation>>(&saved).unwrap());
+        if !has_state {
+            self.config.await_host();
+        }
+        for (site, report) in &self.inbox {
+            for (key, statement) in report {
+                self.config.receive(site, key, Some(statement));
+            }
+        }
+        self.resolve();
+        assert!(has_state || self.ttl().is_none(), "nothing applies before the host is read");
+        let keys: BTreeSet<_> = self.host.keys().chain(self.saved.keys()).cloned().collect();
+        self.observe(keys.into_iter().map(|key| Observation { object: self.host.get(&key).cloned(), key }).collect());
+        self.config.set_progress(true, true);
+        self.resolve();
+    }
+
+    /// Writes the due stamps; true if there were any.
+    fn stamp(&mut self) -> bool {
+        let due = self.config.due_stamps().filter(|_| self.may_stamp).map(|(key, _, stamp)| Observation {
+            key: key.clone(),
+            object: Some(self.host[key].with_stamp(stamp.clone()).into()),
+        });
+        let due: Vec<_> = due.collect();
+        let has_written = !due.is_empty();
+        self.observe(due);
+        has_written
+    }
+
+    /// Brings the own report up to date with the keys that are noted as changed.
+    fn report(&mut self) -> Report {
+        let mut report = self.inbox.get(&self.links.name).cloned().unwrap_or_default();
+        report.retain(|key, _| self.config.statement(key).is_some());
+        for key in self.config.take_changed() {
+            let text = serde_json::to_string(&self.config.statement(&key)).unwrap();
+            report.extend(serde_json::from_str::<Option<Statement>>(&text).unwrap().map(|one| (key, one)));
+        }
+        assert_eq!(report, self.config.keys().map(|key| (key.clone(), self.config.statement(&key).unwrap())).collect());
+        report
+    }
+
+    /// Reads a report; true if it has changed.
+    fn read(&mut self, site: usize, report: &Report) -> bool {
+        let before = self.inbox.insert(NAMES[site].into(), report.clone()).unwrap_or_default();
+        for key in before.keys().chain(report.keys()).filter(|key| before.get(key) != report.get(key)) {
+            self.config.receive(&NAMES[site].into(), key, report.get(key));
+        }
+        self.resolve();
+        before != *report
+    }
+
+    fn web(&self) -> Option<&Arc<Object>> {
+        self.engine.existing_object(&key("web"))
+    }
+
+    fn ttl(&self) -> Option<i64> {
+        if let Resource::IngressRecord(record) = &self.web()?.resource { Some(record.ttl) } else { None }
+    }
+
+    fn loss(&self) -> Option<(&str, &str)> {
+        self.config.superseded(&key("web")).map(|(_, conflict)| (conflict.reason(), &*conflict.winner))
+    }
+}
+
+fn link(servers: &mut [Server; 3]) {
+    for server in &mut *servers {
+        server.links.shares = true;
+        server.resolve();
+    }
+    settle(servers, &ALL);
+}
+
+fn linked() -> [Server; 3] {
+    let mut servers = ALL.map(Server::new);
+    link(&mut servers);
+    servers
+}
+
+/// Lets these servers exchange reports and write stamps until they are idle.
+fn settle(servers: &mut [Server; 3], reachable: &[usize]) {
+    let is_idle = (0..10).any(|_| {
+        let mut has_written = false;
+        for &from in reachable {
+            has_written |= servers[from].stamp();
+            let report = servers[from].report();
+            for &to in reachable {
+                has_written |= servers[to].read(from, &report);
+            }
+        }
+        !has_written
+    });
+    assert!(is_idle, "the servers keep writing");
+}
+
+/// Returns the TTL that all servers agree on.
+#[track_caller]
+fn agreed(servers: &mut [Server; 3]) -> Option<i64> {
+    settle(servers, &ALL);
+    let views = servers.each_ref().map(|one| (one.ttl(), one.web().map(|web| web.created), one.config.findings()));
+    assert!(views.iter().all(|view| *view == views[0]), "{views:#?}");
+    servers[0].ttl()
+}
+
+#[test]
+fn a_site_without_links_keeps_and_writes_nothing() {
+    let mut server = Server::new(0);
+    server.apply(10);
+    assert_eq!(server.web(), server.host.get(&key("web")));
+    assert!(server.config.entries.is_empty() && server.config.take_changed().is_empty() && !server.stamp());
+}
+
+#[test]
+fn the_copy_of_a_joining_site_yields() {
+    let mut servers = ALL.map(Server::new);
+    servers[0].apply(10);
+    servers[1].clock += 5000;
+    servers[1].apply(20);
+    link(&mut servers);
+    assert_eq!(agreed(&mut servers), Some(10));
+    assert_eq!(servers[1].loss(), Some(("NewerCopy", "ohio")));
+    assert_eq!(servers[1].web().unwrap().uid, servers[1].host[&key("web")].uid);
+    assert_eq!(servers.each_ref().map(|one| one.web().unwrap().is_remote()), [false, false, true]);
+}
+
+#[test]
+fn a_later_edit_wins_at_once_whatever_the_clocks_say() {
+    let mut servers = linked();
+    servers[0].clock += 1_000_000;
+    for (site, ttl) in [(0, 10), (1, 20), (0, 30), (1, 40)] {
+        servers[site].apply(ttl);
+        assert_eq!(servers[site].ttl(), Some(ttl));
+        assert_eq!(agreed(&mut servers), Some(ttl));
+    }
+}
+
+#[test]
+fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    let created = servers[0].web().unwrap().created;
+    servers[1].clock += 5000;
+    servers[1].apply(10);
+    settle(&mut servers, &ALL);
+    assert_eq!(servers[0].config.findings(), []);
+    servers[0].delete();
+    settle(&mut servers, &ALL);
+    servers[1].restart(false);
+    assert_eq!((agreed(&mut servers), servers[2].web().unwrap().created), (Some(10), created));
+    servers[1].delete();
+    assert_eq!(agreed(&mut servers), None);
+    assert!(servers.iter().all(|one| one.config.entries.is_empty()));
+}
+
+#[test]
+fn a_loser_stays_out_of_force_until_it_is_edited() {
+    for (reachable, may_stamp) in [(&ALL[..], true), (&ALL[1..], true), (&ALL[..], false)] {
+        let mut servers = linked();
+        servers[0].may_stamp = may_stamp;
+        servers[0].apply(10);
+        settle(&mut servers, &ALL);
+        servers[1].apply(20);
+        settle(&mut servers, reachable);
+        servers[1].delete();
+        settle(&mut servers, reachable);
+        for server in &mut servers {
+            server.restart(false);
+        }
+        assert_eq!(agreed(&mut servers), None);
+        assert_eq!(servers[0].loss(), Some(("WinnerGone", "tokyo")));
+        assert_eq!(servers[1].report().is_empty(), may_stamp, "the stamp replaces the tombstone");
+        servers[0].apply(11);
+        assert_eq!((agreed(&mut servers), servers[0].loss()), (Some(11), None));
+    }
+}
+
+#[test]
+fn an_edit_that_is_undone_before_its_stamp_is_a_change() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    settle(&mut servers, &ALL);
+    servers[1].apply(20);
+    settle(&mut servers, &ALL);
+    servers[0].apply(11);
+    servers[0].apply(10);
+    assert_eq!(agreed(&mut servers), Some(10));
+}
+
+#[test]
+fn a_rollback_makes_the_loser_an_equal_copy_again() {
+    let mut servers = linked();
+    for (site, ttl) in [(0, 10), (1, 20), (1, 10)] {
+        servers[site].apply(ttl);
+        settle(&mut servers, &ALL);
+    }
+    servers[1].delete();
+    assert_eq!(agreed(&mut servers), Some(10));
+}
+
+#[test]
+fn a_restore_is_no_change() {
+    for case in 0..8 {
+        let [is_stamped, is_recreated, is_running] = [1, 2, 4].map(|bit| case & bit != 0);
+        let mut servers = linked();
+        servers[0].apply(10);
+        if is_stamped {
+            settle(&mut servers, &ALL);
+        }
+        let mut backup = Object::clone(&servers[0].host[&key("web")]);
+        servers[0].apply(20);
+        servers[1].apply(20);
+        settle(&mut servers, &ALL);
+        let (server, mut observations) = (&mut servers[0], Vec::new());
+        server.clock += 5000;
+        if is_recreated {
+            (backup.uid, backup.created) = (Some("new".into()), Some(Timestamp(server.clock)));
+            let (uid, created) = (backup.uid.clone(), backup.created);
+            observations.push(Restored { key: key("web"), uid, created, restore: "nightly".into() }.into());
+        }
+        observations.push(Observation { key: key("web"), object: Some(backup.into()) });
+        server.config.set_progress(is_running, true);
+        server.observe(observations);
+        assert_eq!(agreed(&mut servers), Some(20), "case {case}");
+    }
+}
+
+#[test]
+fn an_edit_during_an_outage_counts_from_when_it_was_made() {
+    for (edited, expected) in [(1_500_000, 20), (2_500_000, 11)] {
+        let mut servers = linked();
+        servers[0].apply(10);
+        settle(&mut servers, &ALL);
+        servers[1].clock = 2_000_000;
+        servers[1].apply(20);
+        settle(&mut servers, &ALL[1..]);
+        let mut object = servers[0].edited(key("web"), record(11)).object.unwrap();
+        Arc::make_mut(Arc::make_mut(&mut object).sharing.as_mut().unwrap()).edited = Some(Timestamp(edited));
+        servers[0].host.insert(key("web"), object);
+        servers[0].clock = 3_000_000;
+        servers[0].restart(true);
+        assert_eq!(agreed(&mut servers), Some(expected));
+    }
+}
+
+#[test]
+fn an_invalid_copy_beats_no_valid_one() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    settle(&mut servers, &ALL);
+    servers[1].apply(-1);
+    assert_eq!((agreed(&mut servers), servers[1].loss()), (Some(10), Some(("ValidCopy", "ohio"))));
+}
+
+#[test]
+fn a_domain_travels_with_its_rules_and_survives_an_invalid_edit() {
+    let mut servers = linked();
+    let rules = DomainRules { reserve_service_names: true, ..DomainRules::default() };
+    let invalid = InvalidRule { field: "namespaceRules".to_owned(), message: "is no list".to_owned(), help: None };
+    let invalid = DomainRules { invalid: Some(invalid), ..DomainRules::default() };
+    for (site, apex, rules, reserves) in [
+        (0, "example.com", Some(rules), true),
+        (0, "not a name", None, true),
+        (0, "example.com", Some(invalid), true),
+        (1, "example.com", None, false),
+    ] {
+        servers[site].apply_domain(apex, rules);
+        settle(&mut servers, &ALL);
+        for server in &mut servers {
+            for has_state in [true, false, true] {
+                assert!(server.engine.apex_of("galactic").is_some());
+                let rules = server.engine.existing_object(&rules_key(&domain_key()).unwrap());
+                assert_eq!(rules.is_some_and(|one| rules_of(one).unwrap().reserve_service_names), reserves);
+                server.restart(has_state);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_saved_object_stays_while_its_report_is_unread_and_goes_with_its_site() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    settle(&mut servers, &ALL);
+    let server = &mut servers[1];
+    server.inbox.clear();
+    for (unread, expected) in [(None, Some(10)), (Some(["ohio".into()].into()), Some(10)), (Some([].into()), None)] {
+        (server.links.shares, server.links.unread) = (unread.is_some(), unread);
+        server.restart(true);
+        assert_eq!((server.ttl(), server.config.keys().count()), (expected, 0));
+    }
+}
+
+#[test]
+fn a_report_that_has_lost_much_is_held_and_one_release_serves_all_sites() {
+    let mut servers = linked();
+    servers[1].apply_domain("example.com", None);
+    let keys = || (0..10).map(|number| key(&format!("web-{number}")));
+    let records = keys().map(|key| servers[0].edited(key, record(10))).collect();
+    servers[0].observe(records);
+    settle(&mut servers, &ALL);
+    servers[0].observe(keys().map(|key| Observation { key, object: None }).collect());
+    settle(&mut servers, &ALL);
+    assert_eq!(servers.each_ref().map(|one| one.engine.record_ids().count()), [10; 3]);
+    let checksum = servers[2].engine.holds()[0].checksum.clone();
+    servers[2].engine.release(&checksum, None).unwrap();
+    settle(&mut servers, &ALL);
+    assert_eq!(servers.each_ref().map(|one| one.engine.record_ids().count()), [0; 3]);
+}
+
+#[test]
+fn a_file_applies_only_at_its_server() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    let object = Object { origin: Some(Origin { file: "web.yaml".into(), line: 1 }), ..Object::new(record(20)) };
+    servers[1].observe(vec![Observation { key: key("web"), object: Some(object.into()) }]);
+    settle(&mut servers, &ALL);
+    assert_eq!(servers.each_ref().map(Server::ttl), [Some(10), Some(20), Some(10)]);
+}
+
+#[test]
+fn a_statement_about_another_object_or_kind_changes_nothing() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    let statement = servers[0].report().into_values().next().unwrap();
+    let keys = [key("other"), ObjectKey::host(ResourceKind::Cluster, "fed", "ohio")];
+    servers[1].read(0, &keys.map(|key| (Key::Object(key), statement.clone())).into());
+    assert!(servers[1].config.entries.is_empty());
+}
+
+#[test]
+fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
+    let mut servers = linked();
+    for (site, ttl) in [(0, 10), (1, 20)] {
+        servers[site].apply(ttl);
+        settle(&mut servers, &ALL);
+    }
+    let sole = |server: &Server, site| rule::sole_copy(site, &server.config.entries[&key("web")].reported);
+    assert_eq!(sole(&servers[0], "ohio"), None);
+    let copy = sole(&servers[0], "tokyo").unwrap();
+    let object = servers[0].edited(key("web"), record(20)).object.unwrap().with_stamp(copy.stamp);
+    servers[0].observe(vec![Observation { key: key("web"), object: Some(object.into()) }]);
+    assert!(!servers[0].stamp(), "copying is no change");
+    settle(&mut servers, &[0, 2]);
+    assert_eq!(sole(&servers[0], "tokyo"), None);
+    servers[2].read(1, &Report::new());
+    assert_eq!(servers[2].ttl(), Some(20));
+}
+
+#[test]
+fn all_servers_agree_and_become_idle_after_any_history() {
+    for seed in 1..=150_u64 {
+        let mut state = seed;
+        let mut random = |limit: u8| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            state.to_be_bytes()[0] % limit
+        };
+        let (mut servers, mut backups) = (linked(), ALL.map(|_| BTreeMap::new()));
+        // Without deletions and restores, some copy is always in force.
+        let actions = if seed % 2 == 0 { 10 } else { 13 };
+        servers[0].apply(1);
+        for _ in 0..50 {
+            let site = usize::from(random(3));
+            let server = &mut servers[site];
+            match random(actions) {
+                0 | 1 => server.apply(random(3).into()),
+                2 | 3 => _ = server.stamp(),
+                4 => server.restart(random(2) == 0),
+                5 => server.clock += i64::from(random(200)),
+                6..10 => {
+                    let report = server.report();
+                    server.read(site, &report);
+                    servers[usize::from(random(3))].read(site, &report);
+                }
+                10 => server.delete(),
+                11 => backups[site].clone_from(&server.host),
+                _ => {
+                    server.host.clone_from(&backups[site]);
+                    server.restart(true);
+                }
+            }
+        }
+        let ttl = agreed(&mut servers);
+        assert!(ttl.is_some() || actions > 10, "seed {seed}");
+        for server in &mut servers {
+            server.restart(false);
+        }
+        assert_eq!(agreed(&mut servers), ttl, "seed {seed}");
+        servers[usize::from(random(3))].apply(99);
+        assert_eq!(agreed(&mut servers), Some(99), "seed {seed}");
+    }
+}

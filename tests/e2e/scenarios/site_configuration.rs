@@ -1,0 +1,68 @@
+//! Copies of one object at two linked sites: stamps, conditions and DNSEndpoints on real API servers.
+
+use e2e::{
+    api::{Kind, kinds},
+    objects::{ingress_record, traffic_policy},
+    sites::{Site, Sites},
+    until_equal,
+};
+use serde_json::{Value, json};
+
+const WEB: &str = "shop/web";
+const NAME: &str = "web.shop.galactic.svc.example.com";
+
+fn apply(site: &Site, ttl: u32) {
+    let policy = traffic_policy(WEB, &json!({"targetRefs": [{"kind": "Service", "name": "web"}], "ttl": ttl}));
+    site.api().apply(kinds::TRAFFIC_POLICY, &policy);
+    site.api().apply(kinds::INGRESS_RECORD, &ingress_record(WEB, &["www.example.com"], ttl));
+}
+
+fn until_ttl(sites: &Sites, ttl: u32) {
+    for site in sites.servers() {
+        until_equal("the TTL", &Some(ttl), || site.mcdns.ask(&format!("{NAME} A")).ok()?.ttl);
+    }
+}
+
+/// Waits until both objects are stamped, with this reason of `Superseded` and this winner in the stamp.
+fn until_loss(site: &Site, expected: &Value) {
+    let loss = |kind: Kind| {
+        let object = site.api().read(kind, WEB).ok()?;
+        let stamp: Value =
+            serde_json::from_str(object["metadata"]["annotations"]["mcdns.io/version"].as_str()?).ok()?;
+        let condition = object["status"]["conditions"].as_array()?.iter().find(|one| one["type"] == "Superseded");
+        Some(json!([condition.map(|one| &one["reason"]), stamp["lostTo"]["site"]]))
+    };
+    for kind in [kinds::TRAFFIC_POLICY, kinds::INGRESS_RECORD] {
+        until_equal("condition and stamp", &Some(expected.clone()), || loss(kind));
+    }
+}
+
+#[test]
+fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
+    let mut sites = Sites::linked(&["ohio", "tokyo"], &[], &json!({}));
+    let (ohio, tokyo) = (&sites["ohio"], &sites["tokyo"]);
+    ohio.deploy(WEB, &ohio.address(1));
+    apply(ohio, 11);
+    until_ttl(&sites, 11);
+    until_loss(ohio, &json!([null, null]));
+    let explanation = sites.run(&format!("explain {NAME} --context tokyo"));
+    assert!(explanation.contains("TrafficPolicy shop/web (site ohio)"), "{explanation}");
+    assert!(tokyo.api().read(kinds::DNS_ENDPOINT, "shop/ingress-web").is_err());
+
+    apply(tokyo, 22);
+    until_ttl(&sites, 22);
+    until_loss(ohio, &json!(["NewerCopy", "tokyo"]));
+    let read = |kind, name| ohio.api().read(kind, name).expect("an object");
+    assert_eq!(read(kinds::TRAFFIC_POLICY, WEB)["status"]["lastValid"]["spec"]["ttl"], 11);
+    let endpoint = read(kinds::DNS_ENDPOINT, "shop/ingress-web");
+    assert_eq!(endpoint["metadata"]["ownerReferences"][0]["uid"], read(kinds::INGRESS_RECORD, WEB)["metadata"]["uid"]);
+
+    tokyo.api().delete(kinds::TRAFFIC_POLICY, WEB);
+    tokyo.api().delete(kinds::INGRESS_RECORD, WEB);
+    sites["ohio"].replace_pod();
+    until_loss(&sites["ohio"], &json!(["WinnerGone", "tokyo"]));
+
+    apply(&sites["ohio"], 12);
+    until_ttl(&sites, 12);
+    until_loss(&sites["ohio"], &json!([null, null]));
+}
