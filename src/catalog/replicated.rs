@@ -27,7 +27,7 @@ pub(crate) struct Replication {
     /// The generation last seen on each Domain.
     seen: BTreeMap<String, Option<Published>>,
     shown: BTreeMap<String, Published>,
-    /// Domains that come from files. They cannot be annotated, so each replica numbers their zones itself.
+    /// Domains from files or other sites. They cannot be annotated, so each replica numbers their zones itself.
     local: BTreeSet<Arc<str>>,
 }
 
@@ -41,17 +41,18 @@ impl Replication {
         self.seen = self.shown.iter().map(|(domain, published)| (domain.clone(), Some(*published))).collect();
     }
 
-    pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) {
+    /// Returns the zones whose Domain has moved into or out of the host.
+    pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) -> Vec<OwnerName> {
+        let mut moved = Vec::new();
         let is_domain = |one: &&Observation| {
             one.key.kind == ResourceKind::Domain && one.key.namespace == engine.options().system_namespace
         };
         for Observation { key, object } in update.accepted.iter().filter(is_domain) {
-            if object.as_ref().is_some_and(|object| object.origin.is_some()) {
-                self.local.insert(key.name.clone());
-            } else {
-                self.local.remove(&key.name);
-            }
+            let is_local = object.as_ref().is_some_and(|object| object.origin.is_some() || object.is_remote());
+            let has_moved = if is_local { self.local.insert(key.name.clone()) } else { self.local.remove(&key.name) };
+            moved.extend(engine.apex_of(&key.name).filter(|_| has_moved && self.enabled).cloned());
         }
+        moved
     }
 
     fn domain_of(&self, engine: &Engine, apex: &OwnerName) -> Option<Arc<str>> {

@@ -91,9 +91,7 @@ fn render(explained: &Explained, output: Output) -> String {
         lines.extend(table.lines().map(str::to_owned));
     }
     if let Some(traffic) = &explained.traffic {
-        lines.extend(heading(
-            &traffic.policy.as_ref().map_or("Traffic".to_owned(), |name| format!("TrafficPolicy {name}")),
-        ));
+        lines.extend(heading(&traffic.policy_title().unwrap_or_else(|| "Traffic".to_owned())));
         for step in &traffic.steps {
             lines.push(format!("  {:<13} {}", OneLine(&step.step).to_string(), OneLine(&step.summary)));
             let removed = step.removed.iter().map(|(pool, why)| format!("removed {pool}: {why}"));

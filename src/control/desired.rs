@@ -314,7 +314,18 @@ pub(crate) fn endpoint_of(engine: &Engine, key: &RecordId) -> Option<DnsEndpoint
     let rrsets = engine.endpoints_of(key)?;
     let object = engine.record_object(key)?;
     // Kubernetes deletes objects whose owner is gone, and with them the names that the hold keeps.
-    let owner = (!engine.is_record_held(key)).then(|| OwnerReference {
+    record_endpoint(key, (!engine.is_record_held(key)).then_some(&**object), rrsets)
+}
+
+/// The objects to write for a record that exists and is not in force.
+pub(crate) fn without_names(key: &RecordId, object: &Object, groups: &[String]) -> Option<RecordObjects> {
+    let endpoints = in_groups(&record_endpoint(key, Some(object), Vec::new())?, groups).collect();
+    let record = with_status(key, &json!({"conditions": []}));
+    Some(RecordObjects { record, endpoints, unsettled: false, warnings: Vec::new() })
+}
+
+fn record_endpoint(key: &RecordId, owner: Option<&Object>, rrsets: Vec<EndpointRrset>) -> Option<DnsEndpoint> {
+    let owner = owner.map(|object| OwnerReference {
         api_version: API_VERSION.to_owned(),
         kind: key.kind_name().to_owned(),
         name: key.name.name.to_string(),

@@ -38,6 +38,8 @@
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 pub mod controller;
+#[doc(hidden)]
+pub mod copies;
 pub mod cordon;
 pub mod delegate;
 pub mod desired;

@@ -16,6 +16,7 @@ use crate::{
         FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeAddresses,
         ServiceFact, SliceFact,
     },
+    site::config::Sharing,
     traffic::{Drain, DrainStatus, Policy, PolicyStatus, ReportedPool},
 };
 
@@ -106,6 +107,8 @@ pub struct Object {
     pub origin: Option<Origin>,
     /// The value of [`TTL_ANNOTATION`](crate::discovery::TTL_ANNOTATION), if it is valid.
     pub ttl: Option<Ttl>,
+    /// Set in the configuration objects of linked sites.
+    pub sharing: Option<Arc<Sharing>>,
 }
 
 /// The change of one object. An object that could not be read is not observed.
@@ -153,13 +156,13 @@ impl Resource {
 impl Object {
     /// An object without metadata.
     pub fn new(resource: Resource) -> Self {
-        Self { resource, created: None, object_generation: None, uid: None, origin: None, ttl: None }
+        Self { resource, created: None, object_generation: None, uid: None, origin: None, ttl: None, sharing: None }
     }
 
     /// Returns the same object with other contents.
     #[must_use]
     pub fn with_resource(&self, resource: Resource) -> Self {
-        Self { resource, uid: self.uid.clone(), origin: self.origin.clone(), ..*self }
+        Self { resource, uid: self.uid.clone(), origin: self.origin.clone(), sharing: self.sharing.clone(), ..*self }
     }
 }
 

@@ -17,6 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp, compat,
     discovery::{GatewayDetails, HostBackends},
+    site::config::Sharing,
     traffic::TierState,
 };
 
@@ -69,6 +70,8 @@ pub struct StoredObject {
     /// For the records of a policy's status, by index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ipv6_tiers: Vec<(usize, Box<TierState>)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sharing: Option<Arc<Sharing>>,
 }
 
 impl From<&Observation> for StoredObservation {
@@ -104,13 +107,14 @@ impl StoredObject {
             }
             _ => {}
         }
-        Arc::new(Object { resource, created, object_generation, uid: uid.clone(), origin: origin.clone(), ttl })
+        let (uid, origin, sharing) = (uid.clone(), origin.clone(), self.sharing.clone());
+        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, sharing })
     }
 }
 
 impl From<&Object> for StoredObject {
     fn from(object: &Object) -> Self {
-        let Object { ref resource, created, object_generation, ref uid, ref origin, ttl } = *object;
+        let Object { ref resource, created, object_generation, ref uid, ref origin, ttl, ref sharing } = *object;
         Self {
             fact: resource.into(),
             created,
@@ -118,6 +122,7 @@ impl From<&Object> for StoredObject {
             uid: uid.clone(),
             origin: origin.clone(),
             ttl,
+            sharing: sharing.clone(),
             policy_ttl: if let Resource::TrafficPolicy(policy) = resource { policy.ttl } else { None },
             is_host: matches!(resource, Resource::Cluster(cluster) if cluster.is_host),
             ingress_backends: if let Resource::Ingress(one) = resource { one.backends.clone() } else { [].into() },

@@ -39,6 +39,7 @@ mod settings_inputs;
 mod signed_files;
 mod signing;
 mod signing_keys;
+mod site_copies;
 mod skydns;
 mod source_demos;
 mod sources;

@@ -160,7 +160,7 @@ fn levels(levels: &[LevelRouting], current: &str, client: &str) -> Markup {
 }
 
 fn steps(traffic: &TrafficExplanation) -> Markup {
-    let title = traffic.policy.as_ref().map_or("Traffic steps".to_owned(), |name| format!("TrafficPolicy {name}"));
+    let title = traffic.policy_title().unwrap_or_else(|| "Traffic steps".to_owned());
     card(
         &title,
         &html! {

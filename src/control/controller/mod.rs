@@ -4,6 +4,8 @@ mod gate;
 mod leadership;
 mod records;
 mod renewal;
+mod stamps;
+mod superseded;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +17,11 @@ use std::{
 use futures::future::BoxFuture;
 use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
-use mcdns_model::{ClusterName, NamespacedName, RecordId, health::Verdict};
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId,
+    health::Verdict,
+    site::{StatementKey, config},
+};
 use mcdns_runtime::{
     Role, RuntimeHandle, SourceId, State, changed,
     internal::{Commit, Input, Source, SourceStatus, Subscriber},
@@ -84,6 +90,7 @@ struct Writing {
     lease: LeaseHandle,
     writer: WriterHandle,
     tokens: JoinHandle<()>,
+    stamps: stamps::StampWriter,
     desired: Arc<DesiredRecords>,
     /// The Lease, which gets the Events about the host as a whole.
     lease_object: Regarding,
@@ -164,7 +171,9 @@ impl Controller {
         };
         let writer = writer::start(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
         let reports = writer.report();
+        let may_stamp = Arc::new(leadership::Lease(leadership.clone(), self.gate.stage()));
         self.writing = Some(Writing {
+            stamps: stamps::StampWriter::start(client.clone(), self.runtime.clone(), may_stamp),
             lease,
             writer,
             tokens: tokio::spawn(tokens::keep_renewed(client.clone(), members, leadership.clone(), recorder)),
@@ -283,6 +292,7 @@ impl Subscriber for Controller {
                 writing.writer.queue_records(commit.statuses.iter().cloned(), Urgency::Status);
             }
             writing.update_traffic(commit, state, opened, role.leads && self.gate.is_open());
+            writing.update_copies(commit, state, opened);
             writing.send_events(commit, state, leadership.epoch().filter(|_| role.leads));
             if commit.review && self.gate.has_listed() {
                 writing.update_conditions(state);
@@ -334,6 +344,7 @@ impl Writing {
         // A finding with a position is about a file, not about an object in the host.
         let findings = findings.into_iter().filter(|finding| finding.place.is_none());
         findings
+            .filter(|finding| !finding.key().is_some_and(|key| state.engine().is_remote_object(key)))
             .filter_map(|finding| Notice::from_diagnostic(finding, &self.lease_object))
             .for_each(|notice| self.writer.tell(notice));
     }
@@ -366,6 +377,22 @@ impl Writing {
         }
         let notices = commit.traffic.events.iter().filter_map(|(record, event)| traffic::notice(engine, record, event));
         notices.for_each(|notice| self.writer.tell(notice));
+    }
+
+    /// Queues the stamps and the statuses of the objects whose copies at linked sites have changed.
+    fn update_copies(&self, commit: &Commit, state: &State, opened: bool) {
+        let changed = commit.statements.iter().filter_map(|key| match key {
+            StatementKey::Config(config::Key::Object(key)) => Some(key),
+            _ => None,
+        });
+        let lost = (opened || commit.review).then(|| superseded::keys(state));
+        let keys: Vec<_> = changed.chain(lost.into_iter().flatten()).collect();
+        if keys.is_empty() {
+            return;
+        }
+        self.stamps.wake();
+        self.writer.queue_records(keys.iter().copied().filter_map(RecordId::of), Urgency::Status);
+        self.writer.touch_traffic(keys.into_iter().filter_map(TrafficObject::of).map(|one| (one, Urgency::Status)));
     }
 
     /// Queues the changed conditions of Domains and members.

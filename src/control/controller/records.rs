@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_api::{Condition, DnsEndpoint, EndpointItem};
 use mcdns_model::{
-    NamespacedName, RecordId,
+    NamespacedName, RecordId, ResourceKind, Scope,
     check::Diagnostic,
     report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
 };
@@ -15,6 +15,7 @@ use mcdns_publish::PublishedCondition;
 use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
 
+use super::superseded;
 use crate::{
     RecordObjects, Stage, Urgency,
     desired::{DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, objects_of, with_refusal},
@@ -36,6 +37,7 @@ impl DesiredRecords {
     /// The conditions of all Domains, including those of their zones at publishers.
     pub(super) fn domain_conditions(&self, state: &State) -> BTreeMap<NamespacedName, Vec<Condition>> {
         let mut domains = domain_conditions(state.engine());
+        domains.retain(|name, _| !state.engine().is_remote_object(&ResourceKind::Domain.key(Scope::Host, name)));
         let discovery = "the zone may have discovered names, which other servers take from the SiteReport";
         let traffic = "the host has TrafficPolicies or Drains, which a new server must read before it answers";
         let markers = [
@@ -67,6 +69,10 @@ impl DesiredRecords {
                 refuse_domain(domains.entry(name).or_default(), &finding.reason(), &finding.summary());
             }
         }
+        for key in superseded::keys(state).filter(|key| key.kind == ResourceKind::Domain) {
+            let condition = superseded::condition(state, key).map(|(_, condition)| condition);
+            domains.entry(key.namespaced_name()).or_default().extend(condition);
+        }
         domains
     }
 
@@ -79,6 +85,8 @@ impl DesiredRecords {
         let published = self.runtime.publishing().map(|publishing| publishing.conditions(&engine.names_by_zone(key)));
         let objects =
             objects_of(engine, key, &self.groups, published.into_iter().flatten().map(published_condition).collect());
+        let objects = objects.filter(|_| engine.record_object(key).is_some_and(|record| !record.is_remote()));
+        let objects = superseded::mark_record(objects, state, key, &self.groups);
         if engine.is_record_settling(key) {
             // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
@@ -106,7 +114,8 @@ impl DesiredState for DesiredRecords {
     fn record_ids(&self) -> Vec<RecordId> {
         let keys = self.view(|this, state| {
             let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
-            refused.chain(state.engine().record_ids().cloned()).collect::<BTreeSet<_>>()
+            let superseded = superseded::keys(state).filter_map(RecordId::of);
+            refused.chain(superseded).chain(state.engine().record_ids().cloned()).collect::<BTreeSet<_>>()
         });
         keys.into_iter().flatten().collect()
     }
@@ -140,12 +149,22 @@ impl DesiredState for DesiredRecords {
         self.view(move |this, state| {
             let limitations =
                 |name: &_| policy_limitations(&this.runtime, state.engine(), !this.groups.is_empty(), name);
-            object.desired_status(state.engine(), state.diagnostics_of(this.source), limitations, mcdns_runtime::now())
+            let (engine, findings) = (state.engine(), state.diagnostics_of(this.source));
+            let status = object.desired_status(engine, findings, limitations, mcdns_runtime::now());
+            match superseded::condition(state, &object.key()) {
+                Some((local, condition)) => object.superseded_status(engine, status, local, condition),
+                None => status,
+            }
         })?
     }
 
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
-        self.view(|this, state| traffic::objects(state.engine(), state.diagnostics_of(this.source))).unwrap_or_default()
+        let objects = self.view(|this, state| {
+            let mut objects = traffic::objects(state.engine(), state.diagnostics_of(this.source));
+            objects.extend(superseded::keys(state).filter_map(TrafficObject::of).map(|one| (one, Urgency::Status)));
+            objects
+        });
+        objects.unwrap_or_default()
     }
 }
 

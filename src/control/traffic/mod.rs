@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 use mcdns_api::{Condition, internal::LastValid};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
 use mcdns_model::{
-    NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
+    NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     check::Diagnostic,
     traffic::{DrainStatus, PolicyStatus},
 };
@@ -67,7 +67,15 @@ impl TrafficObject {
     /// Returns the object of the host whose spec a finding refuses.
     pub(crate) fn refused_by(finding: &Diagnostic) -> Option<Self> {
         // A finding with a position is about a file.
-        let key = finding.refused_key().filter(|_| finding.place.is_none())?;
+        Self::of(finding.refused_key().filter(|_| finding.place.is_none())?)
+    }
+
+    pub(crate) fn key(&self) -> ObjectKey {
+        let kind = if matches!(self, Self::Policy(_)) { ResourceKind::TrafficPolicy } else { ResourceKind::Drain };
+        kind.key(Scope::Host, self.name())
+    }
+
+    pub(crate) fn of(key: &ObjectKey) -> Option<Self> {
         match key.kind {
             ResourceKind::TrafficPolicy => Some(Self::Policy(key.namespaced_name())),
             ResourceKind::Drain => Some(Self::Drain(key.namespaced_name())),
@@ -91,13 +99,39 @@ impl TrafficObject {
             }
             Self::Drain(_) => return None,
         };
-        let report = report.filter(|report| report.object.origin.is_none());
+        let report = report.filter(|report| report.object.origin.is_none() && !report.object.is_remote());
         let refusals: Vec<_> = findings.iter().filter(|one| Self::refused_by(one).as_ref() == Some(self)).collect();
         let refusal = refusals.first().map(|first| {
             let messages: Vec<String> = refusals.iter().map(|finding| finding.summary()).collect();
             unmet("Accepted", &first.reason(), &messages.join("; "))
         });
         (report.is_some() || refusal.is_some()).then_some(TrafficStatus { report, refusal })
+    }
+
+    /// Returns the status of a `local` copy that has lost to one at another site, given that of the copy in force.
+    pub(crate) fn superseded_status(
+        &self,
+        engine: &Engine,
+        in_force: Option<TrafficStatus>,
+        local: &Arc<Object>,
+        condition: Condition,
+    ) -> Option<TrafficStatus> {
+        let mut status = in_force.unwrap_or(TrafficStatus { report: None, refusal: None });
+        let report = status.report.get_or_insert_with(|| Report {
+            object: local.clone(),
+            fields: json!({}),
+            spec: Value::Null,
+            conditions: Vec::new(),
+            is_published: false,
+            schedule: match (self, engine.host_resource(ResourceKind::DrainStatus, self.name())) {
+                (Self::Drain(_), Some(Resource::DrainStatus(status))) => Some(DrainStatus::clone(status)),
+                _ => None,
+            },
+        });
+        // With the winner's spec in `lastValid`, an invalid edit would count as a change.
+        report.spec = spec_of(&local.resource)?;
+        report.conditions.push(condition);
+        Some(status)
     }
 
     /// Adds the urgency of its status: only conditions can wait.
@@ -228,6 +262,15 @@ impl TrafficStatus {
     }
 }
 
+/// Returns the `spec` of a TrafficPolicy or a Drain.
+pub(crate) fn spec_of(resource: &Resource) -> Option<Value> {
+    match resource {
+        Resource::TrafficPolicy(policy) => Some(spec::policy_spec(policy)),
+        Resource::Drain(drain) => Some(wire::drain_spec(drain)),
+        _ => None,
+    }
+}
+
 /// Returns what to write in place of a stored status. If that lacks `lastValid`, an older CRD may have pruned the field,
 /// so a condition repeats it.
 pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
@@ -250,7 +293,7 @@ pub(crate) fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficO
 
 /// Returns the Event for a change of a record's active tiers; `None` if its policy is not in the host.
 pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -> Option<Notice> {
-    let object = engine.policy_object(&event.policy).filter(|object| object.origin.is_none())?;
+    let object = engine.policy_object(&event.policy).filter(|object| object.origin.is_none() && !object.is_remote())?;
     let (reason, is_warning, what) = match event.kind {
         TrafficEventKind::Failover => ("FailedOver", true, "failed over to a less preferred tier"),
         TrafficEventKind::Failback => ("FailedBack", false, "returned to a preferred tier"),

@@ -68,6 +68,7 @@ pub(super) fn keep_zones(observations: &mut [Observation], model: &Model) {
             && (before.invalid.is_none() || before.is_previous)
             && let Resource::DomainRules(new) = &object.resource
             && new.invalid.is_some()
+            && !new.is_previous
         {
             let rules = DomainRules { invalid: new.invalid.clone(), is_previous: true, ..DomainRules::clone(before) };
             let fact = Resource::DomainRules(rules.into());

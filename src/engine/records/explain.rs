@@ -117,6 +117,10 @@ impl Engine {
         explanation.hints.extend(self.endpoint_hints(name));
         explanation.hints.extend(self.cluster_set_hints(name));
         explanation.hints.extend(self.dynamic_hints(name));
+        explanation.hints.extend(
+            self.owner_of(name)
+                .and_then(|record| Some(format!("{record} comes from site {}", self.record_object(&record)?.site()?))),
+        );
         let discovered = self.discovery_hints(name);
         // They repeat some hints, with help.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));

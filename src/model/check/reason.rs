@@ -147,6 +147,8 @@ reasons! {
     DuplicateObject {
         /// Two sources define the same object.
         DuplicateSource = "duplicate-source",
+        /// The copy of an object at one site has lost to a different copy at another site.
+        CopySuperseded = "copy-superseded",
         /// Two entries of one inventory have the same cluster name.
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.

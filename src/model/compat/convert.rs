@@ -243,6 +243,7 @@ impl Object {
             uid: uid.clone(),
             origin: origin.clone(),
             ttl: None,
+            sharing: None,
         })
     }
 

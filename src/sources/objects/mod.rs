@@ -27,6 +27,7 @@ pub(crate) mod one;
 mod reader;
 mod rights;
 mod shapes;
+mod stamp;
 pub(crate) mod traffic;
 mod ttl;
 mod unknown;

@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, fmt, net::IpAddr};
 
-use mcdns_model::discovery::TTL_ANNOTATION;
+use mcdns_model::{discovery::TTL_ANNOTATION, site::config::STAMP_ANNOTATION};
 use serde::{
     Deserialize, Deserializer,
     de::{self, IgnoredAny, MapAccess, Visitor},
@@ -136,6 +136,8 @@ pub(super) struct Annotations {
     pub(super) ttl: Option<String>,
     /// `mcdns.io/in-cluster`.
     pub(super) in_cluster: Option<String>,
+    /// `mcdns.io/version`.
+    pub(super) stamp: Option<String>,
 }
 
 impl<'de> Deserialize<'de> for Annotations {
@@ -157,6 +159,10 @@ impl<'de> Deserialize<'de> for Annotations {
                         "mcdns.io/cordon" => &mut annotations.cordon,
                         TTL_ANNOTATION => {
                             annotations.ttl = any_as_text(map.next_value()?);
+                            continue;
+                        }
+                        STAMP_ANNOTATION => {
+                            annotations.stamp = any_as_text(map.next_value()?);
                             continue;
                         }
                         "mcdns.io/in-cluster" => {

@@ -32,6 +32,7 @@ mod replicas;
 mod reports;
 mod restore;
 mod routes;
+mod site_configuration;
 mod sources;
 mod tokens;
 mod traces;

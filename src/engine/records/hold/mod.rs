@@ -20,8 +20,10 @@
 //! | `originals.rs` | gives restored objects their age and locality back |
 //! | `report.rs` | findings, conditions and lists |
 //! | `shared.rs` | agreement between replicas |
+//! | `copies.rs` | what linked sites need to share their objects and releases |
 
 mod attached;
+mod copies;
 mod discovered;
 mod filter;
 mod originals;

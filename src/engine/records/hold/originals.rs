@@ -59,6 +59,10 @@ impl RestoredObjects {
         self.restored.insert(restored.key, restored.uid);
     }
 
+    pub(super) fn contains(&self, key: &ObjectKey, object: &Object) -> bool {
+        self.restored.get(key) == Some(&object.uid)
+    }
+
     /// Takes over what the leader has written. Losing the shared copy forgets nothing.
     pub(super) fn adopt(&mut self, originals: Originals) {
         if !originals.is_empty() && originals != self.originals {
@@ -95,6 +99,8 @@ impl RestoredObjects {
         let (Originals { ages, places }, previous) = (&self.originals, model.host_object(key));
         let written = ages.get(key).copied();
         let created = written.or(previous.and_then(|previous| previous.created)).or(object.created);
+        // A copy at another site may be older.
+        let created = if object.sharing.is_some() { created.min(object.created) } else { created };
         let mut corrected = Object { created, ..object.clone() };
         if let Resource::Cluster(fact) = &mut corrected.resource
             && fact.region.is_none()

@@ -194,7 +194,7 @@ impl<'a> Context<'a> {
         evaluation.ttl_limit = drains.iter().filter(|one| is_running(one.phase())).map(|one| one.spec.ttl).min();
         evaluation.view.active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
         evaluation.published_view = match governing {
-            Some(Governing { is_from_file: false, .. }) => published.cloned().unwrap_or_default(),
+            Some(Governing { has_status: true, .. }) => published.cloned().unwrap_or_default(),
             _ => evaluation.view.clone(),
         };
         let withdrawn = applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn));

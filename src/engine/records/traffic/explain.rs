@@ -30,6 +30,9 @@ use crate::records::Engine;
 pub struct TrafficExplanation {
     /// `namespace/name` of the TrafficPolicy, if there is one.
     pub policy: Option<String>,
+    /// The linked site that the policy comes from, unless this site has an equal copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy_site: Option<String>,
     /// The steps in their order.
     pub steps: Vec<StepExplanation>,
     /// The pools that are located at the name.
@@ -108,6 +111,15 @@ struct Subject<'a> {
     shares: Vec<PoolShare>,
 }
 
+impl TrafficExplanation {
+    /// Names the policy and its site, for a heading.
+    #[doc(hidden)]
+    pub fn policy_title(&self) -> Option<String> {
+        let site = self.policy_site.as_ref().map(|site| format!(" (site {site})")).unwrap_or_default();
+        Some(format!("TrafficPolicy {}{site}", self.policy.as_ref()?))
+    }
+}
+
 impl Engine {
     /// Counts policies and their records.
     pub fn traffic_counts(&self) -> TrafficCounts {
@@ -142,6 +154,10 @@ impl Engine {
         let subject = Subject { evaluation: own.unwrap_or(&evaluation), shares, ..general };
         Some(TrafficExplanation {
             policy: evaluation.source.as_ref().map(ToString::to_string),
+            policy_site: evaluation
+                .source
+                .as_ref()
+                .and_then(|name| Some(self.policy_object(name)?.site()?.to_string())),
             steps: subject.client_step(&key).into_iter().chain(subject.steps(&key, clients, client)).collect(),
             pools: subject.pools().map(|(_, pool)| subject.explain_pool(pool)).collect(),
             differences: general.differences(),

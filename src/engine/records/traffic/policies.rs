@@ -44,8 +44,8 @@ pub(super) struct Policies {
 pub(super) struct Governing<'a> {
     pub(super) name: &'a NamespacedName,
     pub(super) policy: &'a Arc<TrafficPolicy>,
-    /// A file has no status that a leader could write.
-    pub(super) is_from_file: bool,
+    /// A leader can write no status to a file, or to an object at another site.
+    pub(super) has_status: bool,
     /// The leader's view of the record.
     pub(super) published: Option<&'a HealthView>,
 }
@@ -81,9 +81,9 @@ impl<'a> Context<'a> {
     pub(super) fn governing(&self, record: &RecordId) -> Option<Governing<'a>> {
         let name = self.traffic.policies.of(record).next()?;
         let (object, policy) = self.policy_object(name)?;
-        let is_from_file = object.origin.is_some();
+        let has_status = object.origin.is_none() && !object.is_remote();
         let published = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
-            Some((_, Resource::PolicyStatus(status))) if !is_from_file => {
+            Some((_, Resource::PolicyStatus(status))) if has_status => {
                 // The leader writes the records in order, but nothing enforces that.
                 let sorted = status.records.binary_search_by(|one| one.record.cmp(record)).ok();
                 let index = sorted.or_else(|| status.records.iter().position(|one| one.record == *record));
@@ -91,7 +91,7 @@ impl<'a> Context<'a> {
             }
             _ => None,
         };
-        Some(Governing { name, policy: &policy.spec, is_from_file, published })
+        Some(Governing { name, policy: &policy.spec, has_status, published })
     }
 
     /// Returns `spec.ttl` of the policy that governs a record.
