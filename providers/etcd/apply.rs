@@ -64,11 +64,11 @@ impl Etcd {
         let lease = self.lease.hold().await.map_err(Trouble::error)?;
         let (works, unknown, moves) = self.plan_works(batch);
         let progress = Mutex::new(Progress { outcomes: unknown, abort: None });
-        let jobs = pack(works, self.settings.max_txn_ops);
+        let jobs = pack(works, self.max_operations(batch));
         futures::stream::iter(jobs).for_each_concurrent(IN_FLIGHT, |job| self.run(batch, job, lease, &progress)).await;
         let is_whole = progress.lock().is_ok_and(|progress| progress.abort.is_none());
         if is_whole && batch.leadership.holds() {
-            self.move_aliases(&batch.apex, moves, lease).await;
+            self.move_aliases(batch, moves, lease).await;
         }
         let Progress { outcomes, abort } = progress.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
         let is_sure = |outcome: &Outcome| !matches!(outcome, Outcome::Unknown(_));
@@ -97,7 +97,7 @@ impl Etcd {
         }
         let (mut works, mut unknown) = (Vec::new(), BTreeMap::new());
         for (change, placed) in batch.changes.iter().zip(placed) {
-            if let Some(work) = work(&self.wire, apex, change, placed, names, self.settings.max_txn_ops) {
+            if let Some(work) = work(&self.wire, apex, change, placed, names, self.max_operations(batch)) {
                 works.push(work);
             } else {
                 let words = "its keys have not been read yet".to_owned();
@@ -125,7 +125,7 @@ impl Etcd {
             }
             let answer = match &works[..] {
                 [one] if one.transactions.len() > 1 => self.commit_in_parts(batch, one, lease).await,
-                works => self.connection.commit(&together(works), lease).await,
+                works => self.commit(batch, together(works), lease).await,
             };
             match answer {
                 Ok(Some(revision)) => {
@@ -186,7 +186,7 @@ impl Etcd {
             if let Some(revision) = last {
                 transaction.compares = self.wire.unchanged_since(&batch.apex, &work.owner, revision);
             }
-            match self.connection.commit(&transaction, lease).await? {
+            match self.commit(batch, transaction, lease).await? {
                 Some(revision) => {
                     self.state.wrote(&batch.apex, revision);
                     last = Some(revision);
@@ -199,7 +199,8 @@ impl Etcd {
 
     /// Moves aliases that are now in the wrong place. One that has changed in the meantime is left alone: the next
     /// reading shows where it is.
-    async fn move_aliases(&self, apex: &OwnerName, moves: Vec<Move>, lease: i64) {
+    async fn move_aliases(&self, batch: &Batch, moves: Vec<Move>, lease: i64) {
+        let apex = &batch.apex;
         for Move { group, from, to } in moves {
             let (before, after) = (self.wire.pairs(apex, &group, from), self.wire.pairs(apex, &group, to));
             let compares =
@@ -209,7 +210,7 @@ impl Etcd {
                 puts: after.iter().filter(|pair| !before.contains(pair)).cloned().map(Pair::into_parts).collect(),
                 deletes: before.into_iter().filter(|pair| !after.contains(pair)).map(|pair| pair.key).collect(),
             };
-            match self.connection.commit(&transaction, lease).await {
+            match self.commit(batch, transaction, lease).await {
                 // Not recorded as our own write, so that the watch has it read again.
                 Ok(Some(_)) => {
                     if let Some(zone) = self.state.zones().get_mut(apex) {

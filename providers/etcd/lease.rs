@@ -60,6 +60,12 @@ impl Lease {
         Ok(self.id)
     }
 
+    /// Renews the lease now, if there is one.
+    pub(crate) async fn extend(&self) -> Result<(), Trouble> {
+        let Some(length) = self.length else { return Ok(()) };
+        self.renew(length).await
+    }
+
     /// Notes that the lease no longer exists.
     pub(crate) fn lost(&self) {
         *self.renewed.lock().unwrap_or_else(PoisonError::into_inner) = None;

@@ -21,6 +21,7 @@ mod lease;
 mod names;
 mod read;
 mod settings;
+mod site_lease;
 mod state;
 mod watch;
 mod wire;
@@ -35,7 +36,9 @@ use lease::Lease;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd_client::Position;
 use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
-use mcdns_publish::{ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable};
+use mcdns_publish::{
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable, lease::LeaseStore,
+};
 use mcdns_skydns::Prefix;
 use names::Names;
 use read::Reader;
@@ -236,5 +239,9 @@ impl Publisher for Etcd {
 
     fn changes<'a>(&'a self, apex: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
         Some(self.watch(apex))
+    }
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        Some(self)
     }
 }

@@ -9,6 +9,7 @@ use mcdns_publish::ownership::TxtRegistry;
 use crate::{
     client::Stored,
     names::Names,
+    site_lease::is_lease_key,
     wire::{Bad, Place, Read, Record, Wire},
 };
 
@@ -47,7 +48,7 @@ impl<'a> Reader<'a> {
 
     /// Adds some keys.
     pub(crate) fn take(&mut self, keys: Vec<Stored>) {
-        for stored in keys {
+        for stored in keys.into_iter().filter(|stored| !is_lease_key(&stored.key)) {
             match self.wire.read(&self.apex, &stored.key, &stored.value) {
                 Ok(Read { owner, ownership, record }) if self.is_here(&owner) => {
                     self.items.entry(owner).or_default().push(Item { ownership, record, stored });

@@ -5,6 +5,7 @@
 //! it did its work, does half of it, or reports success without doing anything.
 
 mod fault;
+mod lease;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,6 +17,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, Standing, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, Unpublishable,
+    lease::{LeaseStore, Write},
     ownership::{MarkStep, TxtRegistry, ownable_types},
 };
 
@@ -46,7 +48,11 @@ pub struct Memory {
     capabilities: Capabilities,
     registry: TxtRegistry,
     store: Store,
+    gate: Gate,
 }
+
+/// Batches wait while it is locked.
+type Gate = std::panic::AssertUnwindSafe<Arc<futures::lock::Mutex<()>>>;
 
 impl Store {
     /// A store with these zones, empty.
@@ -124,13 +130,19 @@ impl Memory {
     /// A publisher with this registry of ownership records.
     pub fn with_registry(name: &str, registry: TxtRegistry, store: Store) -> Self {
         let capabilities = Capabilities { apex_ns: true, max_groups: 100, ..Capabilities::plain(ownable_types()) };
-        Self { name: name.to_owned(), capabilities, registry, store }
+        Self { name: name.to_owned(), capabilities, registry, store, gate: Gate::default() }
     }
 
     /// Replaces the capabilities.
     #[must_use]
     pub fn with_capabilities(self, capabilities: Capabilities) -> Self {
         Self { capabilities, ..self }
+    }
+
+    /// Delays batches after their last check of the leadership, as in a stopped process, until the result is dropped.
+    #[doc(hidden)]
+    pub fn pause(&self) -> Option<futures::lock::OwnedMutexGuard<()>> {
+        self.gate.try_lock_owned()
     }
 
     fn read_now(&self, apex: &OwnerName) -> Result<CurrentZone, PublishError> {
@@ -148,10 +160,7 @@ impl Memory {
         self.registry.read(apex, sets.filter(|set| !theirs(set)))
     }
 
-    fn apply_now(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
-        if !batch.leadership.holds() {
-            return Err(PublishError::NotLeader);
-        }
+    fn apply_now(&self, batch: &Batch, write: &Write<'_>) -> Result<ApplyReport, PublishError> {
         let mut inner = self.store.lock();
         let fault = inner.next_call();
         match &fault {
@@ -166,6 +175,11 @@ impl Memory {
             if let Some(words) = inner.poisoned.get(change.owner()) {
                 return Err(PublishError::Refused { group: None, words: words.clone() });
             }
+        }
+        if let Some(swap) = write.swap() {
+            inner.swap(self.registry.manager(), &batch.apex, swap)?;
+        } else if write.expects_no_lease() && inner.lease(self.registry.manager(), &batch.apex)?.is_some() {
+            return Err(lease::conflict());
         }
         let most = match &fault {
             Some(Fault::Half) => batch.changes.len() / 2,
@@ -265,7 +279,24 @@ impl Publisher for Memory {
     }
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
-        Box::pin(async { self.apply_now(batch) })
+        Box::pin(async move {
+            if !batch.leadership.holds() {
+                return Err(PublishError::NotLeader);
+            }
+            let write = Write::begin(&*batch.leadership).await?;
+            drop(self.gate.lock().await);
+            let result = self.apply_now(batch, &write);
+            match &result {
+                Ok(_) => write.confirm(),
+                Err(PublishError::Conflict { .. }) => write.check().await?,
+                Err(_) => {}
+            }
+            result
+        })
+    }
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        Some(self)
     }
 }
 

@@ -210,7 +210,18 @@ impl Account {
 
     /// One page of at most `most` record sets, starting at `from` or at the first one.
     pub(crate) async fn page(&self, zone: &str, from: Option<&Start>, most: Option<i32>) -> Result<Page, Trouble> {
-        let answer = self.call(Urgency::Background, READ_ATTEMPTS, |client| {
+        self.page_as(Urgency::Background, zone, from, most).await
+    }
+
+    /// Like [`Account::page`], for a reading that changes may wait for.
+    pub(crate) async fn page_as(
+        &self,
+        urgency: Urgency,
+        zone: &str,
+        from: Option<&Start>,
+        most: Option<i32>,
+    ) -> Result<Page, Trouble> {
+        let answer = self.call(urgency, READ_ATTEMPTS, |client| {
             let request = client.list_resource_record_sets().hosted_zone_id(zone);
             let request = request.max_items(most.unwrap_or(SETS_ON_A_PAGE).min(SETS_ON_A_PAGE));
             let request = request.set_start_record_name(from.map(|from| from.name.clone()));

@@ -12,6 +12,7 @@
 //! * `batch`, `verdict`, `forbidden`: what goes into a request, and what follows when it is refused or not allowed.
 //! * `access`, `proxy`, `client`, `limiter`, `trouble`: accounts, calls, their rate, and errors.
 //! * `zones`, `reading`: the hosted zone to use, and its content.
+//! * `lease`: the record that lets one of several linked sites write.
 //! * `verify`: waits until a change is in force.
 //!
 //! Invariants:
@@ -30,6 +31,7 @@ mod batch;
 mod checks;
 mod client;
 mod forbidden;
+mod lease;
 mod limiter;
 mod nested;
 mod policy;
@@ -58,6 +60,7 @@ use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, Sk
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
     Unpublishable, ZoneStore,
+    lease::LeaseStore,
     ownership::{TxtRegistry, ownable_types},
 };
 use tracing::warn;
@@ -101,6 +104,8 @@ struct Route53 {
     checking: tokio::sync::Mutex<()>,
     /// Ids of the hosted zones chosen for apexes that match both a public and a private one.
     settled: Mutex<BTreeMap<OwnerName, String>>,
+    /// The lease of each zone as it was last read; a DELETE must repeat even a damaged one exactly.
+    leases: Mutex<BTreeMap<OwnerName, Vec<ResourceRecordSet>>>,
     /// True once the missing permission to follow changes has been logged.
     told: AtomicBool,
 }
@@ -154,6 +159,7 @@ pub fn publisher(
         checks: Mutex::default(),
         checking: tokio::sync::Mutex::default(),
         settled: Mutex::default(),
+        leases: Mutex::default(),
         told: AtomicBool::default(),
     }))
 }
@@ -283,6 +289,10 @@ impl Publisher for Route53 {
     ) -> BoxFuture<'a, bool> {
         Box::pin(self.maintain_checks(apex, current, leadership))
     }
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        Some(self)
+    }
 }
 
 impl Route53 {
@@ -378,12 +388,12 @@ impl Route53 {
         }
         let zone = self.zone(&batch.apex, Duration::MAX).await?;
         let mut report = ApplyReport { outcomes: self.create_checks(batch).await, receipt: None };
-        let mut parts = Vec::new();
+        let (mut parts, limits) = (Vec::new(), self.limits_of(batch));
         for change in &batch.changes {
             if report.outcomes.contains_key(change.owner()) {
                 continue;
             }
-            match self.part(&batch.apex, change) {
+            match self.part(&batch.apex, change, limits) {
                 Ok(part) => parts.push(part),
                 Err(words) => {
                     report.outcomes.insert(change.owner().clone(), Outcome::Refused(words));
@@ -392,7 +402,7 @@ impl Route53 {
         }
         let suspects = self.seen().get(&batch.apex).map(|seen| seen.forbidden.clone()).unwrap_or_default();
         let mut forbidden = Forbidden::new(suspects);
-        let mut open = forbidden.requests(parts, self.limits);
+        let mut open = forbidden.requests(parts, limits);
         let mut full = 0;
         while let Some(parts) = open.pop_front() {
             if !batch.leadership.holds() {
@@ -400,7 +410,7 @@ impl Route53 {
                 leave(&mut report, open, &PublishError::NotLeader);
                 break;
             }
-            match self.account.change(&zone.id, changes(&parts)).await {
+            match self.send(batch, &zone.id, changes(&parts)).await {
                 Ok(receipt) => {
                     // Changes of one hosted zone are made one after the other: the last tells of all.
                     report.receipt = Some(receipt);
@@ -464,7 +474,7 @@ impl Route53 {
         false
     }
 
-    fn part(&self, apex: &OwnerName, change: &Change) -> Result<Part, String> {
+    fn part(&self, apex: &OwnerName, change: &Change, limits: Limits) -> Result<Part, String> {
         let seen = self.seen();
         let (seen, checks, nothing) = (seen.get(apex), self.checks(), (Spelled::new(), BTreeMap::new()));
         let known = Known {
@@ -472,7 +482,7 @@ impl Route53 {
             others: seen.and_then(|seen| seen.others.get(change.owner())).map_or(&[], Vec::as_slice),
             checks: checks.get(apex).map_or(&nothing.1, Checks::ids),
         };
-        Part::new(&self.registry, apex, change, &known, self.limits)
+        Part::new(&self.registry, apex, change, &known, limits)
     }
 
     fn done(&self, apex: &OwnerName, parts: Vec<Part>, report: &mut ApplyReport) {

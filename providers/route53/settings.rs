@@ -24,9 +24,9 @@ use crate::access::Access;
 /// Requests in a second that one AWS account may make of Route 53, all clients together (AWS, "Quotas").
 const REQUESTS_PER_SECOND: u32 = 5;
 /// Most records of one request, an UPSERT counted twice (AWS, "Quotas").
-const BATCH_RECORDS: usize = 1000;
+pub(crate) const BATCH_RECORDS: usize = 1000;
 /// Most characters of values in one request, an UPSERT counted twice (AWS, "Quotas").
-const BATCH_CHARACTERS: usize = 32_000;
+pub(crate) const BATCH_CHARACTERS: usize = 32_000;
 /// Default lifetime of the list of zones, which rarely changes; a missing zone is looked up at once.
 const ZONES_CACHE: Duration = Duration::from_hours(1);
 

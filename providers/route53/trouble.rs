@@ -28,6 +28,8 @@ pub(crate) enum Trouble {
     Unavailable(String),
     /// An answer that is not valid. Perhaps done.
     Garbage(String),
+    /// The lease of linked sites is lost or cannot be checked. Nothing was done.
+    Lease(PublishError),
 }
 
 /// Error codes that need a person.
@@ -111,6 +113,7 @@ impl Trouble {
             Self::Denied(words) | Self::Forbidden(words) => PublishError::Denied { words },
             Self::Unavailable(words) => PublishError::Unavailable { words },
             Self::Garbage(words) => PublishError::Garbage { words },
+            Self::Lease(error) => error,
         }
     }
 }

@@ -14,6 +14,7 @@
 mod cases;
 mod random;
 mod routed;
+mod sites;
 mod world;
 
 use std::{fmt, sync::Arc};
@@ -27,6 +28,8 @@ use crate::Publisher;
 
 pub use random::random_zone;
 pub use routed::RoutedRecords;
+#[doc(hidden)]
+pub use sites::TestSite;
 pub use world::{Wishes, wish};
 
 /// One installation of the system under test with an empty zone.

@@ -33,6 +33,7 @@ use tracing::{Instrument, info, warn};
 use crate::{
     Drift, PublishError, PublishedZone, Publisher, Retry, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
     inbox::{Ends, Inbox, Informed, Pending},
+    lease::{Fence, LeaseStatus},
 };
 
 /// Times between comparisons and after errors.
@@ -76,7 +77,7 @@ pub fn start(
     let (told, report) = watch::channel(ZoneReport::new(&zone));
     let (newest, receipts) = watch::channel(String::new());
     let follower = follow(zone.publisher().clone(), zone.apex().clone(), (newest.clone(), receipts), inbox.clone());
-    let limitations = zone.limitations().clone();
+    let (limitations, lease) = (zone.limitations().clone(), zone.lease().cloned());
     let driver = Driver {
         zone,
         source,
@@ -96,13 +97,15 @@ pub fn start(
         askers: Vec::new(),
         newest,
         _follower: Ends(tokio::spawn(follower)),
+        lease: LeaseStatus::default(),
+        _renewer: lease.clone().map(|lease| Ends(tokio::spawn(lease.run()))),
         offer: None,
         is_compared: false,
         rounds: 0,
     };
     let span = tracing::debug_span!("publish", publisher = driver.zone.publisher().name(), zone = %driver.zone.apex());
     let task = tokio::spawn(driver.run().instrument(span));
-    ZoneHandle { inbox, report, limitations, _task: Arc::new(Ends(task)) }
+    ZoneHandle { inbox, report, limitations, lease, _task: Arc::new(Ends(task)) }
 }
 
 struct Driver {
@@ -131,6 +134,9 @@ struct Driver {
     /// The receipt of the newest change, for the task that follows it; empty once there is nothing to wait for.
     newest: watch::Sender<String>,
     _follower: Ends<()>,
+    /// The status of the lease when it was last looked at.
+    lease: LeaseStatus,
+    _renewer: Option<Ends<()>>,
     /// The current checksum in the release annotation.
     offer: Option<String>,
     /// True if the zone has been compared since this program began to write.
@@ -159,13 +165,15 @@ enum Woken {
 impl Driver {
     async fn run(mut self) {
         let (publisher, apex) = (self.zone.publisher().clone(), self.zone.apex().clone());
-        let leadership = self.zone.leadership().clone();
         let mut drift = None;
-        let mut led = false;
+        let mut led = None;
         loop {
+            self.zone.enter_term();
+            let leadership = self.zone.leadership().clone();
             let leads = leadership.holds();
-            if leads != led {
-                led = leads;
+            let term = leads.then(|| leadership.fence().cloned());
+            if term != led {
+                led = term;
                 self.read_anew();
                 self.is_compared = false;
                 if let Some(checksum) = &self.offer {
@@ -176,9 +184,14 @@ impl Driver {
                 drift = None;
                 self.told.send_modify(|report| report.begin_or_end(&self.zone, leads));
             }
+            self.note_lease(leads);
             if !leads {
+                let mut pending = self.inbox.lock();
+                if let Some(lease) = self.zone.lease() {
+                    lease.note_own_names(pending.names.keys());
+                }
                 // A new leader compares everything first.
-                self.inbox.lock().drop_changes();
+                pending.drop_changes();
             }
             self.answer(leads).await;
             if leads && self.not_before.is_none_or(|time| time <= Instant::now()) {
@@ -202,6 +215,7 @@ impl Driver {
                 () = self.inbox.filled.notified() => Woken::Inbox,
                 () = sleep_until(wake) => Woken::Time,
                 () = leadership.until(!leads) => Woken::Leadership,
+                () = lease_changed(leadership.fence(), &self.lease) => Woken::Leadership,
                 reading = finished(&mut self.reading) => Woken::Reading(reading),
                 read = finished(&mut self.previewing) => Woken::Preview(read),
                 event = next(&mut drift) => Woken::Drift(event),
@@ -244,6 +258,20 @@ impl Driver {
                 Woken::Inbox | Woken::Time | Woken::Leadership => {}
             }
         }
+    }
+
+    /// Follows the status of the lease. A standby makes no other calls, so it reports the lease's errors.
+    fn note_lease(&mut self, leads: bool) {
+        let Some(lease) = self.zone.lease() else { return };
+        let before = std::mem::replace(&mut self.lease, lease.status());
+        self.stale |= before.behind != self.lease.behind;
+        self.told.send_if_modified(|report| {
+            if !leads {
+                report.last_error = self.lease.error.as_ref().map(|error| format!("the lease record: {error}"));
+                report.last_error_kind = self.lease.error.as_ref().map(PublishError::kind);
+            }
+            before != self.lease
+        });
     }
 
     /// Answers requests for plans.
@@ -291,7 +319,12 @@ impl Driver {
                 continue;
             }
             let (publisher, apex) = (self.zone.publisher().clone(), self.zone.apex().clone());
-            let receipt = self.newest.borrow().clone();
+            let mut receipt = self.newest.borrow().clone();
+            if let Some(fence) = self.zone.leadership().fence() {
+                // Another site may have taken over unnoticed. This receipt also covers the previous holder's changes.
+                let Ok(renewal) = fence.renew(None).await else { continue };
+                receipt = renewal.unwrap_or(receipt);
+            }
             tokio::spawn(async move {
                 let is_in_force = receipt.is_empty()
                     || tokio::select! {
@@ -400,6 +433,9 @@ impl Driver {
     /// Handles the result of a step.
     fn settle(&mut self, step: Step) {
         let (done, calls) = (step.done as u64, step.calls as u64);
+        if let Some(lease) = self.zone.lease().filter(|_| step.error != Some(PublishError::NotLeader)) {
+            lease.note_publishing(step.error.is_some());
+        }
         match &step.error {
             None => {
                 self.failures = 0;
@@ -540,6 +576,13 @@ async fn done(mut task: Ends<Result<CurrentZone, PublishError>>) -> Result<Curre
 async fn finished<T>(reading: &mut Option<BoxFuture<'static, T>>) -> T {
     match reading {
         Some(reading) => reading.await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn lease_changed(fence: Option<&Fence>, status: &LeaseStatus) {
+    match fence {
+        Some(fence) => fence.changed(status).await,
         None => std::future::pending().await,
     }
 }

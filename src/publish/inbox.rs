@@ -15,7 +15,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{Limitations, PublishError, RoutedName, Step, WantedSource, ZoneReport};
+use crate::{Limitations, PublishError, RoutedName, Step, WantedSource, ZoneReport, lease::ZoneLease};
 
 /// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
 const VERIFY_AGAIN: Duration = Duration::from_secs(5);
@@ -37,6 +37,7 @@ pub struct ZoneHandle {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) report: watch::Receiver<ZoneReport>,
     pub(crate) limitations: Limitations,
+    pub(crate) lease: Option<ZoneLease>,
     pub(crate) _task: Arc<Ends<()>>,
 }
 

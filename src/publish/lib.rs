@@ -18,6 +18,8 @@ mod compat;
 mod driver;
 mod error;
 mod inbox;
+#[doc(hidden)]
+pub mod lease;
 mod limitations;
 pub mod ownership;
 mod publisher;

@@ -12,7 +12,10 @@ use mcdns_plan::{Change, CurrentZone, Group, Infrastructure, ManagerId, Standing
 use thiserror::Error;
 use tokio::sync::watch;
 
-use crate::{PublishError, RoutedName, Translation};
+use crate::{
+    PublishError, RoutedName, Translation,
+    lease::{Fence, LeaseStore},
+};
 
 /// One system that records are published to.
 ///
@@ -141,6 +144,12 @@ pub trait Publisher: Send + Sync + 'static {
         let _ = apex;
         None
     }
+
+    /// The lease of linked sites, if the system has conditional writes. Without it, only the coordinator publishes.
+    #[doc(hidden)]
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        None
+    }
 }
 
 /// What a system can hold.
@@ -189,6 +198,12 @@ pub trait Leadership: Send + Sync {
 
     /// Waits until [`Leadership::holds`] returns `holds`.
     fn until(&self, holds: bool) -> BoxFuture<'_, ()>;
+
+    /// The condition under which the destination itself accepts a write, if other sites may publish there.
+    #[doc(hidden)]
+    fn fence(&self) -> Option<&Fence> {
+        None
+    }
 }
 
 /// The result of a batch.

@@ -8,14 +8,18 @@ use std::{
     sync::Arc,
 };
 
+use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, Update};
+use mcdns_model::{check::shorten, site::SiteName};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
     Leadership, Limitation, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, Reviewed,
-    RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport, start,
+    RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    lease::{LeaseStatus, SiteView, ZoneLease},
+    start,
 };
 
 /// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference, `ResourceRecordSet`).
@@ -180,6 +184,20 @@ impl Publishing {
         guard: GuardOptions,
         timing: Timing,
     ) -> Self {
+        Self::start_at_site(destinations, manager, source, leadership, guard, timing, None)
+    }
+
+    /// Like [`Publishing::start_with`]. With a view of the sites, each zone is subject to its lease.
+    #[doc(hidden)]
+    pub fn start_at_site(
+        destinations: Vec<Destination>,
+        manager: &ManagerId,
+        source: impl Fn(EmptyLevels) -> Arc<dyn WantedSource>,
+        leadership: &Arc<dyn Leadership>,
+        guard: GuardOptions,
+        timing: Timing,
+        view: Option<&Arc<SiteView>>,
+    ) -> Self {
         let with_aliases = destinations.iter().map(|one| &one.publisher).filter(|one| one.capabilities().alias);
         let with_aliases = with_aliases.map(|publisher| publisher.name().to_owned()).collect();
         let mut started = Vec::new();
@@ -189,8 +207,13 @@ impl Publishing {
             let source = source(empty_levels);
             for apex in zones {
                 let (manager, leadership) = (manager.clone(), leadership.clone());
-                let zone = PublishedZone::new(publisher.clone(), manager, apex.clone(), options, guard, leadership)
+                let mut zone = PublishedZone::new(publisher.clone(), manager, apex.clone(), options, guard, leadership)
                     .beside(destination.neighbours());
+                if let Some(view) = view {
+                    let lease = ZoneLease::new(publisher.clone(), apex.clone(), zone.leadership().clone());
+                    lease.set_view(view.clone());
+                    zone = zone.leased(lease);
+                }
                 let handle = start(zone, source.clone(), comparing.clone(), timing);
                 started.push((publisher.name().to_owned(), apex.clone(), handle));
             }
@@ -209,6 +232,29 @@ impl Publishing {
                 handle.changed(changed);
             }
         }
+    }
+
+    /// Gives every lease a new view of the sites; call this before the engine is read again.
+    #[doc(hidden)]
+    pub fn set_view(&self, view: &Arc<SiteView>) {
+        for lease in self.zones.iter().filter_map(|(_, _, handle)| handle.lease.as_ref()) {
+            lease.set_view(view.clone());
+        }
+    }
+
+    /// The status of the lease of each publisher and zone. [`Publishing::changes`] reports its changes.
+    #[doc(hidden)]
+    pub fn leases(&self) -> Vec<(String, OwnerName, LeaseStatus)> {
+        let leases = self.zones.iter().filter_map(|(publisher, apex, handle)| {
+            Some((publisher.clone(), apex.clone(), handle.lease.as_ref()?.status()))
+        });
+        leases.collect()
+    }
+
+    /// The site that publishes each zone at each publisher, if that is known.
+    #[doc(hidden)]
+    pub fn holders(&self) -> Vec<(String, OwnerName, Option<SiteName>)> {
+        self.leases().into_iter().map(|(publisher, apex, lease)| (publisher, apex, lease.holder)).collect()
     }
 
     /// Compares every zone soon.
@@ -254,17 +300,23 @@ impl Publishing {
     /// Waits until these names are in force at every publisher of their zones; see [`ZoneHandle::in_force`]. Returns the
     /// TTL that the publishers cannot lower, or 0.
     pub fn in_force(&self, drained: &DrainedNames) -> impl Future<Output = Ttl> + Send + use<> {
-        let (mut waits, mut has_aliases) = (Vec::new(), false);
-        for (publisher, apex, handle) in &self.zones {
-            let Some(names) = drained.names.get(apex) else { continue };
-            has_aliases |= drained.has_host_names && self.with_aliases.contains(publisher);
-            let (handle, names) = (handle.clone(), names.clone());
-            waits.push(async move { handle.in_force(names).await });
-        }
-        async move {
-            futures::future::join_all(waits).await;
-            if has_aliases { ALIAS_TTL } else { 0 }
-        }
+        let waits: Vec<_> = self.in_force_each(drained).into_iter().map(|(_, _, wait)| wait).collect();
+        async move { futures::future::join_all(waits).await.into_iter().max().unwrap_or_default() }
+    }
+
+    /// Like [`Publishing::in_force`], for each publisher and zone. A wait ends only at the site that publishes there.
+    #[doc(hidden)]
+    pub fn in_force_each(&self, drained: &DrainedNames) -> Vec<(String, OwnerName, BoxFuture<'static, Ttl>)> {
+        let waits = self.zones.iter().filter_map(|(publisher, apex, handle)| {
+            let (handle, names) = (handle.clone(), drained.names.get(apex)?.clone());
+            let has_aliases = drained.has_host_names && self.with_aliases.contains(publisher);
+            let wait = async move {
+                handle.in_force(names).await;
+                if has_aliases { ALIAS_TTL } else { 0 }
+            };
+            Some((publisher.clone(), apex.clone(), wait.boxed()))
+        });
+        waits.collect()
     }
 
     /// What the publishers cannot express of the policies at these names, which are given by apex. Only the leader knows.
@@ -303,7 +355,17 @@ impl Publishing {
     /// The conditions of the Domain of a zone, as `Published.<publisher>`.
     pub fn zone_conditions(&self, apex: &OwnerName) -> BTreeMap<String, PublishedCondition> {
         let zones = self.zones.iter().filter(|(_, zone, _)| zone == apex);
-        let condition = |handle: &ZoneHandle| handle.report().borrow().zone_condition();
+        let condition = |handle: &ZoneHandle| {
+            let own = handle.report().borrow().zone_condition();
+            match handle.lease.as_ref().map(ZoneLease::status) {
+                Some(LeaseStatus { holder: Some(holder), is_held: false, error: None, .. }) => PublishedCondition {
+                    status: "Unknown",
+                    reason: "Standby",
+                    message: format!("site {} publishes", shorten(&holder)),
+                },
+                _ => own,
+            }
+        };
         zones.map(|(publisher, _, handle)| (format!("Published.{publisher}"), condition(handle))).collect()
     }
 

@@ -12,6 +12,7 @@
 //! * Nothing is planned without a reading, and a failed reading changes nothing.
 //! * Only what was planned from the newest wanted state is applied.
 
+mod outdated;
 mod partial;
 mod reading;
 mod wishes;
@@ -31,7 +32,10 @@ use mcdns_plan::{
 };
 use tokio::time::Instant;
 
-use crate::{Applied, Leadership, Limitations, PublishError, Publisher, apply_changes};
+use crate::{
+    Applied, Leadership, Limitations, PublishError, Publisher, apply_changes,
+    lease::{Fence, ZoneLease},
+};
 
 pub use self::wishes::WantedSource;
 use self::wishes::Wishes;
@@ -168,6 +172,25 @@ impl PublishedZone {
         Self { below, ..self }
     }
 
+    /// Publishes only while this site has the lease, which replaces the leadership.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leased(self, lease: ZoneLease) -> Self {
+        Self { leadership: Arc::new(Fence::current(lease)), ..self }
+    }
+
+    pub(crate) fn lease(&self) -> Option<&ZoneLease> {
+        self.leadership.fence().map(|fence| &fence.lease)
+    }
+
+    /// Moves on to the lease's current term. What was read in an earlier one is forgotten.
+    pub(crate) fn enter_term(&mut self) {
+        if let Some(ended) = self.leadership.fence().filter(|fence| !fence.is_current()) {
+            self.leadership = Arc::new(Fence::current(ended.lease.clone()));
+            self.forget();
+        }
+    }
+
     /// Apex of the zone.
     pub fn apex(&self) -> &OwnerName {
         &self.apex
@@ -278,6 +301,7 @@ impl PublishedZone {
     /// Reconciles names with what is wanted now. With [`Scope::Zone`], or if nothing has been read yet, the zone is
     /// read first.
     pub async fn converge(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
+        self.enter_term();
         if !self.leadership.holds() {
             self.forget();
             return failed(PublishError::NotLeader, scope);

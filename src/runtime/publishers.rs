@@ -1,6 +1,7 @@
 //! Starts the publishers once the sources are read, passes commits on to them, and reports their problems.
 
 mod drains;
+mod lease;
 mod limitations;
 
 use std::{
@@ -20,12 +21,13 @@ use mcdns_model::{
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
     Destination, EngineView, Leadership, Publishing, ReportChanges, RoutedName, Timing, WantedSource, ZoneReport,
+    lease::SiteView,
 };
 use tokio::sync::watch;
 
 use self::drains::Confirmations;
 pub(crate) use self::limitations::LimitationReporter;
-pub use self::limitations::policy_limitations;
+pub use self::{lease::site_view, limitations::policy_limitations};
 use crate::{
     RuntimeHandle, SourceId, State,
     internal::{Commit, Input, SourceStatus, Subscriber},
@@ -57,6 +59,10 @@ pub struct Publishers {
     /// The release annotation of each Domain. It may be older than the publishers, or than this replica's leadership.
     releases: BTreeMap<Arc<str>, String>,
     confirmations: Confirmations,
+    /// What the leases know of the sites.
+    view: Arc<SiteView>,
+    /// As last reported. They also depend on the reports of other sites.
+    lease_findings: Vec<Diagnostic>,
 }
 
 impl Publishers {
@@ -82,6 +88,8 @@ impl Publishers {
             skipped: BTreeMap::new(),
             releases: BTreeMap::new(),
             confirmations: Confirmations::default(),
+            view: Arc::default(),
+            lease_findings: Vec::new(),
         }
     }
 
@@ -100,8 +108,10 @@ impl Publishers {
             Arc::new(DesiredNames(self.runtime.clone(), levels, self.incomplete.subscribe()))
         };
         let (destinations, guard) = (std::mem::take(&mut self.destinations), GuardOptions::default());
+        self.view = Arc::new(site_view(state));
+        let (timing, view) = (Timing::default(), Some(&self.view));
         let publishing =
-            Publishing::start_with(destinations, &self.manager, source, &self.leadership, guard, Timing::default());
+            Publishing::start_at_site(destinations, &self.manager, source, &self.leadership, guard, timing, view);
         self.changes = Some(self.runtime.publishing.get_or_init(|| publishing).changes());
         self.deadline = None;
         tracing::info!("publishers started");
@@ -126,7 +136,21 @@ impl Publishers {
         changed
     }
 
-    fn report(&mut self, reports: &[ZoneReport], engine: &Engine) {
+    fn update_view(&mut self, commit: &Commit, state: &State) {
+        let Some(publishing) = self.runtime.publishing() else { return };
+        let view = if commit.review || !self.view.is_linked() {
+            site_view(state)
+        } else {
+            SiteView { awaits_probes: self.view.awaits_probes, ..lease::without_probes(state) }
+        };
+        if view != *self.view {
+            self.view = Arc::new(view);
+            publishing.set_view(&self.view);
+        }
+    }
+
+    fn report(&mut self, reports: &[ZoneReport], state: &State) {
+        let engine = state.engine();
         let mut records = BTreeSet::new();
         for report in reports {
             let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect();
@@ -135,8 +159,18 @@ impl Publishers {
             records.extend(before.union(&now).filter_map(|name| engine.owner_of(name)));
             *before = now;
         }
-        self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(findings(reports, engine)));
+        let mut findings = findings(reports, engine);
+        self.lease_findings = self.lease_findings(state);
+        findings.extend(self.lease_findings.iter().cloned());
+        self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(findings));
         self.runtime.submit(Input::Refresh(records));
+    }
+
+    fn lease_findings(&self, state: &State) -> Vec<Diagnostic> {
+        let leases = self.runtime.publishing().map(Publishing::leases).into_iter().flatten();
+        let findings = leases
+            .filter_map(|one| Some(about_domain(state.engine(), &one.1, lease::finding(state, &self.manager, &one)?)));
+        findings.collect()
     }
 }
 
@@ -148,6 +182,7 @@ impl Subscriber for Publishers {
         let incomplete =
             (!unread.is_empty()).then(|| format!("the name may come from {unread}, which could not be read yet"));
         let was_incomplete = self.incomplete.send_replace(incomplete).is_some();
+        self.update_view(commit, state);
         let (domains_changed, started) = (self.track_releases(commit, engine), self.start(state));
         let Some(publishing) = self.runtime.publishing() else { return };
         if !started {
@@ -164,8 +199,10 @@ impl Subscriber for Publishers {
                 .filter_map(|(domain, checksum)| Some((engine.apex_of(domain)?.clone(), &**checksum)));
             publishing.offer(&offers.collect());
         }
-        if self.deadline.take_if(|at| *at <= Instant::now()).is_some() {
-            self.report(&publishing.reports(), engine);
+        if self.deadline.take_if(|at| *at <= Instant::now()).is_some()
+            || commit.sites && self.lease_findings(state) != self.lease_findings
+        {
+            self.report(&publishing.reports(), state);
         }
     }
 
@@ -223,16 +260,20 @@ impl WantedSource for DesiredNames {
     }
 }
 
-/// Findings about the published zones, each about the zone's Domain.
-fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
-    let about = |report: &ZoneReport, finding: Diagnostic| match engine.domain_of(&report.zone) {
+fn about_domain(engine: &Engine, zone: &OwnerName, finding: Diagnostic) -> Diagnostic {
+    match engine.domain_of(zone) {
         Some(domain) => finding.with_subject(ObjectRef::domain(&engine.options().system_namespace, domain)),
         None => finding,
-    };
+    }
+}
+
+/// Findings about the published zones, each about the zone's Domain.
+fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
+    let about = |report: &ZoneReport, finding| about_domain(engine, &report.zone, finding);
     let mut findings = Vec::new();
     for report in reports {
         let to = format!("{} at {}", report.zone, report.publisher);
-        if let Some(words) = report.last_error.as_ref().filter(|_| report.leading) {
+        if let Some(words) = &report.last_error {
             let message = format!("{} cannot be published to {}: {words}", report.zone, report.publisher);
             let help = "existing records stay, and mcdns retries; `mcdns plan` shows what is missing";
             findings.push(about(report, Diagnostic::new(FindingCode::PublisherFailing, message).help(help)));

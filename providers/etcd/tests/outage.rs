@@ -18,7 +18,7 @@ use mcdns_core::{
 use mcdns_etcd::Etcd;
 use mcdns_publish::{
     Batch, Outcome, PublishError, PublishedZone, Publisher, ReadName, Timing, WantedSource, ZoneHandle, ZoneReport,
-    battery::{Wishes, wish},
+    battery::{TestSite, Wishes, wish},
     start,
 };
 use serde_json::{Value, json};
@@ -298,6 +298,25 @@ async fn all_keys_go_with_the_lease_when_nobody_keeps_it_and_a_successor_writes_
     third.until("in sync", |report| report.in_sync && report.changes == 2).await;
     let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a reading");
     assert!(all.kvs().iter().all(|pair| pair.lease() == 0), "{all:?}");
+}
+
+#[tokio::test]
+async fn the_lease_of_linked_sites_outlasts_the_keys_and_stops_a_running_unlinked_writer() {
+    let server = Server::start().await;
+    let section = json!({"endpoints": [server.endpoint()], "lease": "1m"});
+    let site = |servers: &[&str]| {
+        let publisher = Arc::new(Etcd::new("etcd", &[apex()], &manager(), &section).expect("settings"));
+        TestSite::new(publisher, manager(), apex(), "a", servers)
+    };
+    let (mut unlinked, mut linked) = (site(&[]), site(&["a"]));
+    assert!(unlinked.run(1).await && linked.run(1).await);
+    let wishes = Wishes::of(&apex(), &["www 60 A 192.0.2.1"]).expect("wishes");
+    assert_eq!(linked.publish(&wishes).await.done, 1);
+    let mut client = server.client().await;
+    let lease = client.leases().await.expect("leases").leases()[0].id();
+    client.lease_revoke(lease).await.expect("a revocation");
+    assert_eq!(unlinked.publish(&wishes).await.error, Some(PublishError::NotLeader));
+    assert_eq!(Vec::from_iter(keys(&server).await.into_keys()), ["/skydns/com/example/_mcdns-lease-6754af96"]);
 }
 
 /// A batch of one change.

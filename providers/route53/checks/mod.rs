@@ -10,6 +10,8 @@
 //!   recognise. Tags are for people, and decide nothing.
 //! * A reference ends in a random part, because that of a deleted check cannot be used again.
 //! * A check is deleted only if no set of the hosted zone uses it, and the change that released it is in force.
+//! * A deletion cannot be conditional. A linked site therefore first retires the ID in the lease, and no later holder
+//!   uses the check, however late the deletion arrives.
 
 mod calls;
 mod config;
@@ -59,6 +61,8 @@ pub(crate) struct Checks {
     /// The ID to use for each description. Two leaders may have created the same check; the other one becomes unused.
     ids: BTreeMap<String, String>,
     tagged: BTreeSet<String>,
+    /// IDs that a lease has retired. They are never in `ids`.
+    retired: BTreeSet<String>,
     /// IDs in sets that the loop knows by ID or not at all, as of the last reading.
     pinned: BTreeSet<String>,
     /// Why checks cannot be listed.
@@ -124,17 +128,25 @@ impl Checks {
         let in_use: BTreeSet<String> = std::mem::take(&mut self.ids).into_values().collect();
         listed.sort_by_key(|check| (in_use.contains(&check.id), check.id.clone()));
         let described = |check: &HealthCheck| Some((config::describe(check.health_check_config()?)?, check.id.clone()));
-        self.ids = listed.iter().filter_map(described).collect();
+        self.ids = listed.iter().filter(|check| !self.retired.contains(&check.id)).filter_map(described).collect();
         self.existing = listed.into_iter().map(|check| check.id).collect();
+        self.retired.retain(|id| self.existing.contains(id));
         self.tagged.retain(|id| self.existing.contains(id));
         self.refusals.retain(|_, (at, _)| at.elapsed() < REFUSAL_LIFETIME);
         (self.unlisted, self.is_incomplete, self.needs_maintenance) = (None, false, true);
     }
 
+    fn retire(&mut self, ids: impl IntoIterator<Item = String>) {
+        self.retired.extend(ids);
+        self.ids.retain(|_, id| !self.retired.contains(id));
+    }
+
+    /// The next checks to delete. Retired ones come first, so that few are retired at any time.
     fn unused(&self, zone: &CurrentZone) -> Vec<String> {
         let groups = zone.names.values().map(|standing| &standing.group);
         let used: BTreeSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
-        self.existing.iter().filter(|id| !used.contains(id) && !self.pinned.contains(*id)).cloned().collect()
+        let all = self.existing.intersection(&self.retired).chain(self.existing.difference(&self.retired));
+        all.filter(|id| !used.contains(id) && !self.pinned.contains(*id)).take(DELETED_AT_ONCE).cloned().collect()
     }
 }
 
@@ -168,7 +180,10 @@ impl Route53 {
             return Ok(reading::understand(&self.registry, apex, sets, &Descriptions::default()));
         }
         let _turn = self.checking.lock().await;
-        self.with_checks(apex, |checks| hosted_zone.clone_into(&mut checks.hosted_zone));
+        self.with_checks(apex, |checks| {
+            hosted_zone.clone_into(&mut checks.hosted_zone);
+            checks.retire(self.retired_checks(apex, sets));
+        });
         match self.list_checks(apex).await {
             Err(Trouble::Forbidden(words)) => {
                 let why = format!("health checks cannot be listed: {words}");
@@ -317,7 +332,17 @@ impl Route53 {
             self.with_checks(apex, |checks| checks.released_by = None);
         }
         let unused = self.with_checks(apex, |checks| checks.unused(zone));
-        for id in unused.iter().take(DELETED_AT_ONCE) {
+        if let Some(fence) = leadership.fence().filter(|_| !unused.is_empty()) {
+            let mut retired = self.with_checks(apex, |checks| &checks.retired & &checks.existing);
+            retired.extend(unused.iter().cloned());
+            let renewal = fence.renew(Some(retired)).await;
+            // Without an answer, the lease may have retired them.
+            if fence.is_leased() && renewal != Err(PublishError::NotLeader) {
+                self.with_checks(apex, |checks| checks.retire(unused.iter().cloned()));
+            }
+            renewal.map_err(Trouble::Lease)?;
+        }
+        for id in &unused {
             if !leadership.holds() {
                 return Ok(Progress::Done);
             }

@@ -6,6 +6,7 @@ mod battery;
 mod calls;
 mod common;
 mod health_checks;
+mod lease;
 mod partial;
 mod policies;
 mod records;

@@ -9,11 +9,12 @@ use mcdns_plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipR
 use super::{
     Subject, Trouble,
     random::random_zone,
+    sites::{only_one_site_publishes, the_lease_survives_faults_and_damage},
     world::{Wishes, Writer, wish},
 };
 use crate::{Batch, Outcome, PublishError, Scope};
 
-type Verdict = Result<(), String>;
+pub(super) type Verdict = Result<(), String>;
 type Case = for<'a> fn(&'a dyn Subject) -> BoxFuture<'a, Verdict>;
 
 macro_rules! cases {
@@ -47,6 +48,8 @@ cases![
     a_refused_name_keeps_nobody_else_from_being_published,
     who_lost_the_lock_writes_nothing,
     who_was_frozen_does_not_undo_newer_work,
+    only_one_site_publishes,
+    the_lease_survives_faults_and_damage,
 ];
 
 async fn an_empty_zone_plans_nothing(subject: &dyn Subject) -> Verdict {
@@ -442,11 +445,11 @@ fn publishable(writer: &Writer<'_>, wishes: &mut Wishes) {
     });
 }
 
-fn name(apex: &OwnerName, label: &str) -> Result<OwnerName, String> {
+pub(super) fn name(apex: &OwnerName, label: &str) -> Result<OwnerName, String> {
     apex.child(label.as_bytes()).map_err(|error| error.to_string())
 }
 
-fn set(apex: &OwnerName, line: &str) -> Result<RecordSet, String> {
+pub(super) fn set(apex: &OwnerName, line: &str) -> Result<RecordSet, String> {
     Ok(RecordSet::of_rrset(&wish(apex, line)?.rrsets[0]))
 }
 
@@ -454,10 +457,10 @@ fn values(group: &Group) -> usize {
     group.sets().iter().map(|set| set.values().len()).sum()
 }
 
-fn same(found: &[String], expected: &[&str]) -> Verdict {
+pub(super) fn same(found: &[String], expected: &[&str]) -> Verdict {
     ensure(found == expected, || format!("{found:?} is not {expected:?}"))
 }
 
-fn ensure(holds: bool, why: impl FnOnce() -> String) -> Verdict {
+pub(super) fn ensure(holds: bool, why: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err(why()) }
 }

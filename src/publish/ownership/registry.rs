@@ -75,6 +75,11 @@ impl TxtRegistry {
         Self { manager, writing, reading, seal: None, write_sealed: false, former: BTreeSet::new() }
     }
 
+    /// The manager whose records count as ours.
+    pub fn manager(&self) -> &ManagerId {
+        &self.manager
+    }
+
     /// Writes this form instead. Marks in the previous form are still read, and rewritten.
     #[must_use]
     pub fn writing(mut self, naming: Naming) -> Self {

@@ -81,11 +81,6 @@ impl PublishedZone {
     }
 
     fn without(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
-        let in_wire_format = |target: &Target| match target {
-            Target::Address(IpAddr::V4(address)) => Some(address.octets().to_vec()),
-            Target::Address(IpAddr::V6(address)) => Some(address.octets().to_vec()),
-            Target::HostName(host) => Some(OwnerName::parse(host).ok()?.as_wire().to_vec()),
-        };
         let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(in_wire_format).collect();
         let mut sets = group.sets().to_vec();
         sets.retain_mut(|set| match &mut set.content {
@@ -97,6 +92,15 @@ impl PublishedZone {
             }
         });
         self.publisher.without_dangling_sets(Group::new(group.owner().clone(), sets))
+    }
+}
+
+/// A target as the RDATA of an A, AAAA or CNAME record.
+pub(super) fn in_wire_format(target: &Target) -> Option<Vec<u8>> {
+    match target {
+        Target::Address(IpAddr::V4(address)) => Some(address.octets().to_vec()),
+        Target::Address(IpAddr::V6(address)) => Some(address.octets().to_vec()),
+        Target::HostName(host) => Some(OwnerName::parse(host).ok()?.as_wire().to_vec()),
     }
 }
 

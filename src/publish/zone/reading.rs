@@ -13,7 +13,7 @@ use mcdns_model::Timestamp;
 use mcdns_plan::{CurrentZone, Plan};
 
 use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed};
-use crate::{PublishError, Publisher, ReadName, Retry};
+use crate::{PublishError, Publisher, ReadName, Retry, lease::is_reserved};
 
 /// More names than this are not read one by one: the zone is read instead.
 const READ_SINGLY: usize = 16;
@@ -175,6 +175,7 @@ async fn read_own(
     below: &[Neighbour],
 ) -> Result<CurrentZone, PublishError> {
     let mut read = publisher.read(apex).await?.of(apex);
+    read.names.retain(|owner, _| !is_reserved(owner));
     let others = others(publisher, apex, below).await?;
     if !others.is_empty() {
         read.names.retain(|owner, _| !is_theirs(&others, owner));

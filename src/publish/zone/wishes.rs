@@ -14,9 +14,13 @@ use mcdns_plan::{
 
 use super::{
     Neighbour, PublishedZone,
+    outdated::Outdated,
     reading::{is_theirs, others},
 };
-use crate::{Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, ownership::parse_labels};
+use crate::{
+    Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, lease::is_reserved,
+    ownership::parse_labels,
+};
 
 /// The source of the records that a zone should hold; it is queried afresh each time.
 pub trait WantedSource: Send + Sync + 'static {
@@ -104,10 +108,13 @@ impl PublishedZone {
         current: &CurrentZone,
     ) -> Result<(Plan, Wishes), PublishError> {
         // Asked first: the source may become complete after it has returned the names.
-        let incomplete = source.incomplete();
+        let (incomplete, outdated) = (source.incomplete(), self.lease().and_then(Outdated::of));
         let wanted = source.routed_names(&self.apex, names);
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         let mut wanted = wanted.unwrap_or_default();
+        if let Some(outdated) = &outdated {
+            outdated.restrict(&mut wanted, current);
+        }
         let known =
             if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
         let routed = self.amend(&mut wanted, &known, current);
@@ -126,9 +133,16 @@ impl PublishedZone {
         if !deleted.is_empty() {
             wishes.withdrawn = source.withdrawn_names(&deleted);
         }
-        let Some(why) = incomplete else { return Ok((plan, wishes)) };
+        let mut kept = &deleted - &wishes.withdrawn;
+        let why = match (incomplete, outdated) {
+            (Some(why), _) => why,
+            (None, Some(outdated)) => {
+                kept.retain(|name| !outdated.may_delete(name));
+                outdated.reason
+            }
+            (None, None) => return Ok((plan, wishes)),
+        };
         let Plan { publisher, zone, mut changes, mut skipped, .. } = plan;
-        let kept = &deleted - &wishes.withdrawn;
         changes.retain(|change| !kept.contains(change.owner()));
         skipped.extend(kept.into_iter().map(|owner| Skipped { owner, why: SkipReason::Unsettled(why.clone()) }));
         Ok((Plan::new(&publisher, zone, changes, skipped), wishes))
@@ -168,6 +182,11 @@ impl PublishedZone {
         let ours = names.into_iter().filter(|name| !is_theirs(&others, &name.wanted.owner));
         for RoutedName { wanted, routed, policy } in ours.filter_map(without_marks) {
             let owner = wanted.owner.clone();
+            if is_reserved(&owner) {
+                let why = "the name is reserved for the lease of linked sites; choose another one";
+                wishes.desired.insert(owner, Desired::Unpublishable(why.to_owned()));
+                continue;
+            }
             match self.delegated(wanted).await? {
                 Ok(wanted) => {
                     let name = RoutedName { wanted, routed, policy };

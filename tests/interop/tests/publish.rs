@@ -18,7 +18,9 @@ use mcdns_core::{
     records::{EmptyLevels, Engine, Options},
 };
 use mcdns_publish::{
-    Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine, battery::Wishes,
+    Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine,
+    battery::{TestSite, Wishes},
+    lease::record_name,
 };
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use serde_json::json;
@@ -280,4 +282,22 @@ async fn names_above_others_answer_with_their_own_records() {
     ]);
     written.write(&["www 60 CNAME target.example.com.", "target 60 A 192.0.2.9"]).await;
     written.check(&[("www", RecordType::CNAME, &[alias]), ("www", RecordType::A, &[target, alias])]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_lease_of_linked_sites_is_in_no_answer() {
+    let etcd = Etcd::start().await;
+    let mut site = TestSite::new(publisher(&etcd), manager(), apex(), "a", &["a", "b"]);
+    assert!(site.run(1).await);
+    let mut written = Written { zone: site.zone, ..Written::new(&etcd) };
+    written.write(&["@ 60 MX 10 mx.example.net.", "www 60 A 192.0.2.2"]).await;
+    let lease = record_name(&manager(), &apex()).expect("a name").to_string().replace(".example.com", "");
+    written.check(&[
+        ("@", RecordType::MX, &["example.com. MX 10 mx.example.net."]),
+        ("@", RecordType::TXT, &[]),
+        ("www", RecordType::A, &["www.example.com. A 192.0.2.2"]),
+        (&lease, RecordType::TXT, &[]),
+        (&lease, RecordType::A, &[]),
+        (&lease, RecordType::SRV, &[]),
+    ]);
 }

@@ -1,0 +1,93 @@
+//! The lease of linked sites: one key in the zone, which every transaction compares and replaces.
+//!
+//! The key is bound to no etcd lease, so it still locks out an unlinked site after the published keys have expired.
+
+use etcd_client::{Compare, CompareOp};
+use futures::future::BoxFuture;
+use mcdns_dns::OwnerName;
+use mcdns_publish::{
+    Batch, PublishError,
+    lease::{LeaseStore, Swap, Write, is_lease_label, no_record_name, record_name},
+};
+
+use crate::{
+    Etcd,
+    client::{Transaction, Trouble},
+};
+
+/// Whether this is the key of any manager's lease.
+pub(crate) fn is_lease_key(key: &[u8]) -> bool {
+    key.rsplit(|octet| *octet == b'/').next().is_some_and(is_lease_label)
+}
+
+impl Etcd {
+    /// The operations and comparisons that a transaction has room for beside the lease.
+    pub(crate) fn max_operations(&self, batch: &Batch) -> usize {
+        self.settings.max_txn_ops - usize::from(batch.leadership.fence().is_some())
+    }
+
+    /// Runs a transaction of a batch, unless another site holds the lease. Returns its revision; none if its own
+    /// comparisons fail.
+    pub(crate) async fn commit(
+        &self,
+        batch: &Batch,
+        mut transaction: Transaction,
+        etcd_lease: i64,
+    ) -> Result<Option<i64>, Trouble> {
+        let write = Write::begin(&*batch.leadership).await.map_err(Trouble::Error)?;
+        match (self.lease_key(&batch.apex), write.swap()) {
+            (Some(key), Some(swap)) => add_swap(&mut transaction, key, swap),
+            (Some(key), None) if write.expects_no_lease() => transaction.compares.push(has_value(key, None)),
+            _ => {}
+        }
+        let revision = self.connection.commit(&transaction, etcd_lease).await?;
+        match revision {
+            Some(_) => write.confirm(),
+            None => write.check().await.map_err(Trouble::Error)?,
+        }
+        Ok(revision)
+    }
+
+    fn lease_key(&self, apex: &OwnerName) -> Option<Vec<u8>> {
+        self.wire.prefix.key(&record_name(&self.wire.manager, apex)?)
+    }
+}
+
+impl LeaseStore for Etcd {
+    fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>> {
+        Box::pin(async move {
+            let Some(key) = self.lease_key(apex) else { return Ok(None) };
+            let mut reading = self.connection.read(&[(key, None)], 0).await.map_err(Trouble::error)?;
+            Ok(reading.keys.pop().map(|stored| stored.value))
+        })
+    }
+
+    fn replace_lease<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        swap: &'a Swap,
+    ) -> BoxFuture<'a, Result<Option<String>, PublishError>> {
+        Box::pin(async move {
+            let mut transaction = Transaction::default();
+            add_swap(&mut transaction, self.lease_key(apex).ok_or_else(|| no_record_name(apex))?, swap);
+            if self.connection.commit(&transaction, 0).await.map_err(Trouble::error)?.is_none() {
+                return Err(PublishError::Conflict { words: "the lease has changed".to_owned() });
+            }
+            // The published keys must outlast a takeover, even with the shortest `lease`. Their keeper reports errors.
+            _ = self.lease.extend().await;
+            Ok(None)
+        })
+    }
+}
+
+fn add_swap(transaction: &mut Transaction, key: Vec<u8>, swap: &Swap) {
+    transaction.compares.push(has_value(key.clone(), swap.before.clone()));
+    transaction.puts.push((key, swap.after.clone()));
+}
+
+fn has_value(key: Vec<u8>, value: Option<Vec<u8>>) -> Compare {
+    match value {
+        Some(value) => Compare::value(key, CompareOp::Equal, value),
+        None => Compare::create_revision(key, CompareOp::Equal, 0),
+    }
+}

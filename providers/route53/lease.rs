@@ -1,0 +1,137 @@
+//! The lease of linked sites: a TXT record that every change batch deletes and creates.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use aws_sdk_route53::types::{Change, ChangeAction, ResourceRecordSet, RrType};
+use futures::future::BoxFuture;
+use mcdns_dns::OwnerName;
+use mcdns_publish::{
+    Batch, PublishError,
+    lease::{Fence, LeaseRecord, LeaseStore, Swap, Write, from_txt, is_reserved, no_record_name, record_name, to_txt},
+};
+
+use crate::{
+    Route53,
+    batch::Limits,
+    client::Start,
+    limiter::Urgency,
+    settings::{BATCH_CHARACTERS, BATCH_RECORDS},
+    trouble::Trouble,
+    verdict::{About, complaints},
+    wire::{decode, encode, name_text},
+};
+
+/// The longest value of a record (API reference, `ResourceRecord`).
+const MAX_VALUE: usize = 4000;
+/// Record sets per read of the lease. Its name has only one, unless somebody has added others.
+const PAGE: i32 = 10;
+
+impl Route53 {
+    /// The limits of a request, without the room that the lease needs.
+    pub(crate) fn limits_of(&self, batch: &Batch) -> Limits {
+        let lease_records = if batch.leadership.fence().is_some_and(Fence::is_leased) { 2 } else { 0 };
+        Limits {
+            records: self.limits.records.min(BATCH_RECORDS - lease_records),
+            characters: self.limits.characters.min(BATCH_CHARACTERS - lease_records * MAX_VALUE),
+        }
+    }
+
+    /// Sends one request of a batch, unless another site holds the lease.
+    pub(crate) async fn send(&self, batch: &Batch, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
+        let write = Write::begin(&*batch.leadership).await.map_err(Trouble::Lease)?;
+        let Some(swap) = write.swap() else { return self.account.change(zone, changes).await };
+        let changes = self.with_swap(&batch.apex, swap, changes).map_err(Trouble::Lease)?;
+        let result = self.account.change(zone, changes).await;
+        match &result {
+            Ok(_) => write.confirm(),
+            Err(Trouble::Refused(texts)) => {
+                write.check().await.map_err(Trouble::Lease)?;
+                // Somebody has changed only its TTL or spelling, which the next request knows.
+                if complaints(texts).iter().any(|one| matches!(&one.about, About::Name(name) if is_reserved(name))) {
+                    return Err(Trouble::Lease(PublishError::Conflict { words: texts.join("; ") }));
+                }
+            }
+            Err(_) => {}
+        }
+        result
+    }
+
+    /// The health checks that the lease among these sets has retired.
+    pub(crate) fn retired_checks(&self, apex: &OwnerName, sets: &[ResourceRecordSet]) -> BTreeSet<String> {
+        let value = record_name(&self.manager, apex).and_then(|name| value_of(&lease_sets(&name, sets)));
+        value.as_deref().and_then(LeaseRecord::parse).unwrap_or_default().retired
+    }
+
+    fn with_swap(&self, apex: &OwnerName, swap: &Swap, changes: Vec<Change>) -> Result<Vec<Change>, PublishError> {
+        let name = record_name(&self.manager, apex).ok_or_else(|| no_record_name(apex))?;
+        let invalid = |words| PublishError::Garbage { words };
+        let set_of = |value: &[u8]| encode(&name, &to_txt(value)).map_err(invalid);
+        let change = |action, set| {
+            Change::builder()
+                .action(action)
+                .resource_record_set(set)
+                .build()
+                .map_err(|error| invalid(error.to_string()))
+        };
+        let before = match self.leases().get(apex).filter(|read| value_of(read) == swap.before) {
+            Some(read) => read.clone(),
+            None => swap.before.as_deref().map(set_of).transpose()?.into_iter().collect(),
+        };
+        let deletions = before.into_iter().map(|set| change(ChangeAction::Delete, set));
+        let creation = change(ChangeAction::Create, set_of(swap.after.as_bytes())?);
+        deletions.chain(changes.into_iter().map(Ok)).chain([creation]).collect()
+    }
+
+    fn leases(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Vec<ResourceRecordSet>>> {
+        self.leases.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LeaseStore for Route53 {
+    fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>> {
+        Box::pin(async move {
+            let Some(name) = record_name(&self.manager, apex) else { return Ok(None) };
+            let (zone, start) = (self.zone(apex, Duration::MAX).await?, Start::name(&name));
+            let sets = match self.account.page_as(Urgency::Change, &zone.id, Some(&start), Some(PAGE)).await {
+                Ok(page) => lease_sets(&name, &page.sets),
+                Err(trouble) => return Err(self.failed(trouble, apex).await),
+            };
+            let value = value_of(&sets);
+            self.leases().insert(apex.clone(), sets);
+            Ok(value)
+        })
+    }
+
+    fn replace_lease<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        swap: &'a Swap,
+    ) -> BoxFuture<'a, Result<Option<String>, PublishError>> {
+        Box::pin(async move {
+            let zone = self.zone(apex, Duration::MAX).await?;
+            match self.account.change(&zone.id, self.with_swap(apex, swap, Vec::new())?).await {
+                Ok(receipt) => Ok(Some(receipt)),
+                Err(trouble) => {
+                    if matches!(trouble, Trouble::Forbidden(_)) {
+                        self.account.connect_anew().await;
+                    }
+                    Err(self.failed(trouble, apex).await)
+                }
+            }
+        })
+    }
+}
+
+/// The lease, or the sets that are in its place.
+fn lease_sets(name: &OwnerName, sets: &[ResourceRecordSet]) -> Vec<ResourceRecordSet> {
+    let name = name_text(name);
+    sets.iter().filter(|set| set.name == name && matches!(set.r#type, RrType::Txt | RrType::Cname)).cloned().collect()
+}
+
+fn value_of(sets: &[ResourceRecordSet]) -> Option<Vec<u8>> {
+    (!sets.is_empty()).then(|| sets.iter().flat_map(decode).flat_map(|set| from_txt(&set)).collect())
+}

@@ -1,0 +1,144 @@
+//! Linked sites with a simulated clock, and the cases for providers with a [`LeaseStore`](crate::lease::LeaseStore).
+
+use std::{sync::Arc, time::Duration};
+
+use futures::TryFutureExt as _;
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
+use tokio::sync::watch;
+
+use super::{
+    Subject, Trouble,
+    cases::{Verdict, ensure, name, same, set},
+    world::{Wishes, Writer},
+};
+use crate::{
+    PublishError, PublishedZone, Publisher, Scope, Step, WantedSource,
+    lease::{LinkedSite, SiteView, Swap, ZoneLease, record_name},
+};
+
+/// The leader of one site in a test. This type is no interface.
+pub struct TestSite {
+    /// What the site knows; the next tick or step uses it.
+    pub view: SiteView,
+    /// Its lease.
+    pub lease: ZoneLease,
+    /// Its zone.
+    pub zone: PublishedZone,
+    now: Duration,
+}
+
+impl TestSite {
+    /// The site `name`, which hears all `servers`. Each has one cluster of its name; the first is the coordinator.
+    pub fn new(
+        publisher: Arc<dyn Publisher>,
+        manager: ManagerId,
+        apex: OwnerName,
+        name: &str,
+        servers: &[&str],
+    ) -> Self {
+        let site = |name: &&str| {
+            let clusters = vec![(*name).into()];
+            ((*name).into(), LinkedSite { is_server: true, epoch: 1, sequence: 1, is_heard: true, clusters })
+        };
+        let view = SiteView {
+            name: name.into(),
+            is_active: true,
+            coordinator: servers.first().map(|first| (*first).into()),
+            is_coordinator: servers.first().is_none_or(|first| *first == name),
+            awaits_probes: false,
+            sites: servers.iter().map(site).collect(),
+        };
+        let (leads, guard) = (Arc::new(watch::channel(true).1), GuardOptions { percent: 100, ..Default::default() });
+        let lease = ZoneLease::new(publisher.clone(), apex.clone(), leads.clone());
+        let zone = PublishedZone::new(publisher, manager, apex, PlanOptions::default(), guard, leads);
+        Self { view, zone: zone.leased(lease.clone()), lease, now: Duration::ZERO }
+    }
+
+    /// Lets time pass for this site only, and returns whether the site may publish.
+    pub async fn run(&mut self, seconds: u64) -> bool {
+        self.lease.set_view(Arc::new(self.view.clone()));
+        for _ in 0..seconds {
+            self.now += Duration::from_secs(1);
+            self.lease.tick(self.now).await;
+        }
+        self.lease.status().is_held
+    }
+
+    /// Reads and publishes the whole zone.
+    pub async fn publish(&mut self, source: &dyn WantedSource) -> Step {
+        self.run(0).await;
+        self.zone.converge(source, Scope::Zone, Timestamp(0)).await
+    }
+}
+
+fn site(observer: &Writer<'_>, name: &str, servers: &[&str]) -> TestSite {
+    let Writer { subject, manager, .. } = observer;
+    TestSite::new(subject.publisher(manager), manager.clone(), subject.apex(), name, servers)
+}
+
+async fn publishes(site: &mut TestSite, wishes: &Wishes) -> Verdict {
+    let step = site.publish(wishes).await;
+    let is_done = step.error.is_none() && step.again.is_empty() && site.zone.quarantine().is_empty();
+    ensure(is_done, || format!("site {}: {step:?}, {:?}", site.view.name, site.lease))
+}
+
+async fn is_refused(site: &mut TestSite, wishes: &Wishes) -> Verdict {
+    let step = site.publish(wishes).await;
+    let is_refused = step.error == Some(PublishError::NotLeader) && step.done == 0;
+    ensure(is_refused && site.zone.quarantine().is_empty(), || format!("site {}: {step:?}", site.view.name))
+}
+
+pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+    let [mut a, mut b] = ["a", "b"].map(|name| site(&observer, name, &["a", "b"]));
+    let (first, late) = (Wishes::of(&apex, &["www 60 A 192.0.2.1"])?, Wishes::of(&apex, &["late 60 A 192.0.2.9"])?);
+    a.run(1).await;
+    publishes(&mut a, &first).await?;
+    b.run(25).await;
+    is_refused(&mut b, &late).await?;
+    if observer.publisher().lease_store().is_none() {
+        ensure(!b.run(60).await, || "a site that is not the coordinator publishes".to_owned())?;
+        (a.view.is_coordinator, b.view.is_coordinator) = (false, true);
+    } else {
+        is_refused(&mut site(&observer, "unlinked", &[]), &late).await?;
+    }
+    b.run(10).await;
+    // More names than fit in one request of etcd or Route 53.
+    let lines: Vec<String> = (0..subject.many().min(510)).map(|n| format!("n{n} 60 A 192.0.2.2")).collect();
+    let mut many = Wishes::of(&apex, &lines.iter().map(String::as_str).collect::<Vec<_>>())?;
+    many.0.extend(first.0);
+    publishes(&mut b, &many).await?;
+    // No time has passed for the first site, and its reading is new: only the lease can stop it.
+    is_refused(&mut a, &late).await?;
+    same(&observer.values(&name(&apex, "late")?).await, &[])?;
+    let plan = observer.zone.preview(&many, Timestamp(0)).await.map_err(|error| error.to_string())?;
+    ensure(plan.is_empty() && plan.skipped.is_empty(), || format!("{plan:?}"))
+}
+
+pub(super) async fn the_lease_survives_faults_and_damage(subject: &dyn Subject) -> Verdict {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+    let Some(store) = observer.publisher().lease_store() else { return Ok(()) };
+    let (mut a, www) = (site(&observer, "a", &["a"]), name(&apex, "www")?);
+    let wishes = |host: u8| Wishes::of(&apex, &[&format!("www 60 A 192.0.2.{host}")]);
+    let record = record_name(&observer.manager, &apex).ok_or("the apex is too long")?;
+    subject.put_foreign(&record, set(&apex, "x 77 TXT \"not\" \"a\" / \"lease\"")?).await;
+    a.run(35).await;
+    publishes(&mut a, &wishes(1)?).await?;
+    let read = || store.read_lease(&apex).map_err(|error| error.to_string());
+    let old = String::from_utf8_lossy(&read().await?.ok_or("there is no lease")?).into_owned();
+    for (host, trouble) in [(2, Trouble::Crash), (3, Trouble::Fails)] {
+        subject.fail(0, trouble);
+        a.zone.converge(&wishes(host)?, Scope::Names([www.clone()].into()), Timestamp(0)).await;
+        publishes(&mut a, &wishes(host + 10)?).await?;
+    }
+    for (host, after) in [(4, old), (5, "{}".to_owned())] {
+        let swap = Swap { before: read().await?, after };
+        store.replace_lease(&apex, &swap).await.map_err(|error| error.to_string())?;
+        is_refused(&mut a, &wishes(host)?).await?;
+        a.run(35).await;
+        publishes(&mut a, &wishes(host)?).await?;
+    }
+    same(&observer.values(&www).await, &["A 192.0.2.5"])
+}

@@ -1,0 +1,347 @@
+//! Decides when a site takes, renews and gives up a lease. There is no I/O here, and no clock is read.
+//!
+//! The times only decide how soon a site tries. That one site writes at a time follows from the conditional writes.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::site::SiteName;
+
+use super::{LeaseRecord, LeaseStatus, LinkedSite, ReportVersion, SiteView, Swap};
+use crate::PublishError;
+
+const RENEW_PERIOD: Duration = Duration::from_secs(10);
+/// The time between the reads of a standby, and before a failed call is repeated.
+const POLL_PERIOD: Duration = Duration::from_secs(5);
+/// The time between the reads of an installation that has no link and has found no lease.
+const UNLINKED_POLL_PERIOD: Duration = Duration::from_mins(10);
+/// A lease that has not changed for this long may be taken.
+const EXPIRY: Duration = Duration::from_secs(30);
+/// How long a site must outrank a silent holder. Sites notice a partition up to one heartbeat apart.
+const OUTRANK_SILENT: Duration = Duration::from_secs(20);
+/// The same for a holder that the site hears, which may still be reconnecting after a partition.
+const OUTRANK_HEARD: Duration = Duration::from_mins(1);
+/// How long an unlinked server stays listed. A site whose Sites are all being deleted must not lock the others out.
+const UNLINK_DELAY: Duration = Duration::from_secs(10);
+/// The longest wait of a new holder for the first results of probes.
+const PROBES_LIMIT: Duration = Duration::from_secs(15);
+/// The time in which a leader reports the facts that it has published.
+const REPORT_DELAY: Duration = Duration::from_secs(5);
+/// A site that is heard for this long has delivered its earlier facts: otherwise it would have become silent.
+const DELIVERY_LIMIT: Duration = Duration::from_secs(45);
+/// How long a former holder remembers that it could not publish, so that two failing sites seldom trade the lease.
+const FAILURE_MEMORY: Duration = Duration::from_mins(10);
+/// The record has room for the reports of this many agents. Those that changed last are the likeliest to be missing.
+const MAX_AGENTS: usize = 16;
+
+/// A period in which no other site has written, as far as is known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Term {
+    number: u64,
+    /// False without a link, and at a provider without conditional writes.
+    pub(super) is_leased: bool,
+}
+
+/// What one process knows of one lease. Times are those of [`Election::advance`].
+#[derive(Debug, Default)]
+pub(super) struct Election {
+    has_store: bool,
+    writer: u32,
+    pub(super) view: Arc<SiteView>,
+    pub(super) term: Option<Term>,
+    terms: u64,
+    /// The value as last read or written.
+    pub(super) stored: Option<Vec<u8>>,
+    /// `stored`, unless it is damaged.
+    record: Option<LeaseRecord>,
+    /// False before the first read, and after a write that was not confirmed.
+    pub(super) is_certain: bool,
+    /// The value of that write.
+    attempt: Option<String>,
+    /// The last valid record, with the newest epoch and reports of all earlier ones.
+    known: LeaseRecord,
+    /// The destination has a lease, or had one less than [`EXPIRY`] ago.
+    is_leased: bool,
+    /// The highest counter read or sent.
+    counter: u64,
+    holder_counter: u64,
+    error: Option<PublishError>,
+    /// Names that this site has wanted or changed. It may delete them although it is behind.
+    pub(super) own_names: BTreeSet<OwnerName>,
+    now: Duration,
+    next_call: Duration,
+    /// The first tick after `stored` changed. The tick of the read is too early, because a read may be slow.
+    unchanged_since: Option<Duration>,
+    acquired: Duration,
+    renewed: Duration,
+    last_batch: Duration,
+    failed: Option<Duration>,
+    outranks_since: Option<Duration>,
+    probes_since: Option<Duration>,
+    heard_since: BTreeMap<SiteName, Duration>,
+    /// The servers that were unlinked while this process ran, with epoch and time.
+    unlinked: BTreeMap<SiteName, (u64, Duration)>,
+}
+
+impl Election {
+    pub(super) fn new(has_store: bool, writer: u32) -> Self {
+        Self { has_store, writer, ..Self::default() }
+    }
+
+    pub(super) fn set_view(&mut self, view: Arc<SiteView>) {
+        let before = std::mem::replace(&mut self.view, view);
+        let gone = before.servers().filter(|(name, _)| !self.view.sites.contains_key(*name));
+        self.unlinked.extend(gone.map(|(name, site)| (name.clone(), (site.epoch, self.now))));
+        self.unlinked.retain(|name, _| self.view.is_linked() && !self.view.sites.contains_key(name));
+        if before.is_linked() != self.view.is_linked() {
+            (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
+            self.unchanged_since = None;
+        }
+        self.settle_term();
+    }
+
+    /// Notes the time, and whether this replica leads its site. Returns true if a call to the destination is due.
+    pub(super) fn advance(&mut self, now: Duration, leads: bool) -> bool {
+        self.now = now;
+        self.probes_since = self.view.awaits_probes.then(|| self.probes_since.unwrap_or(now));
+        let heard = self.view.servers().filter(|(_, site)| site.is_heard);
+        self.heard_since =
+            heard.map(|(name, _)| (name.clone(), self.heard_since.get(name).copied().unwrap_or(now))).collect();
+        if !leads || self.has_passed(self.renewed, EXPIRY) {
+            self.term.take_if(|term| term.is_leased);
+        }
+        if !leads || !self.has_store || !self.view.is_active {
+            (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
+            (self.record, self.outranks_since) = (None, None);
+            self.own_names.clear();
+            return false;
+        }
+        if self.term.is_none() {
+            self.failed.take_if(|failed| now >= *failed + FAILURE_MEMORY);
+        } else if self.behind().next().is_none() {
+            self.own_names.clear();
+        }
+        if self.is_certain {
+            self.unchanged_since.get_or_insert(now);
+        }
+        let is_due = now >= self.next_call;
+        if is_due {
+            let expiry = self.unchanged_since.map(|since| since + EXPIRY).filter(|expiry| now < *expiry);
+            self.next_call = match self.term {
+                Some(term) if !term.is_leased => now + UNLINKED_POLL_PERIOD,
+                _ => expiry.unwrap_or(Duration::MAX).min(now + POLL_PERIOD),
+            };
+        }
+        is_due
+    }
+
+    /// Takes over a value that was read. Any change but our own ends the term.
+    pub(super) fn note_read(&mut self, value: Option<Vec<u8>>) {
+        let is_ours = self.attempt.take().is_some_and(|attempt| value.as_deref() == Some(attempt.as_bytes()));
+        self.record = value.as_deref().and_then(LeaseRecord::parse);
+        if value != self.stored {
+            self.unchanged_since = None;
+            if !is_ours && self.term.take().is_some() {
+                self.next_call = Duration::ZERO;
+            }
+            if let Some(record) = self.record.clone() {
+                self.note_record(record, is_ours);
+            }
+        }
+        self.is_leased = value.is_some() || self.is_leased && !self.is_expired();
+        (self.stored, self.is_certain) = (value, true);
+        self.settle_term();
+    }
+
+    fn note_record(&mut self, record: LeaseRecord, is_ours: bool) {
+        self.counter = self.counter.max(record.counter);
+        if record.holder != self.known.holder {
+            (self.holder_counter, self.outranks_since) = (record.counter, None);
+        }
+        let own = self.view.own().map(LinkedSite::version);
+        if record.holder != self.view.name && record.reports.get(&self.view.name).copied() >= own {
+            // The holder has published this site's changes.
+            self.own_names.clear();
+        }
+        let earlier = std::mem::replace(&mut self.known, record);
+        if !is_ours {
+            self.known.merge(earlier);
+        }
+    }
+
+    /// Notes that the write that [`Election::propose`] began has succeeded.
+    pub(super) fn confirm(&mut self) {
+        self.note_read(self.attempt.clone().map(String::into_bytes));
+        self.renewed = self.now;
+    }
+
+    /// Like [`Election::confirm`], for a write that takes or renews the lease.
+    pub(super) fn confirm_claim(&mut self) {
+        self.confirm();
+        self.next_call = self.now + RENEW_PERIOD;
+        if self.term.is_none() {
+            self.acquired = self.now;
+            self.begin_term(true);
+            self.settle_term();
+        }
+    }
+
+    /// Notes the result of a tick. Without a link, the zone's own calls report an outage.
+    pub(super) fn note_error(&mut self, error: Option<PublishError>) {
+        // Messages may differ in every call, and each new one would be written to the Domain.
+        if error.as_ref().map(PublishError::kind) != self.error.as_ref().map(PublishError::kind) {
+            self.error = error.filter(|_| self.view.is_linked());
+        }
+    }
+
+    pub(super) fn note_publishing(&mut self, has_failed: bool) {
+        self.failed = has_failed.then_some(self.now);
+    }
+
+    pub(super) fn holds_lease(&self) -> bool {
+        self.term.is_some_and(|term| term.is_leased)
+    }
+
+    /// Whether this site should write the lease now, given the value that was just read.
+    pub(super) fn should_claim(&mut self) -> bool {
+        let view = self.view.clone();
+        if !view.is_linked() || self.is_excluded() {
+            return false;
+        }
+        let has_verdicts = self.probes_since.is_none_or(|since| self.has_passed(since, PROBES_LIMIT));
+        let Some(record) = &self.record else {
+            let is_first = self.known.sites.is_empty();
+            if self.stored.is_none() && (self.known.holder == view.name || is_first && view.is_coordinator) {
+                return true;
+            }
+            // Until the coordinator reports, it may not know of the link, and may publish without a lease.
+            let coordinator = view.coordinator.as_ref().and_then(|name| view.sites.get(name));
+            let is_agreed = !is_first || view.is_coordinator || coordinator.is_some_and(|site| site.sequence > 0);
+            return is_agreed && has_verdicts && self.is_expired();
+        };
+        // Within a site, its own election decides.
+        if record.holder == view.name {
+            return true;
+        }
+        let epoch = record.sites.get(&record.holder).copied().unwrap_or_default();
+        let holder = view.sites.get(&record.holder).filter(|holder| holder.epoch <= epoch);
+        let unlinked = self.unlinked.get(&record.holder);
+        let is_unlinked = unlinked.is_some_and(|(last, at)| epoch <= *last && self.has_passed(*at, UNLINK_DELAY));
+        let (ours, theirs) = ((self.failed.is_none(), self.hears()), (!record.failing, record.hears));
+        let outranks = ours > theirs || ours == theirs && holder.is_none();
+        self.outranks_since = outranks.then(|| self.outranks_since.unwrap_or(self.now));
+        let wait = if holder.is_some_and(|holder| holder.is_heard) { OUTRANK_HEARD } else { OUTRANK_SILENT };
+        let has_outranked = self.outranks_since.is_some_and(|since| self.has_passed(since, wait));
+        has_verdicts && (self.is_expired() || is_unlinked || has_outranked)
+    }
+
+    /// Begins a write of the lease. `is_batch` says that records change with it.
+    pub(super) fn propose(&mut self, is_batch: bool, retired: Option<BTreeSet<String>>) -> Swap {
+        // Even a write that fails uses up its number, because it may still arrive.
+        self.counter = self.counter.wrapping_add(1);
+        let leaving = self.unlinked.iter().filter(|(_, (_, at))| !self.has_passed(*at, UNLINK_DELAY));
+        let mut sites: BTreeMap<_, _> = leaving.map(|(name, (epoch, _))| (name.clone(), *epoch)).collect();
+        sites.extend(self.view.servers().map(|(name, site)| (name.clone(), site.epoch)));
+        let mut reports = self.reports();
+        if is_batch {
+            self.last_batch = self.now;
+            reports.entry(self.view.name.clone()).or_default().2 = true;
+        }
+        let record = LeaseRecord {
+            holder: self.view.name.clone(),
+            counter: self.counter,
+            writer: self.writer,
+            hears: self.hears(),
+            failing: self.failed.is_some(),
+            newest_epoch: sites.values().copied().fold(self.known.newest_epoch, u64::max),
+            sites,
+            reports,
+            retired: retired.unwrap_or_else(|| self.known.retired.clone()),
+        };
+        let after = record.encode();
+        (self.attempt, self.is_certain) = (Some(after.clone()), false);
+        Swap { before: self.stored.clone(), after }
+    }
+
+    fn reports(&self) -> BTreeMap<SiteName, ReportVersion> {
+        let version = |(name, site): (&SiteName, &LinkedSite)| {
+            let (since, delay) = if *name == self.view.name {
+                (Some(&self.last_batch), REPORT_DELAY)
+            } else {
+                (self.heard_since.get(name), DELIVERY_LIMIT)
+            };
+            let is_delivered = since.is_some_and(|since| self.has_passed(self.acquired.max(*since), delay));
+            let published = self.published(name);
+            let published = if is_delivered && self.holds_lease() { published.reported() } else { published };
+            (name.clone(), published.max(site.version()))
+        };
+        let mut agents: Vec<_> = self.view.sites.iter().filter(|(_, site)| !site.is_server).map(version).collect();
+        agents.sort_by_key(|(_, version)| Reverse(version.1));
+        self.view.servers().map(version).chain(agents.into_iter().take(MAX_AGENTS)).collect()
+    }
+
+    fn published(&self, site: &str) -> ReportVersion {
+        self.known.reports.get(site).copied().unwrap_or_default()
+    }
+
+    /// The sites of which the destination may have newer facts than this holder.
+    pub(super) fn behind(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
+        let others = self.known.reports.iter().filter(|(name, _)| self.holds_lease() && **name != self.view.name);
+        others.filter_map(|(name, published)| {
+            self.view.sites.get_key_value(name).filter(|(_, site)| site.version() < *published)
+        })
+    }
+
+    /// A server whose published report has not arrived does not count: this replica's watches may hang.
+    fn hears(&self) -> usize {
+        let others = self.view.servers().filter(|(name, site)| **name != self.view.name && site.is_heard);
+        1 + others.filter(|(name, site)| site.version() >= self.published(name).reported()).count()
+    }
+
+    fn is_excluded(&self) -> bool {
+        match self.view.own() {
+            Some(own) => self.record.as_ref().is_some_and(|record| !record.admits(&self.view.name, own.epoch)),
+            None => self.is_leased && self.is_certain,
+        }
+    }
+
+    fn is_expired(&self) -> bool {
+        self.unchanged_since.is_some_and(|since| self.has_passed(since, EXPIRY))
+    }
+
+    fn has_passed(&self, since: Duration, time: Duration) -> bool {
+        self.now >= since + time
+    }
+
+    /// Ends a term that the view no longer allows, and begins one that needs no lease.
+    fn settle_term(&mut self) {
+        let view = &self.view;
+        let needs_no_lease = if self.has_store { !view.is_linked() && !self.is_leased } else { view.is_coordinator };
+        self.term.take_if(|term| !view.is_active || if term.is_leased { !view.is_linked() } else { !needs_no_lease });
+        if self.term.is_none() && view.is_active && needs_no_lease {
+            self.begin_term(false);
+        }
+    }
+
+    fn begin_term(&mut self, is_leased: bool) {
+        self.terms += 1;
+        self.term = Some(Term { number: self.terms, is_leased });
+    }
+
+    pub(super) fn status(&self) -> LeaseStatus {
+        let holder = self.record.as_ref().map(|record| &record.holder);
+        LeaseStatus {
+            holder: if self.has_store { holder.cloned() } else { self.view.coordinator.clone() },
+            is_held: self.term.is_some(),
+            counter: self.holder_counter,
+            behind: self.behind().map(|(name, _)| name.clone()).collect(),
+            is_excluded: self.is_excluded(),
+            error: self.error.clone(),
+        }
+    }
+}

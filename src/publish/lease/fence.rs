@@ -1,0 +1,143 @@
+//! Makes the requests of one term conditional on the lease.
+
+use std::{collections::BTreeSet, future::pending, sync::Arc};
+
+use futures::future::BoxFuture;
+
+use super::{
+    LeaseStatus, Swap, ZoneLease,
+    election::{Election, Term},
+};
+use crate::{Leadership, PublishError};
+
+/// The leadership of one term of a [`ZoneLease`]. It never holds again once that term has ended.
+#[derive(Debug, Clone)]
+pub struct Fence {
+    pub(crate) lease: ZoneLease,
+    term: Option<Term>,
+}
+
+/// One request to the destination. If it is dropped unconfirmed, the lease is read before the next one.
+#[derive(Debug, Default)]
+pub struct Write<'a> {
+    fence: Option<&'a Fence>,
+    swap: Option<(Swap, tokio::sync::MutexGuard<'a, ()>)>,
+}
+
+impl Fence {
+    /// The fence of the current term.
+    pub(crate) fn current(lease: ZoneLease) -> Self {
+        let term = lease.0.state.borrow().0;
+        Self { lease, term }
+    }
+
+    pub(crate) fn is_current(&self) -> bool {
+        self.lease.0.state.borrow().0 == self.term
+    }
+
+    /// Waits until another term has begun, or the status differs from this one.
+    pub(crate) async fn changed(&self, status: &LeaseStatus) {
+        _ = self.lease.0.state.subscribe().wait_for(|now| now.0 != self.term || now.1 != *status).await;
+    }
+
+    /// Whether requests replace the lease, and need room for that.
+    pub fn is_leased(&self) -> bool {
+        self.term.is_some_and(|term| term.is_leased)
+    }
+
+    /// Proves by a write that the term still lasts, and returns the receipt. `retired` replaces
+    /// [`LeaseRecord::retired`](super::LeaseRecord::retired).
+    pub async fn renew(&self, retired: Option<BTreeSet<String>>) -> Result<Option<String>, PublishError> {
+        let Some(store) = self.lease.0.publisher.lease_store() else { return Ok(None) };
+        let write = self.begin(false, retired).await?;
+        let Some(swap) = write.swap() else { return Ok(None) };
+        let result = store.replace_lease(&self.lease.0.apex, swap).await;
+        if result.is_ok() {
+            write.confirm();
+        } else {
+            write.check().await?;
+        }
+        result
+    }
+
+    async fn begin(&self, is_batch: bool, retired: Option<BTreeSet<String>>) -> Result<Write<'_>, PublishError> {
+        let turn = self.lease.0.turn.lock().await;
+        if self.holds() && !self.lease.election().is_certain {
+            self.lease.read().await?;
+        }
+        let leads = self.holds();
+        let mut election = self.lease.election();
+        if !leads || election.term != self.term {
+            return Err(PublishError::NotLeader);
+        }
+        Ok(Write { fence: Some(self), swap: self.is_leased().then(|| (election.propose(is_batch, retired), turn)) })
+    }
+}
+
+impl PartialEq for Fence {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.lease.0, &other.lease.0) && self.term == other.term
+    }
+}
+
+impl Leadership for Fence {
+    fn holds(&self) -> bool {
+        self.term.is_some() && self.is_current() && self.lease.0.local.holds()
+    }
+
+    fn until(&self, holds: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut state = self.lease.0.state.subscribe();
+            let has_ended = tokio::select! {
+                biased;
+                _ = state.wait_for(|(term, _)| term.is_none() || *term != self.term) => true,
+                () = self.lease.0.local.until(holds) => false,
+            };
+            if has_ended && holds {
+                pending::<()>().await;
+            }
+        })
+    }
+
+    fn fence(&self) -> Option<&Fence> {
+        Some(self)
+    }
+}
+
+impl<'a> Write<'a> {
+    /// Begins a request that changes records. Under a lease, it waits for the request before.
+    pub async fn begin(leadership: &'a dyn Leadership) -> Result<Self, PublishError> {
+        match leadership.fence() {
+            Some(fence) => fence.begin(true, None).await,
+            None => Ok(Self::default()),
+        }
+    }
+
+    /// The replacement that the request must include.
+    pub fn swap(&self) -> Option<&Swap> {
+        self.swap.as_ref().map(|(swap, _)| swap)
+    }
+
+    /// True for a site without a link. A provider that can compare without writing requires that there is no lease.
+    pub fn expects_no_lease(&self) -> bool {
+        self.fence.is_some() && self.swap.is_none()
+    }
+
+    /// Notes that the request has succeeded.
+    pub fn confirm(self) {
+        if let Some(fence) = self.fence.filter(|_| self.swap.is_some()) {
+            fence.lease.update(Election::confirm);
+        }
+    }
+
+    /// Reads the lease after a refused request. Fails with [`PublishError::NotLeader`] if the lease was the cause.
+    pub async fn check(self) -> Result<(), PublishError> {
+        let Some(fence) = self.fence else { return Ok(()) };
+        let _turn = match self.swap {
+            Some((_, turn)) => turn,
+            None => fence.lease.0.turn.lock().await,
+        };
+        fence.lease.read().await?;
+        if fence.is_current() { Ok(()) } else { Err(PublishError::NotLeader) }
+    }
+}

@@ -1,0 +1,267 @@
+//! The lease at a destination, which lets one of several linked sites publish a zone. This module is no interface.
+//!
+//! ```text
+//!   SiteView, tick ─► ZoneLease ── read, take, renew ──────────────────────► LeaseStore
+//!                         └─ one Fence per term ─► Batch ─► Write ─► the records and the lease in one request
+//! ```
+//!
+//! Every request replaces the lease on the condition that it still has the writer's last value. The request of a deposed
+//! writer therefore fails as a whole, however late it arrives. A plan belongs to one term, so it is not continued even
+//! if its writer has regained the lease meanwhile.
+
+mod election;
+mod fence;
+mod record;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    hash::{BuildHasher as _, RandomState},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use futures::future::BoxFuture;
+use mcdns_dns::OwnerName;
+use mcdns_model::{ClusterName, site::SiteName};
+use tokio::{sync::watch, time::Instant};
+use tracing::{info, warn};
+
+use self::election::{Election, Term};
+pub use self::{
+    fence::{Fence, Write},
+    record::{LeaseRecord, ReportVersion, from_txt, is_lease_label, is_reserved, record_name, to_txt},
+};
+use crate::{Leadership, PublishError, Publisher};
+
+const TICK: Duration = Duration::from_secs(1);
+
+/// A provider with conditional writes. It makes each request of [`Publisher::apply`] within a [`Write`].
+pub trait LeaseStore: Send + Sync {
+    /// Reads the current value of a zone's lease; `None` if there is no lease.
+    fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>>;
+
+    /// Replaces only the lease, or fails. Returns a receipt for [`Publisher::verify`], if the provider has those.
+    fn replace_lease<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        swap: &'a Swap,
+    ) -> BoxFuture<'a, Result<Option<String>, PublishError>>;
+}
+
+/// A conditional replacement of the lease.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Swap {
+    /// The value that the lease must have; `None` if it must not exist.
+    pub before: Option<Vec<u8>>,
+    /// The new value.
+    pub after: String,
+}
+
+/// What a replica knows of the sites. With the default, it publishes nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SiteView {
+    /// The replica's own site.
+    pub name: SiteName,
+    /// False while the site waits for its link.
+    pub is_active: bool,
+    /// The coordinator of linked sites.
+    pub coordinator: Option<SiteName>,
+    /// True at the coordinator, and in an installation that was never linked.
+    pub is_coordinator: bool,
+    /// Some health checks have no result yet.
+    pub awaits_probes: bool,
+    /// All linked sites, including the own one; empty without a link.
+    pub sites: BTreeMap<SiteName, LinkedSite>,
+}
+
+/// One site of a [`SiteView`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LinkedSite {
+    /// False for an agent.
+    pub is_server: bool,
+    /// The epoch of its link.
+    pub epoch: u64,
+    /// The sequence number of its report; 0 without one.
+    pub sequence: u64,
+    /// Its heartbeats and reports arrive.
+    pub is_heard: bool,
+    /// The clusters whose addresses come from its report.
+    pub clusters: Vec<ClusterName>,
+}
+
+/// Who publishes a zone. Only the leader of a site reads leases.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LeaseStatus {
+    /// The site that the lease names or, at a provider without leases, the coordinator.
+    pub holder: Option<SiteName>,
+    /// This site may publish.
+    pub is_held: bool,
+    /// The lease's counter when this holder was first seen.
+    pub counter: u64,
+    /// The sites of which this holder has an older report than was published.
+    pub behind: BTreeSet<SiteName>,
+    /// There is a lease that this site may not hold.
+    pub is_excluded: bool,
+    /// Why the lease cannot be read or written.
+    pub error: Option<PublishError>,
+}
+
+/// The lease of one zone at one publisher. Clones share it.
+#[derive(Clone)]
+pub struct ZoneLease(Arc<Shared>);
+
+struct Shared {
+    publisher: Arc<dyn Publisher>,
+    apex: OwnerName,
+    /// The leadership within the site.
+    local: Arc<dyn Leadership>,
+    election: Mutex<Election>,
+    /// Held during each call, because a write needs the result of the one before.
+    turn: tokio::sync::Mutex<()>,
+    state: watch::Sender<(Option<Term>, LeaseStatus)>,
+}
+
+impl SiteView {
+    /// Whether the own site is linked.
+    pub fn is_linked(&self) -> bool {
+        self.own().is_some()
+    }
+
+    fn own(&self) -> Option<&LinkedSite> {
+        self.sites.get(&self.name)
+    }
+
+    fn servers(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
+        self.sites.iter().filter(|(_, site)| site.is_server)
+    }
+}
+
+impl LinkedSite {
+    fn version(&self) -> ReportVersion {
+        ReportVersion(self.epoch, self.sequence, false)
+    }
+}
+
+impl ZoneLease {
+    /// A lease that allows no write before [`ZoneLease::set_view`]. `local` is the leadership within the site.
+    pub fn new(publisher: Arc<dyn Publisher>, apex: OwnerName, local: Arc<dyn Leadership>) -> Self {
+        let writer = u32::try_from(RandomState::new().hash_one(&apex) >> 32).unwrap_or_default();
+        let election = Mutex::new(Election::new(publisher.lease_store().is_some(), writer));
+        let (turn, state) = Default::default();
+        Self(Arc::new(Shared { publisher, apex, local, election, turn, state }))
+    }
+
+    /// Sets what is known of the sites. Call it before any name is planned from their reports.
+    pub fn set_view(&self, view: Arc<SiteView>) {
+        self.update(|election| election.set_view(view));
+    }
+
+    /// Who publishes, as far as is known.
+    pub fn status(&self) -> LeaseStatus {
+        self.0.state.borrow().1.clone()
+    }
+
+    /// Reads, takes or renews the lease if that is due. `now` comes from a monotonic clock.
+    pub async fn tick(&self, now: Duration) {
+        let leads = self.0.local.holds();
+        let is_due = self.update(|election| election.advance(now, leads));
+        if let Some(store) = self.0.publisher.lease_store().filter(|_| is_due) {
+            let result = self.claim(store).await;
+            self.update(|election| election.note_error(result.err()));
+        }
+    }
+
+    /// Calls [`ZoneLease::tick`] for ever.
+    pub(crate) async fn run(self) {
+        let started = Instant::now();
+        loop {
+            let leads = self.0.local.holds();
+            self.tick(started.elapsed()).await;
+            _ = tokio::time::timeout(TICK, self.0.local.until(!leads)).await;
+        }
+    }
+
+    async fn claim(&self, store: &dyn LeaseStore) -> Result<(), PublishError> {
+        let _turn = self.0.turn.lock().await;
+        if self.update(|election| !election.holds_lease() || !election.is_certain) {
+            self.read().await?;
+        }
+        let leads = self.0.local.holds();
+        let swap = self.update(|election| (leads && election.should_claim()).then(|| election.propose(false, None)));
+        let Some(swap) = swap else { return Ok(()) };
+        let Err(error) = store.replace_lease(&self.0.apex, &swap).await else {
+            self.update(Election::confirm_claim);
+            return Ok(());
+        };
+        self.read().await?;
+        // It is no error that another site was faster.
+        if self.election().stored == swap.before { Err(error) } else { Ok(()) }
+    }
+
+    /// The caller has the turn.
+    async fn read(&self) -> Result<(), PublishError> {
+        let Some(store) = self.0.publisher.lease_store() else { return Ok(()) };
+        let value = store.read_lease(&self.0.apex).await.map_err(|error| match error {
+            // The names of a batch would be quarantined for a refusal.
+            PublishError::Refused { words, .. } => PublishError::Garbage { words },
+            other => other,
+        })?;
+        self.update(|election| election.note_read(value));
+        Ok(())
+    }
+
+    /// Notes whether publishing works, so that another site can replace a holder that only renews.
+    pub(crate) fn note_publishing(&self, has_failed: bool) {
+        self.election().note_publishing(has_failed);
+    }
+
+    /// The sites of [`LeaseStatus::behind`], with their clusters.
+    pub(crate) fn outdated_clusters(&self) -> BTreeMap<SiteName, Vec<ClusterName>> {
+        self.election().behind().map(|(name, site)| (name.clone(), site.clusters.clone())).collect()
+    }
+
+    /// Notes names that this site wants or has changed, and so does not know only from the destination.
+    pub(crate) fn note_own_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>) {
+        let mut election = self.election();
+        if election.view.is_linked() {
+            election.own_names.extend(names.cloned());
+        }
+    }
+
+    pub(crate) fn is_own_name(&self, name: &OwnerName) -> bool {
+        self.election().own_names.contains(name)
+    }
+
+    fn election(&self) -> MutexGuard<'_, Election> {
+        self.0.election.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the election, and announces a new term or status.
+    fn update<T>(&self, change: impl FnOnce(&mut Election) -> T) -> T {
+        let mut election = self.election();
+        let held = election.holds_lease();
+        let result = change(&mut election);
+        let state = (election.term, election.status());
+        let (publisher, zone, holder) = (self.0.publisher.name(), &self.0.apex, state.1.holder.as_deref());
+        match (held, election.holds_lease()) {
+            (false, true) => info!(publisher, %zone, "publishing lease acquired"),
+            (true, false) => warn!(publisher, %zone, holder, "publishing lease lost; the plan is discarded"),
+            _ => {}
+        }
+        if *self.0.state.borrow() != state {
+            self.0.state.send_replace(state);
+        }
+        result
+    }
+}
+
+impl std::fmt::Debug for ZoneLease {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("ZoneLease").field(&self.status()).finish()
+    }
+}
+
+/// The error of a provider for a zone without a [`record_name`].
+pub fn no_record_name(apex: &OwnerName) -> PublishError {
+    PublishError::NoZone { apex: apex.clone(), words: "its name leaves no room for the lease record".to_owned() }
+}

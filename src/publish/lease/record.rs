@@ -1,0 +1,134 @@
+//! The name and the content of the lease record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use data_encoding::HEXLOWER;
+use mcdns_dns::{OwnerName, RecordType, Ttl};
+use mcdns_model::site::SiteName;
+use mcdns_plan::{Content, ManagerId, RecordSet};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+/// Starts the label of every lease record.
+const LABEL_PREFIX: &str = "_mcdns-lease-";
+const TTL: Ttl = 10;
+
+/// The content of a lease, stored as JSON. No member has a name that SkyDNS knows, so CoreDNS serves nothing for it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LeaseRecord {
+    /// The site that publishes.
+    pub holder: SiteName,
+    /// Rises with every write.
+    pub counter: u64,
+    /// Distinguishes the holder's processes, so that no two write the same value.
+    pub writer: u32,
+    /// The number of servers that the holder hears, including itself.
+    pub hears: usize,
+    /// The holder can write the lease, but cannot publish.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failing: bool,
+    /// The sites that may hold the lease, with the epochs of their links.
+    pub sites: BTreeMap<SiteName, u64>,
+    /// The highest epoch that `sites` ever had. A site with a higher one was linked later, and may hold the lease too.
+    pub newest_epoch: u64,
+    /// The newest reports that may have been published.
+    pub reports: BTreeMap<SiteName, ReportVersion>,
+    /// IDs of health checks that a writer may be about to delete. No record may use them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub retired: BTreeSet<String>,
+}
+
+/// The epoch and the sequence number of a report, and whether its site may have published facts that the report lacks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ReportVersion(pub u64, pub u64, pub bool);
+
+impl ReportVersion {
+    /// The version without unreported facts.
+    pub(super) fn reported(self) -> Self {
+        Self(self.0, self.1, false)
+    }
+}
+
+impl LeaseRecord {
+    /// Reads a stored value; `None` if it is damaged.
+    pub fn parse(value: &[u8]) -> Option<Self> {
+        serde_json::from_slice(value).ok()
+    }
+
+    pub(super) fn encode(&self) -> String {
+        // Serialising these fields cannot fail.
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    pub(super) fn admits(&self, site: &str, epoch: u64) -> bool {
+        epoch > self.newest_epoch || self.sites.get(site).is_some_and(|listed| epoch >= *listed)
+    }
+
+    /// Keeps what an earlier reading knew, in case the destination has gone back.
+    pub(super) fn merge(&mut self, earlier: Self) {
+        if self.counter < earlier.counter {
+            self.retired.extend(earlier.retired);
+        }
+        self.newest_epoch = self.newest_epoch.max(earlier.newest_epoch);
+        for (site, version) in earlier.reports {
+            if self.reports.get(&site).is_none_or(|read| *read < version.reported()) {
+                self.reports.insert(site, version);
+            }
+        }
+    }
+}
+
+/// The name of a manager's lease record in a zone; `None` if the apex is too long for another label.
+pub fn record_name(manager: &ManagerId, apex: &OwnerName) -> Option<OwnerName> {
+    let hash = HEXLOWER.encode(&Sha256::digest(manager.as_str())[..4]);
+    apex.child(format!("{LABEL_PREFIX}{hash}").as_bytes()).ok()
+}
+
+/// Whether this is the label of any manager's lease record.
+pub fn is_lease_label(label: &[u8]) -> bool {
+    label.starts_with(LABEL_PREFIX.as_bytes())
+}
+
+/// Whether a name is that of a lease record, or below one.
+pub fn is_reserved(name: &OwnerName) -> bool {
+    name.labels().any(is_lease_label)
+}
+
+/// A value as one TXT record.
+pub fn to_txt(value: &[u8]) -> RecordSet {
+    let string = |chunk: &[u8]| [&[u8::try_from(chunk.len()).unwrap_or(u8::MAX)], chunk].concat();
+    RecordSet::data(RecordType::TXT, TTL, [value.chunks(u8::MAX.into()).flat_map(string).collect()])
+}
+
+/// The inverse of [`to_txt`]. Several records are concatenated, and so count as damaged.
+pub fn from_txt(set: &RecordSet) -> Vec<u8> {
+    let mut value = Vec::new();
+    let Content::Data(records) = &set.content else { return value };
+    for record in records {
+        let mut rest = &**record;
+        while let Some((string, next)) =
+            rest.split_first().and_then(|(length, rest)| rest.split_at_checked(usize::from(*length)))
+        {
+            value.extend_from_slice(string);
+            rest = next;
+        }
+    }
+    value
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_format_is_stable_and_may_grow() {
+        let text = r#"{"holder":"a","counter":7,"writer":1,"hears":2,"sites":{"a":3},"newestEpoch":4,"reports":{"a":[3,9,true]}}"#;
+        let newer = text.replacen('{', r#"{"more":[],"#, 1);
+        assert_eq!(LeaseRecord::parse(newer.as_bytes()).unwrap().encode(), text);
+        let name = record_name(&"prod".parse().unwrap(), &"example.com".parse().unwrap()).unwrap();
+        assert_eq!(name.to_string(), "_mcdns-lease-6754af96.example.com");
+        let long = text.repeat(9);
+        assert_eq!(from_txt(&to_txt(long.as_bytes())), long.as_bytes());
+    }
+}

@@ -1,0 +1,80 @@
+//! Tells the leases at the destinations what this replica knows of the sites, and reports their problems.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    check::{Diagnostic, Reason, shorten},
+    site::{Contact, Link, SiteRole},
+};
+use mcdns_plan::ManagerId;
+use mcdns_publish::lease::{LeaseStatus, LinkedSite, SiteView, record_name};
+
+use crate::State;
+
+/// What the leases need to know of the sites.
+pub fn site_view(state: &State) -> SiteView {
+    let mut view = without_probes(state);
+    view.awaits_probes = view.is_linked() && state.engine().probes().any(|(_, result)| result.is_none());
+    view
+}
+
+/// The part of [`site_view`] whose cost does not grow with the number of names.
+pub(super) fn without_probes(state: &State) -> SiteView {
+    let roster = &state.sites().roster;
+    let mut view = SiteView {
+        name: roster.name().clone(),
+        is_active: !roster.awaits_link() && roster.own_link().is_none_or(|link| link.role == SiteRole::Server),
+        coordinator: roster.coordinator().filter(|_| roster.is_linked()).cloned(),
+        is_coordinator: roster.is_coordinator(),
+        ..SiteView::default()
+    };
+    let Some(own) = roster.own_link() else { return view };
+    let site = |link: &Link, sequence, is_heard| LinkedSite {
+        is_server: link.role == SiteRole::Server,
+        epoch: link.epoch,
+        sequence,
+        is_heard,
+        clusters: Vec::new(),
+    };
+    view.sites.insert(view.name.clone(), site(own, state.report_sequence(), true));
+    for (name, peer) in roster.peers() {
+        let sequence = peer.report.as_ref().map(|report| report.sequence);
+        let is_heard = sequence.is_some() && peer.contact == Contact::Heard;
+        view.sites.insert(name.clone(), site(&peer.link, sequence.unwrap_or_default(), is_heard));
+    }
+    for (name, cluster) in state.engine().cluster_states() {
+        if let Some(site) = cluster.site.as_ref().and_then(|site| view.sites.get_mut(site)) {
+            site.clusters.push(name.clone());
+        }
+    }
+    view
+}
+
+/// The finding about the lease of a zone, if there is one.
+pub(super) fn finding(
+    state: &State,
+    manager: &ManagerId,
+    (publisher, zone, lease): &(String, OwnerName, LeaseStatus),
+) -> Option<Diagnostic> {
+    if lease.is_excluded {
+        let holder = lease.holder.as_ref().map_or("another site".to_owned(), |name| format!("site {}", shorten(name)));
+        let message = format!("{zone} at {publisher}: {holder} has the lease, which does not admit this site");
+        let record = record_name(manager, zone)?;
+        let help = format!("run `mcdns link`; if no other site publishes any longer, delete the record {record} there");
+        return Some(Diagnostic::new(Reason::LeaseExcluded, message).help(help));
+    }
+    if !lease.behind.is_empty() {
+        let sites = lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", ");
+        let message = format!("{zone} at {publisher}: no address of {sites} is added; the last report may be outdated");
+        let help = "this ends with the next report; if the site is gone for good, run `mcdns unlink`";
+        return Some(Diagnostic::new(Reason::LeaseBehind, message).help(help));
+    }
+    // A provider without leases has no counter.
+    let coordinator = lease.holder.as_ref().filter(|_| lease.counter == 0)?;
+    let header = state.sites().roster.peers().get(coordinator)?.report.as_ref()?.site.as_ref()?;
+    (!header.publishers.contains(publisher)).then(|| {
+        let message = format!(
+            "{zone} at {publisher}: only the coordinator, {coordinator}, may publish, and lacks this publisher"
+        );
+        Diagnostic::new(Reason::PublisherNotAtCoordinator, message).help("add it to publish.to at the coordinator")
+    })
+}
