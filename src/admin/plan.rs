@@ -99,6 +99,10 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
                 let help = "print the plan again; held changes have their own checksum and need --force";
                 (format!("no current plan has this checksum; nothing was changed\n  help: {help}\n"), true)
             }
+            Reviewed::Failed(PublishError::NotLeader) if publishing.leases().iter().any(|one| !one.2.is_held) => {
+                let help = "send the request to the leader of the site that publishes; see `mcdns sites`";
+                (format!("this replica does not publish every zone; nothing was changed\n  help: {help}\n"), true)
+            }
             Reviewed::Failed(PublishError::NotLeader) => {
                 ("this replica is not the leader; send the request to the leader\n".to_owned(), true)
             }

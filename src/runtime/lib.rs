@@ -57,6 +57,7 @@ pub mod internal {
         commit::{Commit, Subscriber},
         event_loop::Components,
         journal::{OpenState, open_state, saved_report, saved_sites},
+        publishers::site_view,
         source::{Change, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},
     };

@@ -334,6 +334,16 @@ reasons! {
         /// The host or the volume that stores the dynamic records or the keys of a zone is unavailable.
         ZoneStoreUnavailable = "zone-store-unavailable",
     }
+    PublisherFailing {
+        /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.
+        LeaseExcluded = "lease-excluded",
+        /// Only the coordinator may publish to a provider, and the coordinator does not have that publisher.
+        PublisherNotAtCoordinator = "publisher-not-at-coordinator",
+    }
+    NotPublished {
+        /// A destination may have newer facts of a site than its last report here, so none of its addresses is added.
+        LeaseBehind = "lease-behind",
+    }
 }
 
 impl From<FindingCode> for Reason {
