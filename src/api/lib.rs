@@ -15,6 +15,8 @@ pub mod crd;
 pub mod dns;
 pub mod federation;
 #[doc(hidden)]
+pub mod heartbeat;
+#[doc(hidden)]
 pub mod internal;
 pub mod meta;
 pub mod report;

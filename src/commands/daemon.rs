@@ -9,10 +9,11 @@ use std::{
 use anyhow::{Result, bail};
 use mcdns_admin::{Access, Admin, authority_metrics::collect_authority};
 use mcdns_authority::Authority;
+use mcdns_control::sites::Servers;
 use mcdns_model::check::Finding;
 use mcdns_runtime::{
     Inbox, Runtime, RuntimeHandle, Sockets, SourceId, State,
-    internal::{Components, Setup, open_state},
+    internal::{Components, Setup, open_state, run_agent},
 };
 
 use crate::{
@@ -31,14 +32,22 @@ pub(super) struct Builder {
     pub(super) admin: Admin,
     /// The host cluster, if there is one.
     pub(super) host: Option<kube::Client>,
-    sockets: Sockets,
+    /// The other server sites.
+    pub(super) servers: Servers,
+    /// `None` at an agent.
+    sockets: Option<Sockets>,
     inbox: Inbox,
 }
 
 impl Builder {
     /// Takes over from a predecessor, if there is one, and opens the state directory.
     pub(super) fn new(settings: &Settings) -> Result<Self> {
-        let sockets = Sockets::new(settings)?;
+        let sockets = Some(Sockets::new(settings)?);
+        Ok(Self { sockets, ..Self::without_sockets(settings)? })
+    }
+
+    /// Opens only the state directory.
+    pub(super) fn without_sockets(settings: &Settings) -> Result<Self> {
         let access = Access::new(&settings.admin_access).map_err(anyhow::Error::msg)?;
         let setup = Setup { history: settings.history.value, state: open_state(settings)?, ..Setup::default() };
         let (runtime, inbox) = RuntimeHandle::new();
@@ -50,17 +59,24 @@ impl Builder {
             let labels = [("version", env!("CARGO_PKG_VERSION")), ("commit", env!("SOURCE_COMMIT"))];
             families.gauge("mcdns_build_info", "Always 1; the labels identify the build").value(&labels, 1);
         });
-        Ok(Self { runtime, components, admin, host: None, sockets, inbox })
+        let servers = tokio::sync::watch::Sender::default().subscribe();
+        Ok(Self { runtime, components, admin, host: None, servers, sockets: None, inbox })
+    }
+
+    /// Runs without any listener until `stop` completes.
+    pub(super) async fn run_agent(self, stop: impl Future<Output = ()>) {
+        run_agent(self.components, self.inbox, stop).await;
     }
 
     /// Starts to answer, and returns the address of the admin port too.
     pub(super) async fn start(mut self, settings: &Settings) -> Result<(Runtime, Option<SocketAddr>)> {
         let (authority, tasks) =
-            Authority::add_to(settings, self.host.as_ref(), &self.runtime, &mut self.components.setup)?;
+            Authority::add_to(settings, self.host.as_ref(), &self.servers, &self.runtime, &mut self.components)?;
         self.admin.authority = Arc::new(authority);
         let (authority, store) = (self.admin.authority.clone(), self.runtime.store().clone());
         self.admin.metrics.add(move |families| collect_authority(&authority, &store.load(), families));
-        let mut runtime = Runtime::launch(settings, self.sockets, self.components, self.inbox, telemetry::set_level)?;
+        let sockets = self.sockets.map_or_else(|| Sockets::new(settings), Ok)?;
+        let mut runtime = Runtime::launch(settings, sockets, self.components, self.inbox, telemetry::set_level)?;
         for task in tasks {
             tokio::spawn(task);
         }

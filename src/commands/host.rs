@@ -1,6 +1,6 @@
 //! Connects the watches of a host cluster with its controller.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use anyhow::Result;
 use futures::future::BoxFuture;
@@ -9,18 +9,19 @@ use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
     delegate::Delegate,
     report::{ReportChanges, ReportWriter},
+    sites::{Server, SiteObjects, keep_linked},
     tokens::{self, SecretRef},
     writer::KeptEndpoints,
 };
-use mcdns_model::ClusterName;
+use mcdns_model::{ClusterName, site::SiteName};
 use mcdns_publish::Leadership;
-use mcdns_runtime::internal::saved_report;
+use mcdns_runtime::internal::{saved_report, saved_sites};
 use mcdns_sources::{
     inputs::{EndpointStore, KubernetesSource, WebhookStorage},
-    internal::{KubernetesBatch, RecoveredObjects},
+    internal::{KubernetesBatch, RecoveredObjects, SiteReader},
     kubernetes::{self, Handle, Report, host_client},
 };
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use super::{daemon::Builder, kube_clients};
 use crate::settings::Settings;
@@ -38,13 +39,15 @@ pub(super) async fn add(
     let (sender, events) = mpsc::unbounded_channel();
     let (saved, report_changes) = (saved_report(builder.components.setup.state.as_ref()), ReportChanges::default());
     let changes = report_changes.clone();
-    let (source, first) =
+    let (mut source, mut first) =
         KubernetesSource::launch(client.clone(), karmada, settings, recovered, Some(&saved), move |batch, report| {
             if batch.as_ref().is_some_and(|batch| batch.is_report_unusable) {
                 changes.note_unusable();
             }
             drop(sender.send(host_event(batch, report)));
         });
+    let (sites, site_objects) = read_sites(builder, client.clone(), settings);
+    source.add_sites(sites, &mut first);
     let reports = source.handle().reports();
     builder.admin.metrics.add(move |families| collect_sources(&reports.borrow(), mcdns_runtime::now().0, families));
 
@@ -64,6 +67,8 @@ pub(super) async fn add(
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));
         storage = WebhookStorage::Host(Box::new(Endpoints(endpoints)));
         let (runtime, leadership) = (builder.runtime.clone(), controller.leadership());
+        let (system, changes) = (settings.system_namespace.value.clone(), report_changes.clone());
+        tokio::spawn(keep_linked(client.clone(), system, runtime.clone(), leadership.clone(), changes, site_objects));
         let writer = ReportWriter::start(client.clone(), settings, runtime, leadership, report_changes);
         builder.components.subscribers.push(Box::new(writer));
     }
@@ -72,6 +77,35 @@ pub(super) async fn add(
     builder.components.add_source((controller.with_shared_holds(client, settings, source), first));
     builder.components.subscribers.push(Box::new(controller));
     Ok((leadership, storage))
+}
+
+/// Starts to read the other sites. Also returns the Sites, for the writer.
+fn read_sites(
+    builder: &mut Builder,
+    client: kube::Client,
+    settings: &Settings,
+) -> (SiteReader, watch::Receiver<Arc<SiteObjects>>) {
+    let (servers, (objects, receiver)) = (watch::Sender::default(), watch::channel(Arc::default()));
+    (builder.servers, builder.components.setup.site) = (servers.subscribe(), settings.site_options());
+    let saved = saved_sites(builder.components.setup.state.as_ref());
+    let reader = SiteReader::start(
+        client,
+        settings,
+        saved,
+        None,
+        Box::new(move |own, sites, clients| {
+            let current = SiteObjects { own: own.clone(), sites, clients };
+            // A client follows the changes of its Site by itself.
+            servers.send_if_modified(|known| {
+                let places = |all: &BTreeMap<SiteName, Server>| {
+                    all.iter().map(|(name, one)| (name.clone(), one.namespace.clone())).collect::<Vec<_>>()
+                };
+                places(&std::mem::replace(known, current.servers())) != places(known)
+            });
+            objects.send_replace(Arc::new(current));
+        }),
+    );
+    (reader, receiver)
 }
 
 fn host_event(batch: Option<KubernetesBatch>, report: &Report) -> HostEvent {

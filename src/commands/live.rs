@@ -28,6 +28,7 @@ use mcdns_model::{
     traffic::Drain,
 };
 use mcdns_runtime::now;
+use mcdns_sites::{SiteEvent, Sites};
 use mcdns_sources::{
     internal::{self, add_inventories, member_objects},
     objects::{self, ResourceType},
@@ -88,12 +89,19 @@ struct Read {
     holds: SharedHolds,
     /// What the leader has read in the members.
     report: Option<Arc<SiteReport>>,
+    /// The links, and the reports of the other sites.
+    site_events: Vec<SiteEvent>,
 }
 
 impl Read {
     /// Returns an engine with the objects and the report, and the findings about its options.
-    fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Vec<Diagnostic>) {
+    fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Diagnostic>) {
         let (options, findings) = options(host, settings);
+        let (engine, sites) = self.engine_with(options, settings);
+        (engine, sites, findings)
+    }
+
+    fn engine_with(&self, options: Options, settings: &Settings) -> (Engine, Sites) {
         let mut engine = Engine::new(options)
             .with_traffic_options(settings.traffic_options())
             .with_signed_zones(settings.signing.keys().cloned());
@@ -105,7 +113,17 @@ impl Read {
                 report.clusters().map(|(name, _)| observed(ObjectKey::observed_member(name), Resource::Member));
             engine.load(&members.collect::<Vec<_>>(), Some(now()));
         }
-        (engine, findings)
+        let (events, local) = (self.site_events.clone(), self.observations.clone());
+        let sites = Sites::load(settings.site_options(), events, self.report.as_ref(), local, &mut engine, now());
+        (engine, sites)
+    }
+
+    /// Fails if the other sites could not be read, because commands act on what those have.
+    fn sites(&self, options: Options, settings: &Settings) -> Result<(Engine, Sites)> {
+        if let Some(finding) = self.diagnostics.iter().find(|finding| finding.reason == Reason::SiteUnreachable) {
+            bail!("{}", finding.message);
+        }
+        Ok(self.engine_with(options, settings))
     }
 }
 
@@ -154,8 +172,19 @@ pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<L
     compute(read(host, settings, None, output)?, host, settings)
 }
 
+/// Reads a host with its linked sites, without resolving host names.
+pub(super) fn load_sites(host: &Host, settings: &Settings, output: Output) -> Result<(Engine, Sites)> {
+    read(host, settings, None, output)?.sites(options(host, settings).0, settings)
+}
+
+/// Like [`load_sites`], for the host of a client.
+pub(super) async fn sites_at(client: &Client, namespace: &str, settings: &Settings) -> Result<(Engine, Sites)> {
+    let options = Options { system_namespace: namespace.into(), ..core_options(settings).0 };
+    read_with(client.clone(), namespace.to_owned(), settings, None).await?.sites(options, settings)
+}
+
 fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
-    let (mut engine, more) = read.engine(host, settings);
+    let (mut engine, sites, more) = read.engine(host, settings);
     let Read { mut diagnostics, holds, .. } = read;
     diagnostics.extend(more);
     adopt(&mut engine, holds);
@@ -167,7 +196,7 @@ fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
     }
     // A host cluster may not have a federation yet.
     diagnostics.extend(engine.diagnose().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
-    Ok(Loaded::new(engine, diagnostics, BTreeMap::new()))
+    Ok(Loaded { sites, ..Loaded::new(engine, diagnostics, BTreeMap::new()) })
 }
 
 /// Adds the held objects, with the targets that the statuses of held records would have.
@@ -195,7 +224,7 @@ pub(super) fn emptied_by_cordon(
     let read = small_runtime()?.block_on(read);
     progress.finish_and_clear();
     let read = read.context("listing the records took too long")??;
-    let (mut engine, _) = read.engine(host, settings);
+    let (mut engine, ..) = read.engine(host, settings);
     adopt(&mut engine, read.holds);
     // Load balancers may not resolve on this machine, and it only matters that each has some address.
     let resolved = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
@@ -216,7 +245,7 @@ pub(super) fn clusters(
     output: Output,
 ) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
     let read = read(host, settings, None, output)?;
-    let (engine, _) = read.engine(host, settings);
+    let (engine, ..) = read.engine(host, settings);
     let Read { diagnostics, clusters, .. } = read;
     if lacks_report(&engine, settings) {
         output.say(&format!("warning: discovered names are not counted: {UNREAD_MEMBERS}"));
@@ -271,6 +300,10 @@ fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Ou
 async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>) -> Result<Read> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a federation directory (DIR), which needs none").await?;
+    read_with(client, namespace, settings, only).await
+}
+
+async fn read_with(client: Client, namespace: String, settings: &Settings, only: Option<ResourceKind>) -> Result<Read> {
     let mut read = list_resources(&client, &namespace, only).await?;
     if only.is_none() {
         let mut options = settings.discovery_options();
@@ -281,6 +314,10 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>)
             Ok(report) => read.report = report,
             Err(finding) => read.diagnostics.push(finding.with_severity(Severity::Info)),
         }
+        let is_linked = read.report.as_ref().is_some_and(|report| report.site.is_some());
+        let (events, findings) = internal::read_sites(&client, &namespace, is_linked).await;
+        read.site_events = events;
+        read.diagnostics.extend(findings);
         if read.report.is_none() {
             for Observation { key, .. } in read.observations.iter_mut().filter(|one| *one.key.namespace == *namespace) {
                 *key = key.as_stand_in().unwrap_or_else(|| key.clone());
@@ -361,7 +398,15 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     for diagnostic in &mut diagnostics {
         diagnostic.finding.place = None;
     }
-    Ok(Read { observations, diagnostics, clusters, conditions, holds: SharedHolds::default(), report: None })
+    Ok(Read {
+        observations,
+        diagnostics,
+        clusters,
+        conditions,
+        holds: SharedHolds::default(),
+        report: None,
+        site_events: Vec::new(),
+    })
 }
 
 /// All objects of a kind, page by page; none if the host does not know it. Policies and drains that may not be listed are

@@ -8,6 +8,7 @@ use mcdns_model::{
     Observation,
     check::{Diagnostic, Finding},
 };
+use mcdns_sites::Sites;
 use mcdns_sources::{
     directory::Directory,
     hosts::HostsFile,
@@ -23,6 +24,8 @@ use crate::{output::Output, settings::Settings};
 pub(super) struct Loaded {
     /// The objects and what was computed from them.
     pub(super) engine: Engine,
+    /// The linked sites; a directory has none.
+    pub(super) sites: Sites,
     /// What is wrong, sorted.
     pub(super) findings: Vec<Finding>,
     /// The findings with their subjects.
@@ -37,7 +40,7 @@ impl Loaded {
         diagnostics.sort();
         diagnostics.dedup();
         let findings = diagnostics.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
-        Self { engine, findings, diagnostics, ignored }
+        Self { engine, sites: Sites::default(), findings, diagnostics, ignored }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The commands; each module only wires components together.
 
 mod admin_port;
+mod agent;
 mod ask;
 mod chain_of_trust;
 mod check;
@@ -155,6 +156,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
     }
     match &arguments.command {
         Command::Demo(_) => demo::run(arguments.flags(), output),
+        Command::Run(_) if settings.is_agent() => agent::run(settings, output),
         Command::Run(_) => run::run(settings, output, |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),
         Command::Records(records) => records::print(records, settings, output),

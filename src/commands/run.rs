@@ -98,13 +98,7 @@ async fn add_sources(
     components.setup.options = Some(records.0.options());
     components.setup.traffic = settings.traffic_options();
     components.setup.discovery = settings.discovery_options();
-    let guard = &settings.deletion_guard;
-    components.setup.deletion_guard = DeletionGuard {
-        min_objects: guard.min_objects.value,
-        percent: guard.percent.value,
-        settle: guard.settle.value,
-        window: guard.window.value,
-    };
+    components.setup.deletion_guard = deletion_guard(settings);
     components.add_source(records);
     components.add_source(ClientSource::launch(settings));
     if let Some(keys) = SkyDnsSource::launch(&settings.skydns)? {
@@ -150,6 +144,16 @@ async fn add_sources(
         builder.components.sources.push(Box::new(webhook));
     }
     Ok((leadership, ignored))
+}
+
+pub(super) fn deletion_guard(settings: &Settings) -> DeletionGuard {
+    let guard = &settings.deletion_guard;
+    DeletionGuard {
+        min_objects: guard.min_objects.value,
+        percent: guard.percent.value,
+        settle: guard.settle.value,
+        window: guard.window.value,
+    }
 }
 
 /// Whether Kubernetes is among the sources. Fails if there is no source at all.

@@ -54,6 +54,8 @@ mod notice;
 pub mod replicas;
 #[doc(hidden)]
 pub mod report;
+#[doc(hidden)]
+pub mod sites;
 mod time;
 pub mod tokens;
 pub mod traffic;

@@ -1,35 +1,35 @@
 //! Writes the site's report while this replica leads.
 
+pub(crate) mod store;
+
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     convert::Infallible,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
-use kube::{
-    Api,
-    api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
-};
-use mcdns_api::report::{API_VERSION, KIND, PLURAL, SiteReportSpec};
+use mcdns_api::report::{KIND, SiteReportSpec};
 use mcdns_config::Settings;
-use mcdns_model::ObjectKey;
+use mcdns_model::{ObjectKey, site::StatementKey};
 use mcdns_publish::Leadership;
-use mcdns_report::{Objects, Planner, TooLarge, is_part};
+use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, State, error_chain,
     internal::{Commit, Subscriber},
     now, sleep_until,
 };
-use serde_json::json;
-use thiserror::Error;
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep},
 };
 
-use crate::named::{NamedObject, Problem};
+use crate::named::Problem;
+use store::{Store, WriteError};
 
 /// The shortest time between two writes: at most 20 a second.
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
@@ -49,39 +49,36 @@ pub struct ReportWriter {
     _task: JoinSet<()>,
 }
 
-/// Tells the writer what to look at.
+/// Tells the writer what to look at, and the deliveries to other sites what it has planned.
 #[derive(Debug, Clone, Default)]
-pub struct ReportChanges(Arc<(Mutex<Pending>, Notify)>);
+pub struct ReportChanges(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    pending: Mutex<Pending>,
+    wake: Notify,
+    /// The highest sequence number that another server may have.
+    copied: AtomicU64,
+    /// The latest version, while this replica leads a linked site.
+    version: watch::Sender<Option<Arc<Encoded>>>,
+    /// The sequence number of the latest such version in the host.
+    written: watch::Sender<Option<u64>>,
+}
 
 #[derive(Debug, Default)]
 struct Pending {
     exporters: BTreeSet<ObjectKey>,
+    statements: BTreeSet<StatementKey>,
     clusters: bool,
     is_unusable: bool,
 }
 
-#[derive(Debug, Error)]
-enum WriteError {
-    #[error("others have changed it")]
-    Changed,
-    #[error("the host does not answer")]
-    Timeout,
-    #[error(transparent)]
-    List(kube::Error),
-    #[error(transparent)]
-    Host(#[from] kube::Error),
-    #[error(transparent)]
-    TooLarge(#[from] TooLarge),
-}
-
 struct Writer {
-    api: Api<DynamicObject>,
+    store: Store,
     name: String,
     runtime: RuntimeHandle,
     leadership: Arc<dyn Leadership>,
     changes: ReportChanges,
-    /// The resource version of each object. Every write names it, so a deposed leader overwrites nothing.
-    versions: BTreeMap<String, Option<String>>,
     next_write: Instant,
     problem: Problem,
 }
@@ -95,13 +92,13 @@ impl ReportWriter {
         leadership: Arc<dyn Leadership>,
         changes: ReportChanges,
     ) -> Self {
+        let name = settings.kubernetes.lease_name.value.clone();
         let writer = Writer {
-            api: Api::namespaced_with(client, &settings.system_namespace.value, &resource()),
-            name: settings.kubernetes.lease_name.value.clone(),
+            store: Store::new(client, &settings.system_namespace.value, &name, TIMEOUT),
+            name,
             runtime,
             leadership,
             changes: changes.clone(),
-            versions: BTreeMap::new(),
             next_write: Instant::now(),
             problem: Problem::new(SourceId("report")),
         };
@@ -113,23 +110,25 @@ impl ReportWriter {
 
 impl Subscriber for ReportWriter {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        // An installation without discovery has no report.
+        // An installation without discovery and links has no report.
         if !*self.is_needed.borrow() {
-            if state.lists().is_empty() && state.report_sequence() == 0 {
+            let roster = &state.sites().roster;
+            if !roster.is_known() || state.lists().is_empty() && state.report_sequence() == 0 && !roster.is_linked() {
                 return;
             }
             self.is_needed.send_replace(true);
         }
         // A term starts with all entries.
-        if !state.role().leads || commit.updates.is_empty() {
+        if !state.role().leads || commit.updates.is_empty() && commit.statements.is_empty() && !commit.sites {
             return;
         }
         let mut pending = self.changes.lock();
+        pending.statements.extend(commit.statements.iter().cloned());
         for update in &commit.updates {
             pending.exporters.extend(update.exporters.iter().cloned());
             pending.clusters |= update.all_records;
         }
-        self.changes.0.1.notify_one();
+        self.changes.0.wake.notify_one();
     }
 }
 
@@ -137,11 +136,25 @@ impl ReportChanges {
     /// Notes that the objects in the host are no usable report.
     pub fn note_unusable(&self) {
         self.lock().is_unusable = true;
-        self.0.1.notify_one();
+        self.0.wake.notify_one();
+    }
+
+    /// Notes that another server has a version with this number that is not from this term.
+    pub(crate) fn continue_above(&self, sequence: u64) {
+        self.0.copied.fetch_max(sequence, Ordering::Relaxed);
+        self.note_unusable();
+    }
+
+    pub(crate) fn versions(&self) -> watch::Receiver<Option<Arc<Encoded>>> {
+        self.0.version.subscribe()
+    }
+
+    pub(crate) fn written(&self) -> watch::Sender<Option<u64>> {
+        self.0.written.clone()
     }
 
     fn lock(&self) -> MutexGuard<'_, Pending> {
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -157,60 +170,65 @@ impl Writer {
                 Err(error) = self.write_versions() => error,
                 () = leadership.until(false) => WriteError::Changed,
             };
-            let code = if let WriteError::Host(kube::Error::Api(status)) = &error { status.code } else { 0 };
-            let is_conflict = matches!(error, WriteError::Changed) || code == 409;
+            // The other servers still get what only the host refuses.
+            if !matches!(error, WriteError::Write(_)) {
+                self.changes.0.version.send_replace(None);
+            }
+            self.changes.0.written.send_replace(None);
+            let code = if let WriteError::Write(kube::Error::Api(status)) = &error { status.code } else { 0 };
+            let is_conflict = matches!(error, WriteError::Changed);
             // The watch reports a missing CRD, a forbidden list, and the loss of the host.
             let is_own_problem = matches!(error, WriteError::TooLarge(_)) || matches!(code, 400 | 403 | 413 | 422);
             let problem = is_own_problem.then(|| format!("{KIND} cannot be written: {}", error_chain(&error)));
             self.problem.set(&self.runtime, problem);
             sleep(if is_conflict { CONFLICT_PAUSE } else { RETRY }).await;
+            self.changes.0.version.send_replace(None);
         }
     }
 
     /// Reads the report in the host, and then writes a version whenever one is due.
     async fn write_versions(&mut self) -> Result<Infallible, WriteError> {
         // Commits are noted only once the runtime knows of the term.
-        let seen = self.runtime.view(|state| state.role().leads.then(|| state.report_sequence())).await;
-        let seen = seen.flatten().ok_or(WriteError::Changed)?;
+        let term =
+            |state: &State| state.role().leads.then(|| (state.report_sequence(), state.sites().roster.is_linked()));
+        let (seen, is_linked) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
         self.changes.lock().is_unusable = false;
-        let objects = self.list().await?;
+        let objects = self.store.list().await?;
+        let seen = seen.max(self.changes.0.copied.load(Ordering::Relaxed));
         let (mut planner, started) = (Planner::resume(&self.name, &objects, seen), Instant::now());
-        let mut is_first = true;
-        drop(objects);
+        let (mut objects, mut is_first) = (is_linked.then_some(objects), true);
         loop {
             let (changes, viewed) = (self.changes.clone(), Instant::now());
             let updated = self.runtime.view(move |state| {
                 // Taken in the view, so that a version never has only half of a commit.
                 let pending = std::mem::take(&mut *changes.lock());
-                let is_valid = !pending.is_unusable && state.role().leads;
+                let is_valid =
+                    !pending.is_unusable && state.role().leads && state.sites().roster.is_linked() == is_linked;
                 update(&mut planner, state, pending, is_first);
                 is_valid.then_some(planner)
             });
             (planner, is_first) = (updated.await.flatten().ok_or(WriteError::Changed)?, false);
-            for (name, spec) in planner.plan(now(), started.elapsed())? {
+            let writes = planner.plan(now(), started.elapsed())?;
+            // The other servers do not wait for the host.
+            if let Some(objects) = objects.as_mut().filter(|_| !writes.is_empty()) {
+                objects.extend(writes.iter().cloned());
+                let version = Encoded::read(objects, &self.name).ok();
+                self.changes.0.copied.fetch_max(version.as_ref().map_or(0, Encoded::sequence), Ordering::Relaxed);
+                self.changes.0.version.send_replace(version.map(Arc::new));
+            }
+            for (name, spec) in writes {
                 self.write(name, &spec).await?;
             }
+            self.changes.0.written.send_replace(self.changes.0.version.borrow().as_deref().map(Encoded::sequence));
             self.problem.set(&self.runtime, None);
             let due = planner.next_due().map(|due| (started + due).into_std());
             tokio::select! {
-                () = self.changes.0.1.notified() => {}
+                () = self.changes.0.wake.notified() => {}
                 () = sleep_until(due) => {}
             }
             // Each view interrupts the engine, so there are no more of them than writes.
             tokio::time::sleep_until(self.next_write.max(viewed + WRITE_PAUSE)).await;
         }
-    }
-
-    async fn list(&mut self) -> Result<Objects, WriteError> {
-        let list = timeout(TIMEOUT, self.api.list(&ListParams::default())).await.map_err(|_| WriteError::Timeout)?;
-        let mut objects = Objects::new();
-        self.versions.clear();
-        for DynamicObject { metadata, mut data, .. } in list.map_err(WriteError::List)?.items {
-            let Some(name) = metadata.name.filter(|name| is_part(&self.name, name)) else { continue };
-            self.versions.insert(name.clone(), metadata.resource_version);
-            objects.insert(name, SiteReportSpec::parse(data["spec"].take()));
-        }
-        Ok(objects)
     }
 
     async fn write(&mut self, name: String, spec: &SiteReportSpec) -> Result<(), WriteError> {
@@ -219,15 +237,7 @@ impl Writer {
         if !self.leadership.holds() {
             return Err(WriteError::Changed);
         }
-        let mut object = DynamicObject::new(&name, &resource()).data(json!({"spec": spec}));
-        object.metadata.resource_version = self.versions.get(&name).cloned().flatten();
-        let named = NamedObject { api: self.api.clone(), name };
-        let written = match timeout(TIMEOUT, named.write_and_read(object)).await.map_err(|_| WriteError::Timeout)? {
-            Err(kube::Error::Api(status)) if status.code == 404 => return Err(WriteError::Changed),
-            written => written?,
-        };
-        self.versions.insert(named.name, written.metadata.resource_version);
-        Ok(())
+        self.store.write(name, spec).await
     }
 }
 
@@ -243,9 +253,10 @@ fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
         let entry = engine.report_entry(&key);
         planner.set(key, entry);
     }
-}
-
-fn resource() -> ApiResource {
-    let (group, version) = API_VERSION.split_once('/').unwrap_or_default();
-    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, KIND), PLURAL)
+    let sites = state.sites();
+    planner.set_header(sites.header(engine));
+    for key in if all { sites.statement_keys().collect() } else { pending.statements } {
+        let statement = sites.statement(&key);
+        planner.set_statement(key, statement);
+    }
 }

@@ -115,7 +115,7 @@ fn remedy(error: &ApiError) -> &'static str {
 
 impl TokenError {
     /// Whether it is over once the host is back, which others report, or was somebody else's renewal.
-    fn is_passing(&self) -> bool {
+    pub(crate) fn is_passing(&self) -> bool {
         let Self::Host { source, .. } = self else { return false };
         source.is_of_the_server() || matches!(source, ApiError::Conflict { .. })
     }

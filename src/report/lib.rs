@@ -10,6 +10,7 @@
 //!
 //! This crate is internal to mcdns and no interface.
 
+mod copy;
 pub mod gzip;
 mod planner;
 mod reader;
@@ -22,6 +23,7 @@ use std::collections::BTreeMap;
 use mcdns_api::report::SiteReportSpec;
 use thiserror::Error;
 
+pub use copy::{COPY_NAME, Encoded};
 pub use planner::{Planner, TooLarge};
 pub use reader::{Reader, Version};
 pub use wire::{decode_entry, encode_entry};

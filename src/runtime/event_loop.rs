@@ -297,25 +297,30 @@ impl Runtime {
         // From now on a successor is refused, instead of waiting for a loop that has ended.
         drop(self.handover);
         drop(self.sources);
-        for mut subscriber in self.subscribers {
-            // Views are answered while anything can still write, so that no record looks deleted.
-            let mut stopped = subscriber.stop();
-            loop {
-                tokio::select! {
-                    () = &mut stopped => break,
-                    Some(request) = self.inbox.requests.recv() => if let Request::View(read) = request {
-                        faults::survive(|| read(&self.state));
-                    },
-                }
-            }
-        }
-        self.inbox.requests.close();
-        while self.inbox.requests.recv().await.is_some() {}
+        stop_subscribers(self.subscribers, &mut self.inbox, &self.state).await;
         self.server.stop();
         if let Err(error) = self.state.release() {
             tracing::error!(error = error_chain(&error), "the state directory could not be closed");
         }
     }
+}
+
+/// Stops the subscribers in order, and then accepts no more requests.
+pub(crate) async fn stop_subscribers(subscribers: Vec<Box<dyn Subscriber>>, inbox: &mut Inbox, state: &State) {
+    for mut subscriber in subscribers {
+        // Views are answered while anything can still write, so that no record looks deleted.
+        let mut stopped = subscriber.stop();
+        loop {
+            tokio::select! {
+                () = &mut stopped => break,
+                Some(request) = inbox.requests.recv() => if let Request::View(read) = request {
+                    faults::survive(|| read(state));
+                },
+            }
+        }
+    }
+    inbox.requests.close();
+    while inbox.requests.recv().await.is_some() {}
 }
 
 fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
@@ -332,7 +337,7 @@ fn settings_event(reload: &Reload) -> SourceEvent {
 }
 
 /// The output and the index of the first future to complete.
-async fn first<'f, T: Send + 'f>(futures: impl Iterator<Item = BoxFuture<'f, T>>) -> (T, usize) {
+pub(crate) async fn first<'f, T: Send + 'f>(futures: impl Iterator<Item = BoxFuture<'f, T>>) -> (T, usize) {
     let (output, index, _) = select_all(futures.chain([pending().boxed()])).await;
     (output, index)
 }

@@ -10,6 +10,7 @@
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
+mod agent;
 mod clock;
 mod commit;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
@@ -54,11 +55,12 @@ pub use status::Status;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
+        agent::run_agent,
         commit::{Commit, Subscriber},
         event_loop::Components,
         journal::{OpenState, open_state, saved_report, saved_sites},
         publishers::site_view,
-        source::{Change, Source, SourceEvent, SourceStatus},
+        source::{Change, LINKED_SITES, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},
     };
 }

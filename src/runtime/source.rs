@@ -101,6 +101,9 @@ pub enum Change {
     Site(mcdns_sites::SiteEvent),
 }
 
+/// The entry of [`SourceStatus::unknown`] for Sites that cannot be listed.
+pub const LINKED_SITES: &str = "the linked sites";
+
 /// The health of a source.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SourceStatus {

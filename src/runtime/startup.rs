@@ -10,6 +10,8 @@ use crate::InitialSync;
 
 /// Milliseconds that readiness waits for the sources, if there is a state directory to answer from.
 const SOURCES_LIMIT: i64 = 5000;
+/// The same at a linked site, which must read the other servers too. They answer meanwhile.
+const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
 
@@ -42,6 +44,11 @@ impl Startup {
             awaits_probes: true,
             is_starting: true,
         }
+    }
+
+    /// Prolongs the wait for the sources, because the saved state is that of a linked site.
+    pub(crate) fn await_sites(&mut self, now: Timestamp) {
+        self.sources = self.sources.map(|_| Timestamp(now.0 + SITES_LIMIT));
     }
 
     /// Ends the waits that are over. `has_zones` says whether there is anything to answer from.

@@ -414,7 +414,11 @@ impl State {
             Some(reason)
         } else if self.is_new && self.sources.lack_names() {
             // The file may have the primary or the policy of any name, so this server must not replace another.
-            Some("a file of the federation directory has never been read")
+            Some(if self.unread().any(|part| part == crate::internal::LINKED_SITES) {
+                "the Sites of this linked site have never been read"
+            } else {
+                "a file of the federation directory has never been read"
+            })
         } else if self.unknown.is_some() && self.has_no_address() {
             Some("no name has a known address, and some objects have not been read")
         } else {

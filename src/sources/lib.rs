@@ -42,7 +42,11 @@ pub mod internal {
         directory::{batch::FileBatch, strays::unused_hosts_file},
         inputs::geoip::read_geoip,
         kubernetes::{
-            batch::KubernetesBatch, host_status::member_objects, listing::add_inventories, site_report::read_report,
+            batch::KubernetesBatch,
+            host_status::member_objects,
+            listing::add_inventories,
+            site_report::read_report,
+            sites::{SiteReader, once::read_sites},
         },
         objects::{
             one::{read_listed, read_objects},

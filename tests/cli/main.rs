@@ -40,6 +40,7 @@ mod signed_files;
 mod signing;
 mod signing_keys;
 mod site_copies;
+mod site_transport;
 mod skydns;
 mod source_demos;
 mod sources;

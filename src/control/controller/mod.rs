@@ -78,6 +78,8 @@ pub struct Controller {
     /// `None` with `hostOnly`.
     writing: Option<Writing>,
     host_lost: bool,
+    /// An agent writes only the health and the tokens of its members.
+    is_agent: bool,
     renew_health: Option<renewal::RenewHealth>,
     /// What the task that shares holds needs to know.
     replica: watch::Sender<holds::Replica>,
@@ -115,6 +117,7 @@ impl Controller {
             leadership,
             writing: None,
             host_lost: false,
+            is_agent: settings.is_agent(),
             renew_health: None,
             replica: watch::Sender::default(),
             reported: (Role::default(), Vec::new()),
@@ -160,7 +163,7 @@ impl Controller {
             runtime: self.runtime.clone(),
             source,
             groups: groups.into(),
-            stage: self.gate.stage(),
+            stage: if self.is_agent { watch::channel(crate::Stage::Listed).1 } else { self.gate.stage() },
         });
         let options = WriterOptions {
             lease: kubernetes.lease_name.value.clone(),
@@ -276,7 +279,7 @@ impl Subscriber for Controller {
         };
         let holds_changed = self.replica.borrow().revision != replica.revision;
         self.replica.send_if_modified(|before| std::mem::replace(before, replica) != replica);
-        if let Some(writing) = &mut self.writing {
+        if let Some(writing) = self.writing.as_mut().filter(|_| !self.is_agent) {
             // At once: the writer keeps the DNSEndpoints of a released record that it does not know was held.
             if holds_changed || commit.initial {
                 writing.update_held(state);

@@ -91,6 +91,10 @@ reasons! {
         MemberMisconfigured = "member-misconfigured",
         /// The SiteReport is incomplete, damaged or of a newer format, or cannot be read.
         ReportUnusable = "report-unusable",
+        /// The API server of a linked site cannot be read or written.
+        SiteUnreachable = "site-unreachable",
+        /// A Site has an invalid spec, or the namespace of another Site.
+        SiteInvalid = "site-invalid",
         /// The heartbeats of a linked site have stopped, or no longer confirm its report.
         SiteSilent = "site-silent",
         /// The report of a linked site is damaged or too large, or exceeds what its Site permits.

@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use mcdns_api::StandingKind;
 use mcdns_config::Settings;
 use mcdns_model::{ClusterName, ResourceKind};
+use mcdns_report::Version;
 use mcdns_runtime::{
     InitialSync, Published, SourceId, changed,
     internal::{Change, Source, SourceEvent, SourceStatus},
@@ -16,7 +17,10 @@ use tokio::sync::{mpsc, watch};
 use super::QUEUE;
 use crate::{
     internal::RecoveredObjects,
-    kubernetes::{Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Report},
+    kubernetes::{
+        Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Report,
+        sites::{CatchUp, SiteReader},
+    },
     objects::{ResourceType, discovery_resources},
 };
 
@@ -36,6 +40,10 @@ pub struct KubernetesSource {
     /// Members whose discovered names are unknown. `None` without discovery, if the runtime decides that from
     /// the lists and the report, and once all have been read: a member that joins later has no published names.
     unread: Option<BTreeSet<ClusterName>>,
+    sites: Option<SiteReader>,
+    /// A batch that waits for the other sites. Without them, it would make a server with old state ready and publish.
+    delayed: Option<(KubernetesBatch, CatchUp)>,
+    has_read_host: bool,
 }
 
 impl KubernetesSource {
@@ -99,11 +107,25 @@ impl KubernetesSource {
             has_first_batch: false,
             knows_names: false,
             unread,
+            sites: None,
+            delayed: None,
+            has_read_host: false,
         };
         let lists = saved_report.map(|_| Change::Lists(source.handle.first_lists.clone()));
         let changes = saved.map(Change::Report).into_iter().chain(lists).collect();
         let first = SourceEvent::new(Self::ID, changes, Some(source.status(&source.reports.borrow().clone())));
         (source, first)
+    }
+
+    /// Also reports the other sites. `first` is the first event of this source.
+    #[doc(hidden)]
+    pub fn add_sites(&mut self, mut sites: SiteReader, first: &mut SourceEvent) {
+        for change in &mut first.changes {
+            if let Change::Report(saved) = change {
+                sites.note_own_report(saved);
+            }
+        }
+        self.sites = Some(sites);
     }
 
     /// The running watches.
@@ -135,6 +157,48 @@ impl KubernetesSource {
             event.status = Some(self.status(&report));
         }
         SourceEvent { on_applied: Some(Box::new(move |_| listener(batch, &report))), ..event }
+    }
+
+    /// Puts the news of the other sites before the changes of an event.
+    fn with_site_events(&mut self, mut event: SourceEvent) -> SourceEvent {
+        let Some(sites) = self.sites.as_mut().filter(|_| self.has_first_batch) else { return event };
+        let (events, is_status_changed) = sites.poll();
+        event.changes.splice(..0, events.into_iter().map(Change::Site));
+        if is_status_changed {
+            event.status = Some(self.status(&self.reports.borrow().clone()));
+        }
+        event
+    }
+
+    /// Waits for the next change. Returns `None` if it gives no event.
+    async fn turn(&mut self) -> Option<SourceEvent> {
+        if let Some((sites, wait)) = self.sites.as_mut().zip(self.delayed.as_ref().map(|(_, wait)| *wait)) {
+            sites.catch_up(wait).await;
+            let (mut batch, _) = self.delayed.take()?;
+            if let Some(report) = sites.newer_own_report() {
+                let objects = batch.report.take().map(|version| version.objects).unwrap_or_default();
+                batch.report = Some(Version { report, objects });
+            }
+            let event = self.event(Some(batch));
+            return Some(self.with_site_events(event));
+        }
+        let mut batch = tokio::select! {
+            batch = receive(&mut self.batches) => batch,
+            () = changed(&mut self.reports) => return Some(self.event(None)),
+            Some(()) = OptionFuture::from(self.sites.as_mut().map(SiteReader::changed)) => {
+                let event = self.with_site_events(SourceEvent::new(Self::ID, Vec::new(), None));
+                return (!event.changes.is_empty() || event.status.is_some()).then_some(event);
+            }
+        };
+        if let Some(sites) = &mut self.sites {
+            batch.report.iter_mut().for_each(|version| sites.note_own_report(version));
+            if batch.first || batch.progress.host && !self.has_read_host {
+                self.has_read_host = batch.progress.host;
+                self.delayed = Some((batch, sites.begin_catch_up(self.has_read_host)));
+                return None;
+            }
+        }
+        Some(self.event(Some(batch)))
     }
 
     /// The changed generation annotations, by Domain name.
@@ -172,18 +236,20 @@ impl KubernetesSource {
         let sync = Some(InitialSync { zones, names: self.knows_names });
         let unread = self.unread.iter().flatten().map(|name| format!("member {name}")).collect();
         let (lost, findings) = (report.host.is_lost(), self.handle.findings());
-        SourceStatus { sync, lost, stale, unread, findings, ..SourceStatus::default() }
+        let mut status = SourceStatus { sync, lost, stale, unread, findings, ..SourceStatus::default() };
+        self.sites.iter().for_each(|sites| sites.amend(&mut status));
+        status
     }
 }
 
 impl Source for KubernetesSource {
     fn next(&mut self) -> BoxFuture<'_, SourceEvent> {
         Box::pin(async {
-            let batch = tokio::select! {
-                batch = receive(&mut self.batches) => Some(batch),
-                () = changed(&mut self.reports) => None,
-            };
-            self.event(batch)
+            loop {
+                if let Some(event) = self.turn().await {
+                    return event;
+                }
+            }
         })
     }
 }

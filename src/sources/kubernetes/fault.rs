@@ -18,6 +18,8 @@ pub(super) enum Server {
     Karmada,
     /// A member of this inventory; `None` stands for KubeFed.
     Member(Option<Inventory>),
+    /// The host of another site.
+    Site,
 }
 
 /// Why something could not be read from an API server. All of them are worth retrying.
@@ -86,6 +88,7 @@ impl Fault {
                     Server::Member(Some(Inventory::ArgoCd)) => "check the cluster's Secret in Argo CD",
                     Server::Member(Some(Inventory::Karmada)) => "check the Cluster and its Secret in Karmada",
                     Server::Member(_) => "join the cluster again with `mcdns join` to renew it",
+                    Server::Site => "run `mcdns link` again to renew it",
                 };
                 format!("the token is not accepted ({said}); {advice}")
             }
@@ -98,6 +101,7 @@ impl Fault {
                     "not allowed ({said}); grant the rights for the cluster proxy in docs/reference/sources/karmada.md"
                 )
             }
+            Self::Forbidden(said) if server == Server::Site => format!("not allowed ({said}); run `mcdns link` again"),
             Self::Forbidden(said) => {
                 let user = match server {
                     Server::Karmada => "the user of sources.karmada.kubeconfig",

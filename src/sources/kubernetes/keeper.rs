@@ -173,7 +173,8 @@ impl Keeper {
             return if self.digest == Some(access.digest) { Ok(()) } else { self.switch_to(access, None).await };
         }
         if reach.secret_ref.name.is_empty() {
-            let advice = if reach.inventory.is_none() { "join it again with `mcdns join`" } else { reach.advice() };
+            let is_joined = reach.inventory.is_none() && !reach.is_site;
+            let advice = if is_joined { "join it again with `mcdns join`" } else { reach.advice() };
             return Err(Trouble::Wrong(format!("spec.secretRef.name is missing; {advice}")));
         }
         let name = &format!("{}/{}", self.namespace(reach), reach.secret_ref.name);

@@ -49,6 +49,9 @@ pub(super) struct Reach {
     /// Whether kinds without a namespace may not be read.
     #[serde(skip)]
     pub(super) lacks_cluster_scope: bool,
+    /// Whether it is the host of another site instead of a member.
+    #[serde(skip)]
+    pub(super) is_site: bool,
 }
 
 /// The connection that a member is read over.
@@ -93,6 +96,7 @@ impl Reach {
     /// Says how to replace missing or refused credentials.
     pub(super) fn advice(&self) -> &'static str {
         match self.inventory {
+            None if self.is_site => "run `mcdns link` again",
             None => "join the cluster again with `mcdns join`",
             Some(Inventory::ArgoCd) => "check the cluster's Secret in Argo CD, and the rights of its credentials",
             Some(_) if self.route == Route::KarmadaProxy => {

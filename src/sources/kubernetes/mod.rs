@@ -37,6 +37,7 @@ mod proxy;
 mod report;
 mod resource;
 pub(crate) mod site_report;
+pub(crate) mod sites;
 mod standing;
 mod tls;
 mod watch;

@@ -22,9 +22,9 @@ use super::{
 };
 
 /// Time limit of a command's list.
-const LIST_TIME: Duration = Duration::from_secs(30);
+pub(super) const LIST_TIME: Duration = Duration::from_secs(30);
 /// Largest list, in octets.
-const MAX_LIST: u64 = 512 << 20;
+pub(super) const MAX_LIST: u64 = 512 << 20;
 
 /// Assembles the report from the objects that a watch reads.
 pub(super) struct ReportSink {

@@ -33,6 +33,7 @@ mod reports;
 mod restore;
 mod routes;
 mod site_configuration;
+mod site_transport;
 mod sources;
 mod tokens;
 mod traces;

@@ -30,6 +30,7 @@ pub fn host_resources() -> Vec<Resource> {
         resource(DNS, "DNSEndpoint", "dnsendpoints"),
         resource("mcdns.io/v1alpha1", "TrafficPolicy", "trafficpolicies"),
         resource("mcdns.io/v1alpha1", "Drain", "drains"),
+        resource("mcdns.io/v1alpha1", "Site", "sites"),
         resource("mcdns.io/v1alpha1", "SiteReport", "sitereports"),
         resource("externaldns.k8s.io/v1alpha1", "DNSEndpoint", "dnsendpoints"),
         resource("core.kubefed.io/v1beta1", "KubeFedCluster", "kubefedclusters"),

@@ -1,0 +1,35 @@
+//! `mcdns run` at an agent, which reads its clusters and writes its report to the servers.
+
+use anyhow::Result;
+use mcdns_runtime::{ChangeLog, log_findings};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::{Outcome, core_options, daemon::Builder, host, run::deletion_guard};
+use crate::{output::Output, settings::Settings};
+
+/// Runs until a signal ends it.
+pub(super) fn run(settings: &Settings, output: Output) -> Result<Outcome> {
+    // More threads would only cost memory.
+    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?.block_on(async {
+        let mut builder = Builder::without_sockets(settings)?;
+        let setup = &mut builder.components.setup;
+        setup.options = Some(core_options(settings).0);
+        setup.discovery = settings.discovery_options();
+        setup.deletion_guard = deletion_guard(settings);
+        let recovered = setup.state.iter().flat_map(|(_, recovered)| recovered.objects.iter().cloned()).collect();
+        host::add(&mut builder, settings, recovered).await?;
+        builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
+        output.say(&format!("reporting as the agent {}", settings.site_options().name));
+        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        // An agent has nothing to reload.
+        let _hangup = signal(SignalKind::hangup())?;
+        let stop = async {
+            tokio::select! {
+                _ = interrupt.recv() => {}
+                _ = terminate.recv() => {}
+            }
+        };
+        Box::pin(builder.run_agent(stop)).await;
+        Ok(Outcome::Fine)
+    })
+}

@@ -1,0 +1,190 @@
+//! Keeps the report, the heartbeat and the token current at one server.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use kube::Client;
+use mcdns_api::{heartbeat, site::HEARTBEAT_LEASE};
+use mcdns_publish::Leadership;
+use mcdns_report::COPY_NAME;
+use mcdns_runtime::{RuntimeHandle, error_chain, now};
+use mcdns_sites::transport::HEARTBEAT_PERIOD;
+use serde_json::json;
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout, timeout_at},
+};
+
+use super::Server;
+use crate::{
+    ApiError,
+    host::{Host, LEASES, Place},
+    report::{
+        ReportChanges,
+        store::{Store, WriteError},
+    },
+    time,
+    tokens::{self, Renewal, SecretRef, TokenError},
+};
+
+/// The time limits of a request for the report, and for the Lease.
+const REPORT_LIMIT: Duration = Duration::from_secs(10);
+const LEASE_LIMIT: Duration = Duration::from_secs(5);
+/// The pause after a failure.
+const RETRY: Duration = Duration::from_secs(2);
+/// The pause after the first failure, which may only mean that the Secret or a new permission is not in use yet.
+const FIRST_RETRY: Duration = Duration::from_millis(250);
+/// The time between checks of the token: a tenth of the shortest lifetime.
+const TOKEN_PERIOD: Duration = Duration::from_mins(1);
+
+/// What the deliveries to all servers share.
+#[derive(Clone)]
+pub(super) struct Context {
+    pub(super) host: Client,
+    pub(super) namespace: String,
+    pub(super) runtime: RuntimeHandle,
+    pub(super) leadership: Arc<dyn Leadership>,
+    pub(super) changes: ReportChanges,
+}
+
+/// The writes to one server. They share nothing with those to others, so a dead server delays no other.
+pub(super) struct Delivery {
+    pub(super) context: Context,
+    pub(super) server: Server,
+    pub(super) epoch: u64,
+    /// The sequence number of the report there, while this replica keeps it current.
+    pub(super) sequence: watch::Sender<Option<u64>>,
+    /// The last error of each [`Job`].
+    pub(super) errors: watch::Sender<[Option<String>; 3]>,
+}
+
+#[derive(Clone, Copy)]
+enum Job {
+    Heartbeat,
+    Report,
+    Token,
+}
+
+impl Delivery {
+    /// What currently fails.
+    pub(super) fn problem(&self) -> Option<String> {
+        self.errors.borrow().iter().flatten().next().cloned()
+    }
+
+    /// Renews the Lease. A leader adds the sequence number of its report, which shows that the report follows the site.
+    pub(super) async fn send_heartbeats(&self) {
+        let (api, mut sequence, mut failures) = (Host::new(self.server.client.clone()), self.sequence.subscribe(), 0);
+        let place = Place::object(LEASES, &self.server.namespace, HEARTBEAT_LEASE);
+        // A replica whose runtime hangs must fall silent.
+        while self.context.runtime.view(|_| ()).await.is_some() {
+            let (started, time) = (Instant::now(), time::precisely_now());
+            let mut annotations = json!({heartbeat::EPOCH: self.epoch.to_string()});
+            let confirmed = sequence.borrow().filter(|_| self.context.leadership.holds());
+            if let Some(sequence) = confirmed {
+                annotations[heartbeat::REPORT_SEQUENCE] = json!(sequence.to_string());
+                annotations[heartbeat::REPORT_TIME] = json!(time);
+            }
+            let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": {"renewTime": time},
+                "metadata": {"name": HEARTBEAT_LEASE, "annotations": annotations}});
+            let result = match api.merge(place, &lease, LEASE_LIMIT).await {
+                Err(ApiError::NotFound) => api.create(place, &lease, LEASE_LIMIT).await,
+                result => result,
+            };
+            if let Err(error) = result {
+                self.pause(Job::Heartbeat, error_chain(&error), &mut failures).await;
+                continue;
+            }
+            failures = 0;
+            self.set_error(Job::Heartbeat, None);
+            let is_news = |now: &Option<u64>| confirmed.is_none() && now.is_some() && self.context.leadership.holds();
+            let _ = timeout_at(started + HEARTBEAT_PERIOD, sequence.wait_for(is_news)).await;
+        }
+    }
+
+    /// Copies the versions of the report while this replica leads.
+    pub(super) async fn send_reports(&self) {
+        let mut store = Store::new(self.server.client.clone(), &self.server.namespace, COPY_NAME, REPORT_LIMIT);
+        let mut failures = 0;
+        loop {
+            let Err(error) = self.copy_versions(&mut store).await;
+            if self.sequence.send_replace(None).is_some() {
+                failures = 0;
+            }
+            if let WriteError::Changed = error {
+                sleep(FIRST_RETRY).await;
+            } else {
+                self.pause(Job::Report, error_chain(&error), &mut failures).await;
+            }
+        }
+    }
+
+    async fn copy_versions(&self, store: &mut Store) -> Result<Infallible, WriteError> {
+        let mut versions = self.context.changes.versions();
+        if versions.borrow().is_none() {
+            self.set_error(Job::Report, None);
+            let _ = versions.wait_for(Option::is_some).await;
+        }
+        let (mut objects, mut verify_at) = (store.list().await?, Instant::now() + HEARTBEAT_PERIOD);
+        loop {
+            let version = versions.borrow_and_update().clone().ok_or(WriteError::Changed)?;
+            let writes = match version.plan_copy(&objects) {
+                Ok(writes) => writes,
+                Err(sequence) => {
+                    self.context.changes.continue_above(sequence);
+                    let _ = timeout(RETRY, versions.changed()).await;
+                    return Err(WriteError::Changed);
+                }
+            };
+            for (name, spec) in writes {
+                if !self.context.leadership.holds() {
+                    return Err(WriteError::Changed);
+                }
+                store.write(name.clone(), &spec).await?;
+                objects.insert(name, spec);
+            }
+            self.sequence.send_replace(Some(version.sequence()));
+            self.set_error(Job::Report, None);
+            // The server may have been restored or rebuilt.
+            while Instant::now() >= verify_at || timeout_at(verify_at, versions.changed()).await.is_err() {
+                store.verify().await?;
+                verify_at = Instant::now() + HEARTBEAT_PERIOD;
+            }
+        }
+    }
+
+    /// Renews the token like that of a member.
+    pub(super) async fn renew_token(&self, secret: String) {
+        let Context { host, namespace, leadership, .. } = &self.context;
+        let (secret, mut sequence) =
+            (SecretRef { namespace: namespace.clone(), name: secret }, self.sequence.subscribe());
+        loop {
+            // After an outage, the token may be about to expire.
+            let was_reached = sequence.borrow().is_some();
+            let _ = timeout(TOKEN_PERIOD, sequence.wait_for(|now| !was_reached && now.is_some())).await;
+            let result = tokens::renew(host, &self.server.client, &secret, leadership.holds(), now()).await;
+            if let Ok(Renewal::Renewed(expires)) = result {
+                tracing::info!(secret = secret.name, expires = time::of(expires), "the token for a site was renewed");
+            }
+            let error = result.err().filter(|error| !error.is_passing()).map(|error| match error {
+                TokenError::Member { expires, source } => format!("{}; it expires at {expires}", error_chain(&source)),
+                TokenError::Annotation { name, annotation } => format!("{annotation} of Secret {name} is invalid"),
+                error => error_chain(&error),
+            });
+            self.set_error(Job::Token, error);
+        }
+    }
+
+    async fn pause(&self, job: Job, error: String, failures: &mut u32) {
+        *failures = failures.saturating_add(1);
+        self.set_error(job, (*failures > 1).then_some(error));
+        sleep(if *failures > 1 { RETRY } else { FIRST_RETRY }).await;
+    }
+
+    fn set_error(&self, job: Job, error: Option<String>) {
+        let what = match job {
+            Job::Heartbeat => "the Lease cannot be renewed",
+            Job::Report => "the report cannot be written",
+            Job::Token => "the token cannot be renewed",
+        };
+        self.errors.send_modify(|errors| errors[job as usize] = error.map(|error| format!("{what}: {error}")));
+    }
+}

@@ -1,0 +1,125 @@
+//! Writes to the other sites: the report and the heartbeat at each server. Also writes the statuses of the Sites.
+
+mod delivery;
+mod status;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use kube::Client;
+use mcdns_api::site::{Role, SiteSpec, SiteStatus};
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    site::SiteName,
+};
+use mcdns_publish::Leadership;
+use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
+use tokio::{sync::watch, task::JoinSet, time::sleep};
+
+use crate::report::ReportChanges;
+use delivery::{Context, Delivery};
+
+/// The time between two checks of findings and statuses.
+const TICK: Duration = Duration::from_secs(1);
+
+/// Another server site.
+#[derive(Clone)]
+pub struct Server {
+    /// A client that follows renewals of the token. It has no time limit.
+    pub client: Client,
+    /// This site's namespace there.
+    pub namespace: String,
+}
+
+/// The other server sites.
+pub type Servers = watch::Receiver<BTreeMap<SiteName, Server>>;
+
+/// The Sites in the host.
+#[derive(Default)]
+pub struct SiteObjects {
+    /// The name of this site.
+    pub own: SiteName,
+    /// All valid Sites.
+    pub sites: BTreeMap<SiteName, (SiteSpec, SiteStatus)>,
+    /// The clients of the other servers.
+    pub clients: BTreeMap<SiteName, Client>,
+}
+
+/// A server's name, this site's epoch and namespace there, and its Secret unless it is the host.
+type Destination = (SiteName, u64, String, Option<String>);
+type Deliveries = BTreeMap<Destination, (Arc<Delivery>, JoinSet<()>)>;
+
+impl SiteObjects {
+    /// Returns the other servers; none unless this site is linked.
+    pub fn servers(&self) -> BTreeMap<SiteName, Server> {
+        let Some((own, _)) = self.sites.get(&self.own) else { return BTreeMap::new() };
+        let server = |client: &Client| Server { client: client.clone(), namespace: own.namespace.clone() };
+        self.clients.iter().map(|(name, client)| (name.clone(), server(client))).collect()
+    }
+}
+
+/// Writes for as long as `objects` has a sender. It does nothing while the site is not linked.
+pub async fn keep_linked(
+    host: Client,
+    namespace: String,
+    runtime: RuntimeHandle,
+    leadership: Arc<dyn Leadership>,
+    changes: ReportChanges,
+    mut objects: watch::Receiver<Arc<SiteObjects>>,
+) {
+    let context = Context { host, namespace, runtime, leadership, changes };
+    let (mut deliveries, mut statuses) = (Deliveries::new(), JoinSet::new());
+    let (mut reported, mut status_problem) = (Vec::new(), None);
+    loop {
+        let current = objects.borrow_and_update().clone();
+        deliveries = reconcile(deliveries, &current, &context);
+        let by_name: BTreeMap<_, _> = deliveries.iter().map(|(key, (one, _))| (key.0.clone(), one.clone())).collect();
+        let of_servers = by_name.iter().filter_map(|(name, one)| Some(format!("site {name}: {}", one.problem()?)));
+        let problems: Vec<String> = of_servers.chain(status_problem.clone().filter(|_| !by_name.is_empty())).collect();
+        if problems != reported {
+            let findings = problems.iter().map(|problem| {
+                let finding = Diagnostic::new(Reason::SiteUnreachable, problem).with_severity(Severity::Warning);
+                finding.help("check the site's API server; `mcdns link` restores the token and the permissions")
+            });
+            context.runtime.report_status(SourceId("site-writer"), SourceStatus::with_findings(findings));
+            reported = problems;
+        }
+        tokio::select! {
+            changed = objects.changed() => if changed.is_err() { return },
+            Some(problem) = statuses.join_next() => status_problem = problem.ok().flatten(),
+            () = sleep(TICK), if !by_name.is_empty() => if statuses.is_empty() {
+                statuses.spawn(status::write(context.clone(), current, by_name));
+            },
+        }
+    }
+}
+
+/// Starts and stops deliveries.
+fn reconcile(mut running: Deliveries, objects: &SiteObjects, context: &Context) -> Deliveries {
+    let Some((own, _)) = objects.sites.get(&objects.own) else { return Deliveries::new() };
+    let mut servers = objects.servers();
+    if own.role == Role::Server {
+        // The other servers read this Lease while their own API server is down.
+        let host = Server { client: context.host.clone(), namespace: context.namespace.clone() };
+        servers.insert(objects.own.clone(), host);
+    }
+    let deliveries = servers.into_iter().map(|(name, server)| {
+        let site = objects.sites.get(&name).filter(|_| name != objects.own);
+        let secret = site.map(|(spec, _)| spec.secret_ref.as_ref().map(|one| one.name.clone()).unwrap_or_default());
+        let key = (name, own.epoch, server.namespace.clone(), secret.clone());
+        let delivery = running.remove(&key).unwrap_or_else(|| start(context, server, own.epoch, secret));
+        (key, delivery)
+    });
+    deliveries.collect()
+}
+
+fn start(context: &Context, server: Server, epoch: u64, secret: Option<String>) -> (Arc<Delivery>, JoinSet<()>) {
+    let sequence = if secret.is_some() { watch::Sender::default() } else { context.changes.written() };
+    let delivery = Delivery { context: context.clone(), server, epoch, sequence, errors: watch::Sender::default() };
+    let (delivery, mut task) = (Arc::new(delivery), JoinSet::new());
+    let this = Arc::clone(&delivery);
+    task.spawn(async move {
+        let Some(secret) = secret else { return this.send_heartbeats().await };
+        tokio::join!(this.send_heartbeats(), this.send_reports(), this.renew_token(secret));
+    });
+    (delivery, task)
+}

@@ -1,0 +1,70 @@
+//! The event loop of an agent, which observes and reports but has no listener.
+
+use std::time::{Duration, Instant};
+
+use crate::{
+    Inbox, State,
+    clock::ClockReading,
+    error_chain,
+    event_loop::{first, stop_subscribers},
+    handle::Request,
+    internal::{Commit, Components, Input, Subscriber},
+    now, sleep_until,
+};
+
+/// Runs until `stop` completes. A panic ends the process, because no answer depends on an agent staying up.
+///
+/// Run this with `block_on`, not as a task: worker threads may block on views.
+pub async fn run_agent(components: Components, mut inbox: Inbox, stop: impl Future<Output = ()>) {
+    let Components { setup, mut sources, mut subscribers } = components;
+    let mut stop = std::pin::pin!(stop);
+    let mut clock = ClockReading::now();
+    let (mut state, commit) = State::from_setup(setup, inbox.store.clone(), clock.wall);
+    for subscriber in &mut subscribers {
+        subscriber.commit(&commit, &state);
+    }
+    drop(commit);
+    loop {
+        let time = now();
+        let wait = state.next_deadline(time).map(|at| u64::try_from(at.0.saturating_sub(time.0)).unwrap_or_default());
+        let deadline = wait.and_then(|wait| Instant::now().checked_add(Duration::from_millis(wait)));
+        let (input, reply) = tokio::select! {
+            () = &mut stop => break,
+            Some(request) = inbox.requests.recv() => match request {
+                Request::Command(input, reply) => (input, Some(reply)),
+                Request::View(read) => {
+                    read(&state);
+                    continue;
+                }
+            },
+            (event, _) = first(sources.iter_mut().map(|source| source.next())) => (Input::Source(event), None),
+            _ = first(subscribers.iter_mut().map(|subscriber| subscriber.wake())) => (Input::Tick, None),
+            () = sleep_until(deadline) => (Input::Tick, None),
+        };
+        let earlier = std::mem::replace(&mut clock, ClockReading::now());
+        if let Some(millis) = clock.step_since(earlier) {
+            step(&mut state, &mut subscribers, Input::ClockStep(millis), clock);
+        }
+        let commit = step(&mut state, &mut subscribers, input, clock);
+        if let Some(reply) = reply {
+            reply(&commit, &state);
+        }
+    }
+    drop(sources);
+    stop_subscribers(subscribers, &mut inbox, &state).await;
+    if let Err(error) = state.release() {
+        tracing::error!(error = error_chain(&error), "the state directory could not be closed");
+    }
+}
+
+fn step(state: &mut State, subscribers: &mut [Box<dyn Subscriber>], mut input: Input, clock: ClockReading) -> Commit {
+    let on_applied = if let Input::Source(event) = &mut input { event.on_applied.take() } else { None };
+    let commit = state.process(input, clock.wall);
+    if let Some(on_applied) = on_applied {
+        on_applied(!commit.failed);
+    }
+    for subscriber in subscribers {
+        subscriber.commit(&commit, state);
+    }
+    commit
+}

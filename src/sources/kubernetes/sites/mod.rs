@@ -1,0 +1,270 @@
+//! Reads the other sites.
+//!
+//! ```text
+//!   host ── Sites, Secrets ──► a connection to each server ── SiteReports, Leases ──► Collector ──► SiteEvent
+//! ```
+//!
+//! An installation that is not linked has only the watch of the Sites.
+
+mod connection;
+mod mirror;
+mod objects;
+pub(crate) mod once;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+    sync::{Arc, PoisonError},
+    time::Duration,
+};
+
+use kube::Client;
+use mcdns_api::site::{SiteSpec, SiteStatus};
+use mcdns_config::Settings;
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    discovery::InventoryOptions,
+    report::SiteReport,
+    site::{Links, SiteName, SiteRole},
+};
+use mcdns_report::{Objects, Version};
+use mcdns_runtime::internal::{LINKED_SITES, SourceStatus};
+use mcdns_sites::{SiteEvent, transport::Collector};
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, timeout_at},
+};
+
+use super::{Connect, HealthOptions, member::Common, now, watch::Link};
+use connection::Connection;
+use mirror::{Mirror, Origin};
+use objects::{Directory, Site};
+
+/// The longest delay of a host's first objects.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
+/// The same for the Sites of a host whose other kinds could not be read.
+const UNREAD_HOST_LIMIT: Duration = Duration::from_millis(500);
+/// The time between checks while those objects wait. A watch does not announce its failures.
+const CATCH_UP_TICK: Duration = Duration::from_millis(20);
+/// The time between checks for silence and failures.
+const TICK: Duration = Duration::from_secs(1);
+
+/// Gets the own name, all Sites, and clients of the other servers.
+type Listener = dyn Fn(&SiteName, BTreeMap<SiteName, (SiteSpec, SiteStatus)>, BTreeMap<SiteName, Client>) + Send + Sync;
+
+/// Follows the Sites in the host, and the reports and heartbeats at every server.
+pub struct SiteReader {
+    common: Arc<Common>,
+    is_host_only: bool,
+    wake: Arc<Notify>,
+    host: watch::Sender<Link>,
+    sites: Mirror<Result<Site, String>>,
+    /// `None` until the Sites are listed.
+    directory: Option<Directory>,
+    /// The directory without Sites.
+    unlinked: Directory,
+    connections: BTreeMap<SiteName, Connection>,
+    collector: Collector,
+    listener: Box<Listener>,
+    events: Vec<SiteEvent>,
+    started: Instant,
+    next_tick: Instant,
+    /// The runtime has links from the state directory.
+    has_saved_links: bool,
+    /// The newest version of this site's own report, and whether it is from another server.
+    own_report: Option<(Arc<SiteReport>, bool)>,
+    findings: Vec<Diagnostic>,
+}
+
+/// A wait until the Sites and all servers have been read, or have failed.
+#[derive(Clone, Copy)]
+pub(crate) struct CatchUp {
+    since: Instant,
+    sites_limit: Duration,
+    /// The failures of the watch of the Sites before the wait.
+    failures: u64,
+}
+
+impl SiteReader {
+    /// Starts to watch the Sites. `saved` is from the state directory; `connect` replaces the clients, for tests.
+    pub fn start(
+        client: Client,
+        settings: &Settings,
+        saved: (Links, BTreeMap<SiteName, Objects>),
+        connect: Option<Connect>,
+        listener: Box<Listener>,
+    ) -> Self {
+        let (namespace, wake) = (settings.system_namespace.value.clone(), Arc::default());
+        let host = watch::Sender::new(Link { client: Some(client.clone()), ..Link::default() });
+        let origin = Origin { site: "", link: &host, wake: &wake };
+        let sites = Mirror::start(&origin, objects::sites(&namespace), |site| Site::parse(&site));
+        let unlinked = Directory::new(settings.site_options().name, &namespace);
+        let common = Common {
+            host: client.clone(),
+            karmada: client,
+            inventories: InventoryOptions::default(),
+            namespace,
+            health: HealthOptions::default(),
+            connect,
+            clients: Arc::default(),
+            secrets: Arc::default(),
+            resources: Vec::new(),
+        };
+        Self {
+            common: Arc::new(common),
+            is_host_only: settings.kubernetes.host_only.value,
+            wake,
+            host,
+            sites,
+            directory: None,
+            unlinked,
+            connections: BTreeMap::new(),
+            collector: Collector::new(saved.1),
+            listener,
+            events: Vec::new(),
+            started: Instant::now(),
+            next_tick: Instant::now(),
+            has_saved_links: !saved.0.is_empty(),
+            own_report: None,
+            findings: Vec::new(),
+        }
+    }
+
+    /// Waits until [`SiteReader::poll`] may have news. Dropping the future loses nothing.
+    pub(crate) async fn changed(&mut self) {
+        if self.connections.is_empty() {
+            self.wake.notified().await;
+        } else if timeout_at(self.next_tick, self.wake.notified()).await.is_err() {
+            self.next_tick = Instant::now() + TICK;
+        }
+        self.update();
+    }
+
+    /// Begins a wait. Unlisted Sites are requested again, because a starting API server denies kinds that it has.
+    pub(crate) fn begin_catch_up(&self, is_host_read: bool) -> CatchUp {
+        let (failures, sites_limit) =
+            (self.sites.failures(), if is_host_read { CATCH_UP_LIMIT } else { UNREAD_HOST_LIMIT });
+        self.host.send_if_modified(|_| self.directory.is_none());
+        CatchUp { since: Instant::now(), sites_limit, failures }
+    }
+
+    /// Completes a wait. Dropping the future loses nothing.
+    pub(crate) async fn catch_up(&mut self, wait: CatchUp) {
+        loop {
+            self.update();
+            let is_over = if self.directory.is_some() {
+                self.connections.values().all(Connection::is_tried) || wait.since.elapsed() >= CATCH_UP_LIMIT
+            } else {
+                self.sites.failures() > wait.failures || wait.since.elapsed() >= wait.sites_limit
+            };
+            if is_over {
+                break;
+            }
+            let _ = timeout_at(Instant::now() + CATCH_UP_TICK, self.wake.notified()).await;
+        }
+        if self.directory.is_none() && !self.was_linked() {
+            self.events.push(SiteEvent::Links(Links::new()));
+        }
+    }
+
+    /// Notes a version of the own report in the host. A newer one from another server takes its place.
+    pub(crate) fn note_own_report(&mut self, version: &mut Version) {
+        match &self.own_report {
+            Some((copy, true)) if copy.sequence > version.report.sequence => version.report = Arc::clone(copy),
+            _ => self.own_report = Some((Arc::clone(&version.report), false)),
+        }
+    }
+
+    /// Returns the own report from another server if that is newer than the host's, as after a restore.
+    pub(crate) fn newer_own_report(&mut self) -> Option<Arc<SiteReport>> {
+        let epoch = self.directory.as_ref()?.own_site()?.link.epoch;
+        let known = self.own_report.as_ref().map(|(report, _)| report.sequence);
+        let copies = self.connections.values().filter_map(Connection::take_own_report);
+        let copies = copies.filter(|copy| copy.site.as_ref().is_some_and(|header| header.epoch == epoch));
+        let newest = copies.max_by_key(|copy| copy.sequence).filter(|copy| Some(copy.sequence) > known)?;
+        self.own_report = Some((Arc::clone(&newest), true));
+        Some(newest)
+    }
+
+    /// Returns what has changed, and whether the status has.
+    pub(crate) fn poll(&mut self) -> (Vec<SiteEvent>, bool) {
+        self.events.extend(self.collector.poll(now(), self.started.elapsed()));
+        let unreadable = self.sites.problem().filter(|_| match &self.directory {
+            Some(directory) => directory.own_site().is_some(),
+            None => self.was_linked(),
+        });
+        let unreadable = unreadable.map(|why| format!("this site is linked, but its {why}"));
+        let of_servers =
+            self.connections.iter().filter_map(|(site, one)| Some(format!("site {site}: {}", one.problem()?)));
+        let warning = |message| Diagnostic::new(Reason::SiteUnreachable, message).with_severity(Severity::Warning);
+        let mut findings: Vec<_> = unreadable.into_iter().chain(of_servers).map(warning).collect();
+        findings.extend(self.directory.iter().flat_map(|directory| directory.findings.iter().cloned()));
+        let has_links = self.events.iter().any(|event| matches!(event, SiteEvent::Links(_)));
+        (take(&mut self.events), std::mem::replace(&mut self.findings, findings) != self.findings || has_links)
+    }
+
+    /// Adds what cannot be read to the status of the host.
+    pub(crate) fn amend(&self, status: &mut SourceStatus) {
+        status.findings.extend(self.findings.iter().cloned());
+        if self.directory.is_none() && self.was_linked() && !self.has_saved_links {
+            status.unknown.push(LINKED_SITES.to_owned());
+        }
+    }
+
+    /// Whether something else than the Sites shows that this site is linked.
+    fn was_linked(&self) -> bool {
+        self.has_saved_links || self.own_report.as_ref().is_some_and(|(report, _)| report.site.is_some())
+    }
+
+    /// Takes what the watches have read.
+    fn update(&mut self) {
+        let added = self.update_directory();
+        let Some(directory) = &self.directory else { return };
+        for (server, connection) in &mut self.connections {
+            connection.collect(server, directory, &added, &mut self.collector, self.started.elapsed());
+        }
+    }
+
+    /// Applies changed Sites. Returns the namespaces whose author is new.
+    fn update_directory(&mut self) -> BTreeSet<String> {
+        let mut table = self.sites.table();
+        if !table.is_listed || take(&mut table.changed).is_empty() && self.directory.is_some() {
+            return BTreeSet::new();
+        }
+        let before = self.directory.take();
+        let directory = before.as_ref().unwrap_or(&self.unlinked).with_sites(&table.objects);
+        drop(table);
+        self.events.extend(directory.events_since(before.as_ref()));
+        self.collector.set_links(&directory.own, &directory.links());
+        let before = before.unwrap_or_else(|| self.unlinked.clone());
+        self.update_connections(&directory, &before);
+        let others = self.connections.keys().filter(|site| **site != directory.own);
+        let clients = others.map(|site| (site.clone(), connection::client(site, &self.common))).collect();
+        let sites = directory.sites.iter().map(|(name, site)| (name.clone(), (site.spec.clone(), site.status.clone())));
+        (self.listener)(&directory.own, sites.collect(), clients);
+        self.directory.insert(directory).namespaces_since(&before)
+    }
+
+    fn update_connections(&mut self, directory: &Directory, before: &Directory) {
+        let mut known = take(&mut self.connections);
+        known.retain(|_, _| before.own == directory.own);
+        for (name, site) in directory.sites.iter().filter(|(_, site)| site.link.role == SiteRole::Server) {
+            let is_own = *name == directory.own;
+            let Some(own) = directory.own_site().filter(|_| is_own || !self.is_host_only) else { continue };
+            // A new link comes with a new token.
+            let is_same = |name: &SiteName| before.epoch_of(name) == directory.epoch_of(name);
+            let mut connection = match known.remove(name).filter(|_| is_same(name) && is_same(&directory.own)) {
+                Some(connection) => connection,
+                None if is_own => Connection::new(Some(self.common.host.clone())),
+                None => Connection::open(name, &site.reach, &self.common, own.spec.namespace.clone()),
+            };
+            connection.set_reach(&site.reach);
+            if own.link.role == SiteRole::Server {
+                connection.watch(if is_own { "" } else { name }, &self.wake);
+            }
+            self.connections.insert(name.clone(), connection);
+        }
+        let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
+        clients.retain(|name, _| self.connections.contains_key(name));
+    }
+}

@@ -1,0 +1,224 @@
+//! Parses Sites and heartbeat Leases, and knows which namespace of a server speaks for which site.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use mcdns_api::{
+    heartbeat,
+    report::{self, API_VERSION, SiteReportSpec},
+    site::{self, SiteSpec, SiteStatus},
+};
+use mcdns_model::{
+    Timestamp,
+    check::{Diagnostic, Reason, shorten},
+    site::{
+        Link, Links, SiteName, SiteRole,
+        operations::{Orders, orders},
+    },
+};
+use mcdns_report::{COPY_NAME, Objects};
+use mcdns_sites::{
+    SiteEvent, operations,
+    transport::{Collector, Heartbeat},
+};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::mirror::Namespaces;
+use crate::kubernetes::{member_spec::Reach, now, resource::Resource, site_report};
+
+/// A valid Site.
+#[derive(Clone)]
+pub(super) struct Site {
+    pub(super) spec: SiteSpec,
+    pub(super) status: SiteStatus,
+    pub(super) link: Link,
+    pub(super) reach: Reach,
+    orders: Orders,
+}
+
+/// The Sites of a host.
+#[derive(Clone, Default)]
+pub(super) struct Directory {
+    /// Empty while neither the settings nor the Sites name this site.
+    pub(super) own: SiteName,
+    /// The name in the settings, which may be empty.
+    configured: SiteName,
+    /// The system namespace of the host.
+    namespace: String,
+    pub(super) sites: BTreeMap<SiteName, Site>,
+    /// The owner of each inbox.
+    inboxes: BTreeMap<String, SiteName>,
+    pub(super) findings: Vec<Diagnostic>,
+}
+
+impl Site {
+    pub(super) fn parse(object: &Value) -> Result<Self, String> {
+        let spec: SiteSpec = serde_path_to_error::deserialize(&object["spec"])
+            .map_err(|error| shorten(&format!("its spec is invalid: {error}")))?;
+        let status = SiteStatus::deserialize(&object["status"]).unwrap_or_default();
+        let link = Link {
+            role: if spec.role == site::Role::Agent { SiteRole::Agent } else { SiteRole::Server },
+            epoch: spec.epoch,
+            coordinator_term: spec.coordinator_term,
+            clusters: spec.clusters.iter().map(|name| name.as_str().into()).collect(),
+            namespaces: spec.namespaces.as_ref().map(|all| all.iter().map(|name| name.as_str().into()).collect()),
+            has_reported: status.epoch == spec.epoch && status.first_report_time.is_some(),
+        };
+        let reach = Reach { is_site: true, ..Reach::deserialize(&object["spec"]).unwrap_or_default() };
+        let orders = orders(&BTreeMap::deserialize(&object["metadata"]["annotations"]).unwrap_or_default());
+        Ok(Self { spec, status, link, reach, orders })
+    }
+}
+
+impl Directory {
+    pub(super) fn new(own: SiteName, namespace: &str) -> Self {
+        Self { configured: own.clone(), own, namespace: namespace.to_owned(), ..Self::default() }
+    }
+
+    /// Returns the next directory. An invalid Site keeps its last valid version.
+    pub(super) fn with_sites(&self, objects: &Namespaces<Result<Site, String>>) -> Self {
+        let mut next = Self::new(self.configured.clone(), &self.namespace);
+        for (name, parsed) in objects.values().flatten() {
+            let (name, mut problem) = (SiteName::from(name.as_str()), parsed.as_ref().err().cloned());
+            if let Some(site) = parsed.as_ref().ok().or(self.sites.get(&name)) {
+                let owner = next.inboxes.entry(site.spec.namespace.clone()).or_insert_with(|| name.clone());
+                problem = problem.or((*owner != name).then(|| format!("spec.namespace is that of site {owner}")));
+                next.sites.insert(name.clone(), site.clone());
+            }
+            next.findings.extend(problem.map(|why| {
+                let finding =
+                    Diagnostic::new(Reason::SiteInvalid, why).about(format!("Site {}/{name}", self.namespace));
+                finding.help("correct the Site, or run `mcdns link` again")
+            }));
+        }
+        if next.own.is_empty() {
+            // A server has credentials for all servers but itself, and an agent knows no other agent.
+            let local = next.sites.iter().filter(|(_, site)| site.reach.secret_ref.name.is_empty());
+            let own = local.min_by_key(|(_, site)| site.link.role == SiteRole::Agent);
+            next.own = own.map(|(name, _)| name.clone()).unwrap_or_default();
+        }
+        next
+    }
+
+    pub(super) fn own_site(&self) -> Option<&Site> {
+        self.sites.get(&self.own)
+    }
+
+    pub(super) fn epoch_of(&self, site: &str) -> Option<u64> {
+        self.sites.get(site).map(|site| site.link.epoch)
+    }
+
+    pub(super) fn links(&self) -> Links {
+        self.sites.iter().map(|(name, site)| (name.clone(), site.link.clone())).collect()
+    }
+
+    /// Returns the differences from an earlier directory.
+    pub(super) fn events_since(&self, before: Option<&Self>) -> Vec<SiteEvent> {
+        let (links, orders) = (self.links(), self.own_site().map(|site| &site.orders));
+        let is_named = orders.is_some() && before.is_none_or(|before| before.own != self.own);
+        let has_orders = before.and_then(Self::own_site).map(|site| &site.orders) != orders;
+        let events = [
+            is_named.then(|| SiteEvent::Name(self.own.clone())),
+            before.is_none_or(|before| is_named || before.links() != links).then_some(SiteEvent::Links(links)),
+            has_orders.then(|| SiteEvent::Operations(operations::Event::Orders(orders.cloned().unwrap_or_default()))),
+        ];
+        events.into_iter().flatten().collect()
+    }
+
+    /// Returns the namespaces of the sites that an earlier directory did not have with the same spec.
+    pub(super) fn namespaces_since(&self, before: &Self) -> BTreeSet<String> {
+        let new =
+            self.sites.iter().filter(|(name, site)| before.sites.get(*name).is_none_or(|old| old.spec != site.spec));
+        let namespaces = new.flat_map(|(name, site)| [Some(&*site.spec.namespace), self.home_of(name).unzip().0]);
+        namespaces.flatten().map(str::to_owned).collect()
+    }
+
+    /// Gives the collector the report in a namespace of a server, if that is the namespace of a site.
+    pub(super) fn collect_report(
+        &self,
+        server: &SiteName,
+        namespace: &str,
+        reports: &Namespaces<SiteReportSpec>,
+        collector: &mut Collector,
+    ) {
+        if let Some((author, name)) = self.author(server, namespace) {
+            collector.set_copy(server, author, reports.get(namespace).unwrap_or(&Objects::new()), name);
+        }
+    }
+
+    /// Like [`Directory::collect_report`], for the Lease.
+    pub(super) fn collect_heartbeat(
+        &self,
+        server: &SiteName,
+        namespace: &str,
+        leases: &Namespaces<Option<Heartbeat>>,
+        collector: &mut Collector,
+        elapsed: Duration,
+    ) {
+        let heartbeat = leases.get(namespace).and_then(|leases| *leases.get(site::HEARTBEAT_LEASE)?);
+        if let Some(((author, _), heartbeat)) = self.author(server, namespace).zip(heartbeat) {
+            collector.set_heartbeat(server, author, heartbeat, now(), elapsed);
+        }
+    }
+
+    /// Returns who writes to a namespace of a server, and the name of the report there.
+    fn author<'a>(&'a self, server: &'a SiteName, namespace: &str) -> Option<(&'a SiteName, &'a str)> {
+        match self.home_of(server) {
+            Some((home, name)) if home == namespace => Some((server, name)),
+            _ => self.inboxes.get(namespace).filter(|author| *author != server).map(|author| (author, COPY_NAME)),
+        }
+    }
+
+    /// Returns the namespace and name of a server's report in its own host.
+    fn home_of(&self, server: &SiteName) -> Option<(&str, &str)> {
+        if *server == self.own {
+            // Only the Lease is read there.
+            return Some((&self.namespace, ""));
+        }
+        self.sites.get(server)?.spec.report_ref.as_ref().map(|home| (&*home.namespace, &*home.name))
+    }
+}
+
+/// Returns the request for the Sites.
+pub(super) fn sites(namespace: &str) -> Resource {
+    Resource { name: site::KIND.to_owned(), choices: vec![site::path(namespace)], ..site_report::resource(namespace) }
+}
+
+/// Returns the request for the reports of all sites.
+pub(super) fn reports() -> Resource {
+    let choices = vec![format!("/apis/{API_VERSION}/{}", report::PLURAL)];
+    Resource { choices, may_be_forbidden: false, ..site_report::resource("") }
+}
+
+/// Returns the request for the heartbeats of all sites.
+pub(super) fn heartbeats() -> Resource {
+    let choices = vec!["/apis/coordination.k8s.io/v1/leases".to_owned()];
+    Resource {
+        name: "Lease".to_owned(),
+        choices,
+        fields: format!("metadata.name={}", site::HEARTBEAT_LEASE),
+        ..reports()
+    }
+}
+
+pub(super) fn parse_report(mut object: Value) -> SiteReportSpec {
+    SiteReportSpec::parse(object.get_mut("spec").map(Value::take).unwrap_or_default())
+}
+
+/// An invalid Lease is no sign of life.
+pub(super) fn parse_heartbeat(lease: &Value) -> Option<Heartbeat> {
+    let time = |value: &Value| Some(Timestamp(value.as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond()));
+    let (annotations, managers) = (&lease["metadata"]["annotations"], lease["metadata"]["managedFields"].as_array());
+    let number = |name: &str| annotations[name].as_str()?.parse::<u64>().ok();
+    // A backup tool that restores the Lease is another manager.
+    let ours = managers.into_iter().flatten().filter(|one| one["manager"] == mcdns_api::FIELD_MANAGER);
+    Some(Heartbeat {
+        epoch: number(heartbeat::EPOCH)?,
+        renewed: time(&lease["spec"]["renewTime"])?,
+        reported: number(heartbeat::REPORT_SEQUENCE).zip(time(&annotations[heartbeat::REPORT_TIME])),
+        stored: ours.filter_map(|one| time(&one["time"])).max(),
+    })
+}
