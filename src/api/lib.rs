@@ -20,6 +20,8 @@ pub mod heartbeat;
 pub mod internal;
 pub mod meta;
 pub mod report;
+#[doc(hidden)]
+pub mod site;
 pub mod standing;
 pub mod token;
 pub mod traffic;

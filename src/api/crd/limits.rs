@@ -143,11 +143,27 @@ pub(super) fn of(kind: &str) -> Vec<(&'static str, Value)> {
             ("status.conditions.[].lastProbeTime", json!({"format": "date-time"})),
             ("status.conditions.[].lastTransitionTime", json!({"format": "date-time"})),
         ],
+        "Site" => vec![
+            ("spec", json!({"required": ["role", "epoch", "namespace"]})),
+            ("spec.role", json!({"enum": ["server", "agent"]})),
+            ("spec.epoch", json!({"minimum": 1})),
+            ("spec.coordinatorTerm", json!({"minimum": 0})),
+            ("spec.namespace", json!({"pattern": NAMESPACE, "maxLength": 63})),
+            ("spec.namespaces.[]", json!({"pattern": NAMESPACE, "maxLength": 63})),
+            ("spec.apiEndpoint", json!({"maxLength": 4096})),
+            ("spec.caBundle", json!({"format": "byte"})),
+            ("spec.disabledTLSValidations.[]", json!({"enum": ["*", "SubjectName", "ValidityPeriod"]})),
+            ("spec.reportRef", json!({"required": ["namespace", "name"]})),
+            ("spec.secretRef", json!({"required": ["name"]})),
+            ("spec.secretRef.name", json!({"pattern": OBJECT_NAME, "maxLength": 253})),
+            ("status.epoch", json!({"minimum": 0})),
+            ("status.firstReportTime", json!({"format": "date-time"})),
+        ],
         "TrafficPolicy" => traffic::policy(),
         "Drain" => traffic::drain(),
         _ => Vec::new(),
     };
-    if matches!(kind, "Domain" | "ServiceDNSRecord" | "IngressDNSRecord" | "TrafficPolicy" | "Drain") {
+    if matches!(kind, "Domain" | "ServiceDNSRecord" | "IngressDNSRecord" | "TrafficPolicy" | "Drain" | "Site") {
         limits.extend([
             (
                 "status.conditions",

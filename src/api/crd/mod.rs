@@ -23,10 +23,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{dns, federation, internal, report, traffic};
+use crate::{dns, federation, internal, report, site, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 5;
+pub const VERSION: u32 = 6;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -144,6 +144,23 @@ const KINDS: &[Kind] = &[
             AGE,
         ],
         fields: || (shape::spec_and_status::<traffic::DrainSpec, TrafficStatus<traffic::DrainStatus>>(), &["spec"]),
+    },
+    Kind {
+        group: "mcdns.io",
+        version: "v1alpha1",
+        name: site::KIND,
+        plural: site::PLURAL,
+        short_names: &["msite"],
+        description: "A linked installation of mcdns, or this one. Written by `mcdns link` in the system namespace.",
+        columns: &[
+            column("Role", ".spec.role", "server or agent"),
+            column("Ready", READY, "Whether the site is heard and its report is accepted"),
+            column("Reason", READY_REASON, "Why it is ready or not"),
+            wide("Message", READY_MESSAGE, "What is wrong"),
+            wide("Endpoint", ".spec.apiEndpoint", "Its API server"),
+            AGE,
+        ],
+        fields: || (shape::spec_and_status::<site::SiteSpec, site::SiteStatus>(), &["spec"]),
     },
     Kind {
         group: "mcdns.io",
