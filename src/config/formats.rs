@@ -15,6 +15,7 @@ use mcdns_engine::{EmptyLevels, StatusEntries};
 use mcdns_model::{
     LabelOperator,
     discovery::{KarmadaMembers, SourceKind},
+    site::SiteRole,
 };
 use mcdns_plan::{ManagerId, Policy};
 use mcdns_serve::{Algorithm, COOKIE_SECRET, CookieSecrets, LineFormat, Network, Secondary};
@@ -26,7 +27,7 @@ use crate::{
     HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, dnssec, keys,
     kubernetes, listeners,
     parse::{self, Misfit},
-    probes, publish, server, skydns, traces, transfer, updates,
+    probes, publish, server, site, skydns, traces, transfer, updates,
 };
 
 /// The syntax of a scalar setting.
@@ -134,6 +135,7 @@ formats! {
     DestinationName: String = text(), publish::name, display;
     Level: Box<str> = text(), clients::level, display;
     VantagePoint: String = text(), probes::vantage_point, display;
+    SiteName: String = text(), site::name, display;
     User: UserSettings = text(), server::user, server::show_user;
     Nsid: Box<[u8]> = text(), server::nsid, |bytes| server::show_nsid(bytes);
     KeyAlgorithm: (&'static str, Algorithm, usize) = text(), keys::algorithm, |(name, ..)| display(name);
@@ -153,6 +155,7 @@ choices! {
         ("auto", KarmadaMembers::Auto), ("direct", KarmadaMembers::Direct),
         ("proxy", KarmadaMembers::Proxy), ("none", KarmadaMembers::None),
     ];
+    Role: SiteRole = [("server", SiteRole::Server), ("agent", SiteRole::Agent)];
     Authenticated: bool = [("actions", false), ("all", true)];
     SigningAlgorithm: KeyType = [KeyType::EcdsaP256, KeyType::Ed25519].map(|algorithm| (algorithm.as_str(), algorithm));
     Emptying: bool = [("hold", false), ("allow", true)];

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use mcdns_model::discovery::DiscoveryOptions;
+use mcdns_model::{discovery::DiscoveryOptions, site::SiteRole};
 
-use super::{SettingsError, discovery, field, layers::Layers, tree::Node};
+use super::{Flags, SYSTEM_NAMESPACE, SettingsError, discovery, field, kubernetes, layers::Layers, site, tree::Node};
 
 /// Returns the options of discovery in the text of a settings file. `name` is its name in findings.
 ///
@@ -21,4 +21,38 @@ pub fn discovery_options_in(text: &str, name: &str) -> Result<DiscoveryOptions, 
     findings.append(&mut layers.findings);
     findings.retain(|finding| finding.field.as_ref().is_some_and(|field| field.starts_with(&list)));
     if findings.is_empty() { Ok(options) } else { Err(SettingsError::new(findings)) }
+}
+
+/// What a link needs to know of the settings of a site. It is no interface.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InstalledSite {
+    /// `site.name`.
+    pub name: String,
+    /// Whether `site.role` is `agent`.
+    pub is_agent: bool,
+    /// `site.join`.
+    pub joins: bool,
+    /// `sources.kubernetes.systemNamespace`.
+    pub system_namespace: String,
+    /// `sources.kubernetes.lease.name`.
+    pub lease: String,
+}
+
+/// Returns the site in the text of a settings file, if it has a name. Other settings are not checked.
+pub fn installed_site(text: &str, name: &str) -> Result<Option<InstalledSite>, SettingsError> {
+    let name: Arc<str> = name.into();
+    let root = Node::parse(text, &name).map_err(|finding| SettingsError::new(vec![*finding]))?;
+    let (document, locations, _) = field::locate(&name, Some(&root));
+    let mut layers = Layers::new(name, locations, []);
+    let (site, host) = (site::read(&mut layers, &document.site), &document.sources.kubernetes);
+    if !layers.findings.is_empty() {
+        return Err(SettingsError::new(layers.findings));
+    }
+    Ok(site.name.value.map(|name| InstalledSite {
+        name,
+        is_agent: site.role.value == SiteRole::Agent,
+        joins: site.join.value,
+        system_namespace: layers.value(&host.system_namespace, SYSTEM_NAMESPACE.to_owned()).value,
+        lease: kubernetes::read(&mut layers, host, &Flags::default()).lease_name.value,
+    }))
 }

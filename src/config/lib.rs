@@ -27,6 +27,7 @@ mod publish;
 mod schema;
 mod selector;
 mod server;
+mod site;
 mod skydns;
 mod traces;
 mod transfer;
@@ -90,6 +91,8 @@ pub use deletion_guard::DeletionGuardSettings;
 pub use discovery::{DiscoverySettings, KarmadaSettings};
 pub use dnssec::{DnssecSettings, KeyType};
 pub use installed::discovery_options_in;
+#[doc(hidden)]
+pub use installed::{InstalledSite, installed_site};
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use nacos::{NacosServer, NacosSettings};
@@ -97,6 +100,7 @@ pub use probes::{ProbeSettings, is_vantage_point};
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
 pub use schema::{schema, schema_with};
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
+pub use site::SiteSettings;
 pub use skydns::zones_of as skydns_zones_of;
 pub use skydns::{SkyDnsSettings, SkyDnsZones};
 pub use traces::TracingSettings;
@@ -109,6 +113,8 @@ pub use zones::ZoneSettings;
 const VERSION: &str = "1";
 /// Size limit of the settings file in bytes, before and after its aliases are expanded.
 const FILE_LIMIT: u32 = 4 << 20;
+/// The default of `sources.kubernetes.systemNamespace`.
+const SYSTEM_NAMESPACE: &str = "kube-federation-system";
 /// The API group that DNSEndpoints are always read from, and written in by default.
 const OWN_GROUP: &str = "multiclusterdns.kubefed.io";
 
@@ -185,6 +191,8 @@ pub struct Settings {
     pub log_level: Setting<String>,
     /// `tracing`: where spans go.
     pub tracing: TracingSettings,
+    /// `site`: this installation among linked sites.
+    pub site: SiteSettings,
     /// What is doubtful about the settings but not refused.
     pub warnings: Vec<Finding>,
     rows: Vec<Row>,
@@ -309,6 +317,7 @@ impl Settings {
         let warnings = dnssec::check(&mut layers, &document.serve, &settings);
         settings.warnings.extend(warnings);
         discovery::check(&mut layers, &document.sources, &settings);
+        site::check(&mut layers, &document.site, &settings);
         layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
@@ -456,6 +465,7 @@ impl Settings {
         keep!(self, running, document => history);
         keep!(self, running, document.log => log_format = format);
         keep!(self.tracing, running.tracing, document.tracing => endpoint, ca, sample);
+        keep!(self.site, running.site, document.site => name, role, join);
         changed
     }
 
@@ -484,7 +494,7 @@ impl Settings {
             hosts: layers.optional(&sources.hosts, flag("--hosts", flags.hosts.clone())),
             system_namespace: layers.value_or_flag(
                 &sources.kubernetes.system_namespace,
-                "kube-federation-system".to_owned(),
+                SYSTEM_NAMESPACE.to_owned(),
                 flag("--kubefed-namespace", flags.system_namespace.clone()),
             ),
             grace: layers.value(&sources.kubernetes.health.grace, Duration::from_mins(1)),
@@ -528,6 +538,7 @@ impl Settings {
             log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
             log_level: layers.value(&log.level, "info").map(str::to_owned),
             tracing: traces::read(layers, &document.tracing),
+            site: site::read(layers, &document.site),
             warnings: [warnings, keys.warnings].concat(),
             rows: Vec::new(),
             source: Source::default(),

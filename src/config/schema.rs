@@ -61,6 +61,12 @@ sections! {
         history: History, "Limits of the change history.";
         log: Log, "Logging.";
         tracing: Tracing, "Trace export.";
+        site: Site, "This installation among linked sites.";
+    }
+    Site {
+        name: SiteName, "Name under which other sites know this one.";
+        role: Role, "Whether this site serves DNS, or only reports its clusters.";
+        join: Switch, "Whether to create no key, publish nothing and stay unready until linked.";
     }
     Sources {
         directory: FilePath, "Federation directory.";

@@ -187,6 +187,9 @@ log.level                                   info                        default
 tracing.endpoint                            -                           default
 tracing.ca                                  -                           default
 tracing.sample                              1                           default
+site.name                                   -                           default
+site.role                                   server                      default
+site.join                                   false                       default
 "
     );
     assert_eq!(settings.advertised(), ["127.0.0.1".parse::<IpAddr>().expect("an address")]);
