@@ -52,6 +52,15 @@ hostMember:
   # -- Make the host a member under this name. The pods read it with their own ServiceAccount; no token is stored.
   name: ""
 
+# This installation among linked sites. See docs/reference/sites/linking.md.
+site:
+  # -- Name under which other sites know this one. Defaults to hostMember.name.
+  name: ""
+  # -- `server`, or `agent`, which only reports its clusters and opens no port.
+  role: server
+  # -- Create no key, publish nothing and stay unready until `mcdns link`. Set it for every server but the first.
+  join: false
+
 karmada:
   # -- Secret in the release namespace whose `kubeconfig` key points to the Karmada API server. Enables that source.
   kubeconfigSecret: ""

@@ -155,6 +155,8 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 {{- with $probes }}{{ $_ := set $settings "probes" . }}{{ end }}
 {{- $settings = mergeOverwrite $settings $own }}
+{{- with include "mcdns.site" . | fromYaml }}{{ $_ := set $settings "site" . }}{{ end }}
+{{- if not (include "mcdns.serves" .) }}{{ $settings = omit $settings "serve" "admin" "publish" "webhook" "probes" "clients" }}{{ end }}
 {{- include "mcdns.completeSources" (list . $settings.sources) }}
 {{- with $settings.probes }}
 {{- if and (or .peers .listen) (not (and .vantagePoint .tokenFile)) }}

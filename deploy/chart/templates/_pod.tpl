@@ -1,11 +1,14 @@
 {{- define "mcdns.pod" -}}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
+{{- $serves := include "mcdns.serves" . }}
 {{- /* By volume: a Secret, and the keys that are mounted. */ -}}
 {{- $secrets := dict }}
+{{- if $serves }}
 {{- with $traffic.probes.tokenSecret }}{{ $_ := set $secrets "peer-token" (list . "token") }}{{ end }}
 {{- with $traffic.probes.tlsSecret }}{{ $_ := set $secrets "peer-tls" (list . "tls.crt" "tls.key") }}{{ end }}
 {{- with $traffic.probes.caSecret }}{{ $_ := set $secrets "peer-ca" (list . "ca.crt") }}{{ end }}
 {{- with (include "mcdns.admin" . | fromYaml).tlsSecret }}{{ $_ := set $secrets "admin-tls" (list . "tls.crt" "tls.key") }}{{ end }}
+{{- end }}
 {{- $discovery := include "mcdns.discovery" . | fromYaml }}
 {{- with $discovery.karmada.kubeconfigSecret }}{{ $_ := set $secrets "karmada" (list . "kubeconfig") }}{{ end }}
 {{- with $discovery.nacos.passwordSecret }}{{ $_ := set $secrets "nacos" (list . "password") }}{{ end -}}
@@ -56,6 +59,7 @@ spec:
       {{- with .Values.extraEnv }}
       env: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if $serves }}
       ports:
         - {name: dns-udp, containerPort: {{ .Values.ports.dns }}, protocol: UDP}
         - {name: dns-tcp, containerPort: {{ .Values.ports.dns }}, protocol: TCP}
@@ -74,10 +78,12 @@ spec:
         {{- if $traffic.probes.tlsSecret }}
         - {name: peers, containerPort: {{ $traffic.port }}, protocol: TCP}
         {{- end }}
+      {{- end }}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
+      {{- if $serves }}
       # It lives as long as it runs; it is ready while it can answer anything, stale or not.
       livenessProbe:
         httpGet: {path: /healthz, port: admin}
@@ -93,11 +99,12 @@ spec:
       lifecycle:
         preStop: {sleep: {seconds: {{ .Values.drainSeconds }}}}
       {{- end }}
+      {{- end }}
       resources: {{- toYaml .Values.resources | nindent 8 }}
       volumeMounts:
         - {name: settings, mountPath: /etc/mcdns/settings.yaml, subPath: settings.yaml, readOnly: true}
         - {name: state, mountPath: /var/lib/mcdns}
-        {{- with .Values.encrypted.secretName }}
+        {{- with and $serves .Values.encrypted.secretName }}
         - {name: tls, mountPath: /etc/mcdns/tls, readOnly: true}
         {{- end }}
         {{- if not (include "mcdns.inHost" .) }}
@@ -106,7 +113,7 @@ spec:
         {{- range $name, $_ := $secrets }}
         - {name: {{ $name }}, mountPath: /etc/mcdns/{{ $name }}, readOnly: true}
         {{- end }}
-        {{- if $traffic.clients.geoip.volume }}
+        {{- if and $serves $traffic.clients.geoip.volume }}
         - {name: geoip, mountPath: /etc/mcdns/geoip, readOnly: true}
         {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -118,7 +125,7 @@ spec:
     - name: state
       emptyDir: {sizeLimit: {{ .Values.state.size }}}
     {{- end }}
-    {{- with .Values.encrypted.secretName }}
+    {{- with and $serves .Values.encrypted.secretName }}
     - name: tls
       secret: {secretName: {{ . }}}
     {{- end }}
@@ -135,7 +142,7 @@ spec:
           - {key: {{ . }}, path: {{ . }}}
           {{- end }}
     {{- end }}
-    {{- with $traffic.clients.geoip.volume }}
+    {{- with and $serves $traffic.clients.geoip.volume }}
     - name: geoip
       {{- toYaml . | nindent 6 }}
     {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "mcdns.serves" . }}
 {{- if .Values.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -35,4 +36,5 @@ metadata:
 data:
   mcdns.json: |
     {{- .Files.Get "files/mcdns.json" | nindent 4 }}
+{{- end }}
 {{- end }}

@@ -13,6 +13,7 @@ spec:
     {{- if .Values.networkPolicy.egress }}
     - Egress
     {{- end }}
+  {{- if include "mcdns.serves" . }}
   ingress:
     - ports:
         - {port: dns-udp, protocol: UDP}
@@ -36,6 +37,7 @@ spec:
         - {port: admin, protocol: TCP}
       from: {{- toYaml . | nindent 8 }}
     {{- end }}
+  {{- end }}
   {{- with .Values.networkPolicy.egress }}
   egress: {{- toYaml . | nindent 4 }}
   {{- end }}

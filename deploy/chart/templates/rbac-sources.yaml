@@ -29,7 +29,7 @@
 {{- if (include "mcdns.discovery" . | fromYaml).hostMember.name }}
 {{- $rules := include "mcdns.rules" (list . "member" (append $names "always")) }}
 {{- $rules = print $rules "\n  - {nonResourceURLs: [/readyz, /healthz], verbs: [get]}" }}
-{{- if has "argocd" $names }}
+{{- if or (has "argocd" $names) (include "mcdns.site" . | fromYaml) }}
 {{- $rules = print $rules "\n  - {apiGroups: [\"\"], resources: [namespaces], resourceNames: [kube-system], verbs: [get]}" }}
 {{- end }}
 {{- include "mcdns.role" (dict "root" . "suffix" "host-member" "rules" $rules) }}

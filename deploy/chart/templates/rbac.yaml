@@ -1,5 +1,6 @@
 {{- $name := include "mcdns.clusterName" . }}
 {{- $writes := not .Values.hostOnly.enabled }}
+{{- $serves := include "mcdns.serves" . }}
 {{- /* As they are in force: `settings` wins over the chart's own values. */ -}}
 {{- $settings := include "mcdns.settings" . | fromYaml }}
 {{- $own := "multiclusterdns.kubefed.io" }}
@@ -21,19 +22,21 @@ rules:
   - apiGroups: [multiclusterdns.kubefed.io]
     resources: [domains, servicednsrecords, ingressdnsrecords, dnsendpoints]
     verbs: [get, list, watch]
+  {{- if $serves }}
   - apiGroups: [multiclusterdns.kubefed.io]
     resources: [domains/status, servicednsrecords/status, ingressdnsrecords/status]
     verbs: [get, patch]
+  {{- end }}
   # Server-side apply creates and patches. Orphans are deleted; nothing but DNSEndpoints is. The first group also keeps
   # what external-dns publishes into mcdns.
   - apiGroups: {{ toJson (uniq (prepend $groups $own)) }}
     resources: [dnsendpoints]
-    verbs: [get, list, watch, create, patch, delete]
+    verbs: [get, list, watch{{ if $serves }}, create, patch, delete{{ end }}]
   {{- if not (has $external $groups) }}
   # What was made there while the settings named this group goes when they do not any more.
   - apiGroups: [{{ $external }}]
     resources: [dnsendpoints]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch{{ if $serves }}, delete{{ end }}]
   {{- end }}
   - apiGroups: [types.kubefed.io]
     resources: [federatedservices, federatedingresses]
@@ -44,13 +47,16 @@ rules:
   - apiGroups: [mcdns.io]
     resources: [trafficpolicies, drains]
     verbs: [get, list, watch]
+  {{- if $serves }}
   - apiGroups: [mcdns.io]
     resources: [trafficpolicies/status]
     verbs: [get, update]
+  {{- end }}
   # Events stand in the namespace of the object that they are about.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  {{- if $serves }}
   # The admin port authenticates and authorizes bearer tokens through the API server.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -58,6 +64,7 @@ rules:
   - apiGroups: [authorization.k8s.io]
     resources: [subjectaccessreviews]
     verbs: [create]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -76,19 +83,27 @@ metadata:
   namespace: {{ $system }}
   labels: {{- include "mcdns.labels" . | nindent 4 }}
 rules:
+  {{- if $serves }}
   # Annotations of Domains carry the published serial.
   - apiGroups: [multiclusterdns.kubefed.io]
     resources: [domains]
     verbs: [get, patch]
+  {{- end }}
   - apiGroups: [core.kubefed.io]
     resources: [kubefedclusters]
     verbs: [get, list, watch]
   - apiGroups: [core.kubefed.io]
     resources: [kubefedclusters/status]
     verbs: [get, patch]
+  {{- if $serves }}
   - apiGroups: [mcdns.io]
     resources: [drains/status]
     verbs: [get, update]
+  {{- end }}
+  # `mcdns link` grants the other rights of a linked site.
+  - apiGroups: [mcdns.io]
+    resources: [sites]
+    verbs: [get, list, watch]
   {{- if $report }}
   # The leader reports what it has read in the members, and every replica reads that.
   - apiGroups: [mcdns.io]
@@ -138,7 +153,7 @@ rules:
     resourceNames: {{ toJson . }}
     verbs: [list, watch, update]
   {{- end }}
-  {{- if (include "mcdns.admin" . | fromYaml).hostActions }}
+  {{- if and $serves (include "mcdns.admin" . | fromYaml).hostActions }}
   # A cordon or drain from the console or API is written to the host, so that all replicas follow it.
   - apiGroups: [core.kubefed.io]
     resources: [kubefedclusters]
@@ -184,8 +199,12 @@ rules:
     resources: [federatedservices, federatedingresses]
     verbs: [get, list, watch]
   - apiGroups: [mcdns.io]
-    resources: [trafficpolicies, drains{{ if $report }}, sitereports{{ end }}]
+    resources: [trafficpolicies, drains, sites{{ if $report }}, sitereports{{ end }}]
     verbs: [get, list, watch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [mcdns-heartbeat]
+    verbs: [list, watch]
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [{{ printf "%s-holds" $lease | quote }}]

@@ -1,3 +1,4 @@
+{{- if include "mcdns.serves" . }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -97,5 +98,6 @@ spec:
   selector: {{- include "mcdns.selector" $ | nindent 4 }}
   ports:
     - {name: peers, port: {{ .port }}, protocol: TCP, targetPort: peers}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -33,6 +33,8 @@ const REFUSED: &[(&str, &str)] = &[
     ("admin.authenticate=none", "authenticate"),
     ("admin.trustLoopback=no", "trustLoopback"),
     ("report.enabled=no", "enabled"),
+    ("site.name=us.east", "name"),
+    ("site.name=a,site.role=leader", "role"),
     ("image=null", "missing property 'image'"),
 ];
 
@@ -44,6 +46,7 @@ const EMPTY: &[&str] = &[
     "clients=null,probes=null,ports.peers=null",
     "domain=null,hostMember=null,karmada=null,nacos=null",
     "admin=null",
+    "site=null",
     "report=null",
     "report.enabled=null",
     "admin.authenticate=null,admin.trustLoopback=null,admin.tlsSecret=null,admin.hostActions=null",
@@ -61,6 +64,9 @@ const NOT_FOLLOWED: &[&str] = &[
     "settings.probes.listen=0.0.0.0:8443",
     "probes.tlsSecret=tls,probes.vantagePoint=ohio",
     "domain.zone=example.com",
+    "site.join=true",
+    "site.name=a,hostOnly.enabled=true",
+    "site.name=a,site.role=agent,report.enabled=false",
     "hostOnly.enabled=true,hostMember.name=host",
     "settings.serve.zones[0].apex=bücher.example,settings.serve.zones[0].dnssec.enabled=true",
 ];
@@ -102,6 +108,16 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (&["hostReader.create=true"], "resources: [subjectaccessreviews]", 2),
     (&["hostReader.create=true"], "sitereports]", 2),
     (&["hostReader.create=true,report.enabled=false"], "sitereports]", 0),
+    (&["hostMember.name=a,site.join=true"], "site:\n      join: true\n      name: a\n", 1),
+    (&["hostMember.name=a,site.name=b"], "site:\n      name: b\n", 1),
+    (&["hostMember.name=us.east"], " site:", 0),
+    (&["site.name=a,serviceAccount.name=custom"], "mcdns.io/service-account: \"custom\"", 1),
+    // An agent can share the values of the servers, and gets none of their Secrets.
+    (
+        &["site.name=a,site.role=agent,encrypted.secretName=x1x,admin.tlsSecret=x1x,settings.publish.manager=x1x"],
+        "x1x",
+        0,
+    ),
     // The lowest port that a pod opens, whichever that is.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
