@@ -86,6 +86,12 @@ impl MemberEndpoint {
     ///
     /// What is missing or cannot be read.
     pub fn of(kubeconfig: &Kubeconfig, context: &str) -> Result<(Self, Vec<String>), EndpointError> {
+        Self::for_kind(kubeconfig, context, "KubeFedCluster")
+    }
+
+    /// As [`Self::of`], with the kind of object that the warnings name. It is no interface.
+    #[doc(hidden)]
+    pub fn for_kind(kubeconfig: &Kubeconfig, context: &str, kind: &str) -> Result<(Self, Vec<String>), EndpointError> {
         let named = kubeconfig.contexts.iter().find(|one| one.name == context);
         let Some(named) = named.and_then(|one| one.context.as_ref()) else {
             let known: Vec<&str> = kubeconfig.contexts.iter().map(|one| one.name.as_str()).collect();
@@ -135,13 +141,13 @@ impl MemberEndpoint {
         }
         if let Some(server_name) = cluster.tls_server_name.as_ref().filter(|name| !name.is_empty()) {
             warnings.push(format!(
-                "tls-server-name {server_name} of the kubeconfig has no counterpart in a KubeFedCluster; the \
+                "tls-server-name {server_name} of the kubeconfig has no counterpart in a {kind}; the \
                  certificate must name the host of {url}"
             ));
         }
         if is_loopback(&url) {
             warnings.push(format!(
-                "{url} is this machine: change apiEndpoint of the KubeFedCluster to an address that mcdns can reach \
+                "{url} is this machine: change apiEndpoint of the {kind} to an address that mcdns can reach \
                  from the host cluster"
             ));
         }
@@ -150,7 +156,7 @@ impl MemberEndpoint {
     }
 
     /// `spec.caBundle`: the authority in base64.
-    pub(super) fn ca_bundle(&self) -> Option<String> {
+    pub(crate) fn ca_bundle(&self) -> Option<String> {
         self.authority.as_ref().map(|pem| BASE64.encode(pem.as_bytes()))
     }
 }

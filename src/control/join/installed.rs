@@ -23,6 +23,20 @@ const INSTALLED: &str = "app.kubernetes.io/part-of=mcdns";
 ///
 /// The host does not answer, or a settings file does not say which sources it enables.
 pub async fn installed_options(host: &Client, system_namespace: &str) -> Result<Vec<DiscoveryOptions>, ControlError> {
+    let mut all = Vec::new();
+    for map in settings_maps(host, system_namespace).await? {
+        let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+        let what = format!("ConfigMap {}/{}", map.namespace().unwrap_or_default(), map.name_any());
+        all.push(mcdns_config::discovery_options_in(text, "settings.yaml").map_err(|error| {
+            let reason = format!("its sources cannot be read; name them with --sources\n{error}");
+            ControlError::Shape { what, reason }
+        })?);
+    }
+    Ok(all)
+}
+
+/// Returns each `ConfigMap` of the installations that use this system namespace.
+pub(crate) async fn settings_maps(host: &Client, system_namespace: &str) -> Result<Vec<DynamicObject>, ControlError> {
     let bindings = namespaced(host, "rbac.authorization.k8s.io/v1", "RoleBinding", system_namespace);
     let bindings = list(&bindings, "RoleBindings").await?;
     let subjects = bindings.iter().filter_map(|binding| binding.data["subjects"].as_array()).flatten();
@@ -30,14 +44,7 @@ pub async fn installed_options(host: &Client, system_namespace: &str) -> Result<
         subjects.filter_map(|subject| subject["namespace"].as_str()).chain([system_namespace]).collect();
     let mut all = Vec::new();
     for namespace in namespaces {
-        for map in list(&namespaced(host, "v1", "ConfigMap", namespace), "ConfigMaps").await? {
-            let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
-            let what = format!("ConfigMap {namespace}/{}", map.name_any());
-            all.push(mcdns_config::discovery_options_in(text, "settings.yaml").map_err(|error| {
-                let reason = format!("its sources cannot be read; name them with --sources\n{error}");
-                ControlError::Shape { what, reason }
-            })?);
-        }
+        all.extend(list(&namespaced(host, "v1", "ConfigMap", namespace), "ConfigMaps").await?);
     }
     Ok(all)
 }

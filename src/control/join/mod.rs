@@ -36,14 +36,16 @@ use std::time::Duration;
 use thiserror::Error;
 
 pub use access::{Access, Credential, IAM_GROUP};
-pub(crate) use apply::require_crd;
+pub(crate) use apply::{api, require_crd};
 pub use apply::{join, join_with_access};
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
+pub(crate) use installed::settings_maps;
 pub use installed::{granted_sources, installed_options};
 use names::token_secret_name;
 pub use names::{MemberName, NameError, object_name, service_account_name};
 pub use objects::{Place, Planned, host_objects, member_objects};
+pub(crate) use token::request_token;
 
 /// The parameters of a join.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -65,7 +65,7 @@ pub enum Place {
 
 /// An object to create.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Planned(pub(super) Value);
+pub struct Planned(pub(crate) Value);
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -95,20 +95,24 @@ pub(super) async fn of_secret(member: &Client, secret: &Planned, timeout: Durati
 
 /// Requests an expiring token.
 pub(super) async fn request(client: &Client, request: &JoinRequest) -> Result<Token, ControlError> {
-    let account = request.service_account();
-    let accounts = namespaced(client, "v1", "ServiceAccount", &request.namespace);
+    request_token(client, &request.namespace, &request.service_account()).await
+}
+
+/// Requests an expiring token of any `ServiceAccount`.
+pub(crate) async fn request_token(client: &Client, namespace: &str, account: &str) -> Result<Token, ControlError> {
+    let accounts = namespaced(client, "v1", "ServiceAccount", namespace);
     let wanted = json!({
         "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {},
         "spec": {"expirationSeconds": LIFE_SECONDS},
     });
-    let given: Value = accounts.create_subresource("token", &account, &PostParams::default(), &wanted).await.map_err(
-        ControlError::api(format!("request a token of ServiceAccount {}/{account}", request.namespace), Place::Member),
+    let given: Value = accounts.create_subresource("token", account, &PostParams::default(), &wanted).await.map_err(
+        ControlError::api(format!("request a token of ServiceAccount {namespace}/{account}"), Place::Member),
     )?;
     let text = |field: &str| given["status"][field].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
     match (text("token"), text("expirationTimestamp")) {
         (Some(secret), Some(expires)) => Ok(Token { secret, expires }),
         _ => Err(ControlError::Shape {
-            what: format!("the TokenRequest of ServiceAccount {}/{account}", request.namespace),
+            what: format!("the TokenRequest of ServiceAccount {namespace}/{account}"),
             reason: "it has no token or no expiry time".to_owned(),
         }),
     }

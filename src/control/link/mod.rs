@@ -1,0 +1,107 @@
+//! Links and unlinks sites with the operator's credentials. This module is no interface.
+//!
+//! [`Host`] reads the installation in each cluster, [`plan()`] turns the installations into steps without any I/O, and
+//! [`apply()`] carries the steps out.
+//!
+//! * A site is linked once it has its own Site. That object is written last and deleted first, so repeating an
+//!   interrupted command completes it.
+//! * The rights that only a linked site needs come with the link, so an unlinked installation does not have them.
+//! * What an agent may report is never taken from the agent once the servers know it.
+
+mod apply;
+mod host;
+mod objects;
+mod plan;
+#[cfg(test)]
+mod tests;
+mod unlink;
+
+use std::collections::BTreeMap;
+
+use mcdns_api::{
+    Metadata,
+    site::{Role, SiteSpec, SiteStatus},
+};
+use serde::Deserialize;
+use thiserror::Error;
+
+pub use apply::{apply, missing_reports};
+pub use host::Host;
+pub use plan::{Installation, LinkOptions, Plan, Step, plan};
+pub use unlink::removal;
+
+use crate::join::{Failure, objects::JOINED_SERVER_ANNOTATION};
+
+/// Annotation of a Site: the UID of `kube-system` in that site's host.
+const IDENTITY_ANNOTATION: &str = "mcdns.io/host";
+/// Annotation of a Site: the kubeconfig context with which that site was first linked.
+const CONTEXT_ANNOTATION: &str = "mcdns.io/context";
+
+/// The Sites in one host, by name.
+pub type SiteObjects = BTreeMap<String, Site>;
+
+/// A Site object.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Site {
+    /// `metadata`.
+    pub metadata: Metadata,
+    /// `spec`.
+    pub spec: SiteSpec,
+    /// `status`.
+    pub status: SiteStatus,
+}
+
+impl Site {
+    /// Whether the site is a server.
+    pub fn is_server(&self) -> bool {
+        self.spec.role == Role::Server
+    }
+
+    /// Whether a report of the current link has been accepted.
+    pub fn has_reported(&self) -> bool {
+        self.status.epoch == self.spec.epoch && self.status.first_report_time.is_some()
+    }
+
+    /// The UID of `kube-system` in the site's host.
+    pub fn identity(&self) -> Option<&str> {
+        self.metadata.annotations.get(IDENTITY_ANNOTATION).map(String::as_str)
+    }
+
+    /// The kubeconfig context with which the site was linked.
+    pub fn context(&self) -> Option<&str> {
+        self.metadata.annotations.get(CONTEXT_ANNOTATION).map(String::as_str)
+    }
+
+    /// The URL that the operator's kubeconfig had for this server.
+    pub fn linked_url(&self) -> Option<&str> {
+        self.metadata.annotations.get(JOINED_SERVER_ANNOTATION).map(String::as_str)
+    }
+}
+
+/// Why sites could not be linked or unlinked. The command can be repeated once the cause is removed.
+#[derive(Debug, Error)]
+pub enum LinkError {
+    /// An API server refuses, or does not answer.
+    #[error("cannot {what} in context {context}{}", source.help())]
+    Api {
+        /// What was tried.
+        what: String,
+        /// The kubeconfig context.
+        context: String,
+        /// The client's error.
+        source: Box<Failure>,
+    },
+    /// The request does not fit the installations.
+    #[error("{problem}\n  help: {help}")]
+    Refused {
+        /// What is wrong.
+        problem: String,
+        /// How to fix it.
+        help: String,
+    },
+}
+
+fn refuse<T>(problem: impl Into<String>, help: impl Into<String>) -> Result<T, LinkError> {
+    Err(LinkError::Refused { problem: problem.into(), help: help.into() })
+}

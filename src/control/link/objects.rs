@@ -1,0 +1,162 @@
+//! The objects of a link, as values. docs/reference/permissions.md lists the rights in them.
+
+use data_encoding::BASE64;
+use mcdns_api::{
+    site::{self, AGENT_SHARDS, HEARTBEAT_LEASE, Role, SERVER_SHARDS, inbox},
+    token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION},
+};
+use serde_json::{Value, json};
+
+use super::Site;
+use crate::join::{Planned, Token};
+
+/// The name of the ServiceAccount, its Role and the quota in an inbox.
+pub(super) const ACCOUNT: &str = "mcdns-site";
+/// Annotation of created objects: `namespace/name` of the Site that they belong to.
+pub(super) const OWNER_ANNOTATION: &str = "mcdns.io/site";
+/// The name of the Secret with a server's DNSSEC keys, and of the Role with which the receiver reads it.
+const KEYS: &str = "mcdns-keys";
+const RBAC: &str = "rbac.authorization.k8s.io";
+const COORDINATION: &str = "coordination.k8s.io";
+
+/// The namespace and name of a ServiceAccount.
+pub(super) type Account = (String, String);
+
+/// Builds the objects that belong to one site.
+#[derive(Clone, Copy)]
+pub(super) struct Objects<'a> {
+    /// The system namespace.
+    pub(super) system: &'a str,
+    /// The name of the site.
+    pub(super) name: &'a str,
+}
+
+impl Objects<'_> {
+    /// The Site.
+    pub(super) fn site(self, site: &Site) -> Planned {
+        let mut object =
+            self.object(site::API_VERSION, site::KIND, Some(self.system), self.name, json!({"spec": site.spec}));
+        for (key, value) in &site.metadata.annotations {
+            object.0["metadata"]["annotations"][key] = value.as_str().into();
+        }
+        object
+    }
+
+    /// The Secret in which the site `holder` keeps its token for this server.
+    pub(super) fn secret(self, holder: &str, token: &Token) -> Planned {
+        let fields = json!({"type": "Opaque", "data": {"token": BASE64.encode(token.secret.as_bytes())}});
+        let mut secret = self.object("v1", "Secret", Some(self.system), &inbox(self.name), fields);
+        let annotations = &mut secret.0["metadata"]["annotations"];
+        annotations[SERVICE_ACCOUNT_ANNOTATION] = format!("{}/{ACCOUNT}", inbox(holder)).into();
+        annotations[EXPIRES_ANNOTATION] = token.expires.as_str().into();
+        secret
+    }
+
+    /// The site's identity at another server.
+    pub(super) fn account(self) -> Planned {
+        self.object("v1", "ServiceAccount", Some(&inbox(self.name)), ACCOUNT, json!({}))
+    }
+
+    /// The site's namespace and rights at another server, whose Pods run as `pods`.
+    pub(super) fn inbox(self, role: Role, pods: &Account) -> Vec<Planned> {
+        let namespace = inbox(self.name);
+        let (account, here) = ((namespace.clone(), ACCOUNT.to_owned()), Some(namespace.as_str()));
+        let shards = if role == Role::Server { SERVER_SHARDS } else { AGENT_SHARDS };
+        // A report has an index, and two objects for each shard.
+        let quota = json!({"spec": {"hard": {
+            "count/sitereports.mcdns.io": (2 * shards + 1).to_string(), "count/leases.coordination.k8s.io": "1",
+        }}});
+        let mut all = vec![
+            self.object("v1", "Namespace", None, &namespace, json!({})),
+            self.object("v1", "ResourceQuota", here, ACCOUNT, quota),
+            self.account(),
+        ];
+        let mut rules = vec![
+            rule("mcdns.io", &["sitereports"], &["get", "list", "watch", "create", "update"]),
+            rule(COORDINATION, &["leases"], &["create"]),
+            renew_heartbeat(),
+            only(ACCOUNT, rule("", &["serviceaccounts/token"], &["create"])),
+        ];
+        if role == Role::Server {
+            let keys = |verbs: &[&str]| only(KEYS, rule("", &["secrets"], verbs));
+            rules.extend([rule("", &["secrets"], &["create"]), keys(&["list", "watch", "update"])]);
+            all.extend(self.grant(None, &namespace, &account, &read_reports()));
+            all.extend(self.grant(here, KEYS, pods, &[keys(&["list", "watch"])]));
+        }
+        all.extend(self.grant(here, ACCOUNT, &account, &rules));
+        all
+    }
+
+    /// The rights that the site's Pods gain in their own host.
+    pub(super) fn rights(self, role: Role, pods: &Account) -> Vec<Planned> {
+        let name = format!("mcdns-linked-{}", self.name);
+        let mut all = Vec::new();
+        let mut rules = vec![rule("mcdns.io", &["sites/status"], &["patch"])];
+        if role == Role::Server {
+            rules.extend([
+                renew_heartbeat(),
+                // Cordons and undrains from any site are carried out where the object is.
+                only(self.name, rule("mcdns.io", &["sites"], &["patch"])),
+                rule("core.kubefed.io", &["kubefedclusters"], &["patch"]),
+                rule("mcdns.io", &["drains"], &["patch", "delete"]),
+            ]);
+            // Configuration objects carry their version in an annotation.
+            let stamps = [
+                rule("multiclusterdns.kubefed.io", &["servicednsrecords", "ingressdnsrecords"], &["patch"]),
+                rule("externaldns.k8s.io", &["dnsendpoints"], &["patch"]),
+                rule("mcdns.io", &["trafficpolicies"], &["patch"]),
+                rule("types.kubefed.io", &["federatedservices", "federatedingresses"], &["patch"]),
+            ];
+            all.extend(self.grant(None, &name, pods, &[&read_reports()[..], &stamps[..]].concat()));
+        }
+        all.extend(self.grant(Some(self.system), &name, pods, &rules));
+        all
+    }
+
+    /// A role and its binding, which are cluster-wide without a namespace.
+    fn grant(self, namespace: Option<&str>, name: &str, account: &Account, rules: &[Value]) -> [Planned; 2] {
+        let (version, kind) = (format!("{RBAC}/v1"), if namespace.is_some() { "Role" } else { "ClusterRole" });
+        let binding = json!({
+            "roleRef": {"apiGroup": RBAC, "kind": kind, "name": name},
+            "subjects": [{"kind": "ServiceAccount", "namespace": account.0, "name": account.1}],
+        });
+        [
+            self.object(&version, kind, namespace, name, json!({"rules": rules})),
+            self.object(&version, &format!("{kind}Binding"), namespace, name, binding),
+        ]
+    }
+
+    fn object(self, api_version: &str, kind: &str, namespace: Option<&str>, name: &str, mut fields: Value) -> Planned {
+        fields["apiVersion"] = api_version.into();
+        fields["kind"] = kind.into();
+        fields["metadata"] = json!({
+            "annotations": {OWNER_ANNOTATION: format!("{}/{}", self.system, self.name)},
+            "labels": {"app.kubernetes.io/managed-by": "mcdns"},
+            "name": name,
+        });
+        if let Some(namespace) = namespace {
+            fields["metadata"]["namespace"] = namespace.into();
+        }
+        fields.sort_all_objects();
+        Planned(fields)
+    }
+}
+
+fn read_reports() -> [Value; 2] {
+    let read = ["get", "list", "watch"];
+    [rule("mcdns.io", &["sitereports"], &read), only(HEARTBEAT_LEASE, rule(COORDINATION, &["leases"], &read))]
+}
+
+fn renew_heartbeat() -> Value {
+    only(HEARTBEAT_LEASE, rule(COORDINATION, &["leases"], &["get", "patch"]))
+}
+
+fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> Value {
+    json!({"apiGroups": [group], "resources": resources, "verbs": verbs})
+}
+
+/// Limits a rule to the object with this name.
+fn only(name: &str, mut rule: Value) -> Value {
+    rule["resourceNames"] = json!([name]);
+    rule
+}

@@ -1,0 +1,273 @@
+//! Decides what a link writes, and in which order.
+
+use mcdns_api::site::{ReportReference, Role, SecretReference, SiteSpec, inbox};
+
+use super::{
+    CONTEXT_ANNOTATION, IDENTITY_ANNOTATION, LinkError, Site, SiteObjects,
+    objects::{Account, Objects},
+    refuse, removal,
+};
+use crate::join::{MemberEndpoint, Planned, objects::JOINED_SERVER_ANNOTATION};
+
+/// The installation in one host.
+#[derive(Debug, Clone, Default)]
+pub struct Installation {
+    /// `site.name`.
+    pub name: String,
+    pub(super) context: String,
+    /// The UID of `kube-system`.
+    pub(super) identity: String,
+    /// How other sites reach the host; `None` for an agent.
+    pub(super) endpoint: Option<MemberEndpoint>,
+    /// `site.join`.
+    pub(super) joins: bool,
+    /// The name of the leader's Lease.
+    pub(super) lease: String,
+    pub(super) pods: Account,
+    /// The names of the KubeFedClusters.
+    pub(super) clusters: Vec<String>,
+    pub(super) sites: SiteObjects,
+}
+
+impl Installation {
+    pub(super) fn is_server(&self) -> bool {
+        self.endpoint.is_some()
+    }
+
+    fn role(&self) -> Role {
+        if self.is_server() { Role::Server } else { Role::Agent }
+    }
+
+    fn knows(&self, other: &Self) -> bool {
+        self.sites.contains_key(&other.name)
+    }
+
+    /// Whether the site was unlinked while it was unreachable, so that its Sites are outdated.
+    fn missed_its_unlink(&self, all: &[Self]) -> bool {
+        let mut servers = all.iter().filter(|other| other.is_server() && other.name != self.name);
+        self.knows(self)
+            && servers.clone().any(|server| self.knows(server) && server.knows(server))
+            && !servers.any(|server| server.knows(self))
+    }
+}
+
+/// The flags of a link. Limits of agents that are not set stay as they are.
+#[derive(Debug, Clone, Default)]
+pub struct LinkOptions {
+    /// The clusters that the named agents may report.
+    pub clusters: Option<Vec<String>>,
+    /// The namespaces that the named agents may report.
+    pub namespaces: Option<Vec<String>>,
+    /// Whether the limit of namespaces is removed.
+    pub all_namespaces: bool,
+    /// Whether a new cluster may take the place of a linked site with its name.
+    pub replace: bool,
+}
+
+/// One change in a host.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Step {
+    /// Creates or updates an object.
+    Apply(Planned),
+    /// Deletes an object, if it exists.
+    Delete(Planned),
+    /// Stores a token for the server with this index, unless the stored one is valid.
+    Token(usize),
+}
+
+/// What a link does.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Plan {
+    /// All sites afterwards, without their connections.
+    pub sites: SiteObjects,
+    /// The steps, each with the index of its installation.
+    pub steps: Vec<(usize, Step)>,
+    /// Agents that were not named, and therefore get no token for a new server.
+    pub skipped_agents: Vec<String>,
+}
+
+/// Plans the link of these installations. `now` is the Unix time in seconds.
+pub fn plan(system: &str, all: &[Installation], options: &LinkOptions, now: u64) -> Result<Plan, LinkError> {
+    let known = known_sites(all);
+    check(all, &known, options)?;
+    let sites = wanted_sites(system, all, &known, options, now)?;
+    let servers = || all.iter().enumerate().filter(|(_, site)| site.is_server());
+    let mut steps = Vec::new();
+    for (index, host) in all.iter().enumerate() {
+        let outdated = host.sites.keys().filter(|name| !sites.contains_key(*name));
+        // In reverse, so that the Site still marks the other objects after an interruption.
+        let objects = outdated.flat_map(|name| removal(system, name).into_iter().rev());
+        steps.extend(objects.map(|object| (index, Step::Delete(object))));
+    }
+    for (index, site) in all.iter().enumerate() {
+        let (objects, role) = (Objects { system, name: &site.name }, site.role());
+        steps.extend(objects.rights(role, &site.pods).into_iter().map(|object| (index, Step::Apply(object))));
+        for (at, server) in servers().filter(|(at, _)| *at != index) {
+            if server.sites.get(&site.name).is_some_and(|old| is_replaced(old, site)) {
+                // This revokes the tokens of the old cluster.
+                steps.push((at, Step::Delete(objects.account())));
+            }
+            steps.extend(objects.inbox(role, &server.pods).into_iter().map(|object| (at, Step::Apply(object))));
+            steps.push((index, Step::Token(at)));
+        }
+    }
+    let mut own = Vec::new();
+    for (index, host) in all.iter().enumerate() {
+        for (name, site) in &sites {
+            let objects = Objects { system, name };
+            if *name == host.name {
+                own.push((std::cmp::Reverse(site.spec.coordinator_term), index, objects.site(site)));
+            } else if let Some(endpoint) =
+                all.iter().find(|one| one.name == *name).and_then(|one| one.endpoint.as_ref())
+            {
+                let site = with_connection(name, site, endpoint, host.sites.get(name));
+                steps.push((index, Step::Apply(objects.site(&site))));
+            } else if host.is_server() {
+                steps.push((index, Step::Apply(objects.site(site))));
+            }
+        }
+    }
+    own.sort_by_key(|(term, index, _)| (*term, *index));
+    steps.extend(own.into_iter().map(|(_, index, object)| (index, Step::Apply(object))));
+    let is_skipped = |name: &&String| {
+        all.iter().all(|site| site.name != **name) && servers().any(|(_, server)| !server.sites.contains_key(*name))
+    };
+    Ok(Plan { skipped_agents: sites.keys().filter(is_skipped).cloned().collect(), sites, steps })
+}
+
+/// Merges the Sites at the servers. The newest epoch wins, then the highest term, then the first server.
+fn known_sites(all: &[Installation]) -> SiteObjects {
+    let rank = |site: &Site| (site.spec.epoch, site.spec.coordinator_term);
+    let mut known = SiteObjects::new();
+    for server in all.iter().filter(|site| site.is_server() && !site.missed_its_unlink(all)) {
+        for (name, site) in &server.sites {
+            if known.get(name).is_none_or(|other| rank(site) > rank(other)) {
+                known.insert(name.clone(), site.clone());
+            }
+        }
+    }
+    known
+}
+
+fn is_replaced(old: &Site, new: &Installation) -> bool {
+    old.identity().is_some_and(|identity| identity != new.identity)
+}
+
+fn check(all: &[Installation], known: &SiteObjects, options: &LinkOptions) -> Result<(), LinkError> {
+    if all.len() < 2 {
+        return refuse("a link needs two sites", "name the context of another server, or of an agent with --agent");
+    }
+    for (index, site) in all.iter().enumerate() {
+        let Installation { name, context, identity, .. } = site;
+        if let Some(other) = all[..index].iter().find(|other| other.name == *name) {
+            let problem = format!("the contexts {} and {context} both have the site {name}", other.context);
+            return refuse(problem, "name each cluster once, and install each with its own site.name");
+        }
+        let is_renamed = |(old, found): &(&String, &Site)| *old != name && found.identity() == Some(identity.as_str());
+        if let Some((old, _)) = known.iter().find(is_renamed) {
+            let problem = format!("context {context} is linked as {old}, but its site.name is {name}");
+            return refuse(problem, format!("restore the name, or first run `mcdns unlink {old}`"));
+        }
+        match known.get(name) {
+            Some(old) if old.spec.role != site.role() => {
+                return refuse(format!("{name} is linked in another role"), format!("first run `mcdns unlink {name}`"));
+            }
+            Some(old) if is_replaced(old, site) && !options.replace => {
+                let problem = format!("the linked site {name} is another cluster than that of context {context}");
+                return refuse(problem, "choose another site.name, or use --replace if the cluster was rebuilt");
+            }
+            _ => {}
+        }
+        // The servers of an agent are only replaced on the word of a linked server that the agent knows.
+        let is_ours = all.iter().any(|server| server.is_server() && server.knows(server) && site.knows(server));
+        let linked = if site.is_server() || is_ours { known } else { &site.sites };
+        let is_left_out =
+            |(name, found): &(&String, &Site)| found.is_server() && all.iter().all(|one| one.name != **name);
+        if let Some((server, _)) = linked.iter().find(is_left_out) {
+            let help = format!("name the contexts of all servers; if it is gone, run `mcdns unlink {server}`");
+            return refuse(format!("the linked server {server} is not named"), help);
+        }
+    }
+    let first: Vec<_> = all.iter().filter(|site| site.is_server() && !site.joins).map(|site| &*site.name).collect();
+    if first.len() > 1 {
+        let problem =
+            format!("{} were installed without site.join, so each acts as the first site", first.join(" and "));
+        return refuse(problem, "upgrade all but the original server with --set site.join=true");
+    }
+    Ok(())
+}
+
+fn wanted_sites(
+    system: &str,
+    all: &[Installation],
+    known: &SiteObjects,
+    options: &LinkOptions,
+    now: u64,
+) -> Result<SiteObjects, LinkError> {
+    // Publishing leases rely on epochs that rise across all sites.
+    let earlier = all.iter().filter(|site| site.is_server()).flat_map(|server| server.sites.values());
+    let mut next_epoch = earlier.map(|site| site.spec.epoch.saturating_add(1)).fold(now, u64::max);
+    let has_coordinator = known.values().any(|site| site.spec.coordinator_term > 0);
+    if !has_coordinator && all.iter().all(|site| !site.is_server() || site.joins) {
+        let help = "also name the server that they join, or upgrade one of them with --set site.join=false";
+        return refuse("all servers were installed with site.join, so none is the coordinator", help);
+    }
+    let mut sites = known.clone();
+    for site in sites.values_mut() {
+        site.metadata.annotations.retain(|key, _| key == IDENTITY_ANNOTATION || key == CONTEXT_ANNOTATION);
+    }
+    for installation in all {
+        let name = &installation.name;
+        let site = sites.entry(name.clone()).or_default();
+        if site.context().is_none() || is_replaced(site, installation) {
+            site.metadata.annotations.insert(CONTEXT_ANNOTATION.to_owned(), installation.context.clone());
+        }
+        site.metadata.annotations.insert(IDENTITY_ANNOTATION.to_owned(), installation.identity.clone());
+        let old = std::mem::take(&mut site.spec);
+        let spec = &mut site.spec;
+        (spec.role, spec.namespace, spec.epoch) = (installation.role(), inbox(name), old.epoch);
+        let is_new = !known.contains_key(name);
+        if is_new {
+            spec.epoch = next_epoch;
+            next_epoch += 1;
+        }
+        if installation.is_server() {
+            spec.coordinator_term = old.coordinator_term.max(u64::from(!has_coordinator && !installation.joins));
+            spec.report_ref = Some(ReportReference { name: installation.lease.clone(), namespace: system.to_owned() });
+            continue;
+        }
+        let default = if is_new { &installation.clusters } else { &old.clusters };
+        spec.clusters.clone_from(options.clusters.as_ref().unwrap_or(default));
+        spec.namespaces = options.namespaces.clone().or(old.namespaces).filter(|_| !options.all_namespaces);
+        if spec.clusters.is_empty() {
+            let help = "install it with hostMember.name, or name its clusters with --clusters";
+            return refuse(format!("the agent {name} has no cluster to report"), help);
+        }
+    }
+    Ok(sites)
+}
+
+/// Adds how a server is reached. A connection whose `apiEndpoint` the operator has changed stays.
+fn with_connection(name: &str, site: &Site, endpoint: &MemberEndpoint, existing: Option<&Site>) -> Site {
+    let mut site = site.clone();
+    let is_edited =
+        |old: &&Site| old.identity() == site.identity() && old.linked_url() != Some(old.spec.api_endpoint.as_str());
+    let (url, connection) = match existing.filter(is_edited) {
+        Some(old) => (old.linked_url().unwrap_or(&endpoint.url), old.spec.clone()),
+        None => (
+            endpoint.url.as_str(),
+            SiteSpec {
+                api_endpoint: endpoint.url.clone(),
+                ca_bundle: endpoint.ca_bundle().unwrap_or_default(),
+                disabled_tls_validations: endpoint.insecure.then(|| "*".to_owned()).into_iter().collect(),
+                proxy_url: endpoint.proxy.clone().unwrap_or_default(),
+                ..SiteSpec::default()
+            },
+        ),
+    };
+    site.metadata.annotations.insert(JOINED_SERVER_ANNOTATION.to_owned(), url.to_owned());
+    let SiteSpec { api_endpoint, ca_bundle, disabled_tls_validations, proxy_url, .. } = connection;
+    let secret_ref = Some(SecretReference { name: inbox(name) });
+    site.spec = SiteSpec { api_endpoint, ca_bundle, disabled_tls_validations, proxy_url, secret_ref, ..site.spec };
+    site
+}
