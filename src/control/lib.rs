@@ -49,6 +49,8 @@ pub mod holds;
 mod host;
 pub mod join;
 pub mod lease;
+#[doc(hidden)]
+pub mod link;
 pub mod named;
 mod notice;
 pub mod replicas;
