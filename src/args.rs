@@ -26,6 +26,7 @@ mod console;
 mod dnssec;
 mod examples;
 mod explain;
+pub(crate) mod link;
 mod members;
 mod release;
 mod skydns;

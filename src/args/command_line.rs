@@ -10,7 +10,9 @@ use clap::{
 use super::{
     Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Findings, Host, Join,
     Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, SkyDns, Status, Uncordon,
-    Undrain, Unjoin, examples::TOP_EXAMPLES,
+    Undrain, Unjoin,
+    examples::TOP_EXAMPLES,
+    link::{Coordinator, Link, Unlink},
 };
 use crate::settings::Flags;
 
@@ -72,6 +74,9 @@ pub(crate) enum Command {
     Clusters(Clusters),
     Join(Join),
     Unjoin(Unjoin),
+    Link(Link),
+    Unlink(Unlink),
+    Coordinator(Coordinator),
     Cordon(Cordon),
     Uncordon(Uncordon),
     Drain(Drain),

@@ -201,7 +201,7 @@ pub enum ClustersOutput {
     Yaml,
 }
 
-fn time(text: &str) -> Result<Duration, String> {
+pub(super) fn time(text: &str) -> Result<Duration, String> {
     let help = "write a time such as 30s, 2m or 1h, of at most 24h";
     let digits = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
     let factor = match &text[digits.len()..] {

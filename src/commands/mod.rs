@@ -17,6 +17,7 @@ mod explain;
 mod findings;
 mod host;
 mod kube_clients;
+mod link;
 mod live;
 mod load;
 mod lookup;
@@ -30,6 +31,7 @@ mod run;
 mod serve;
 mod simulate;
 mod status;
+mod unlink;
 
 use std::{collections::BTreeMap, io, process::ExitCode};
 
@@ -171,6 +173,9 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
         Command::Join(join) => members::join(join, settings, output),
         Command::Unjoin(unjoin) => members::unjoin(unjoin, settings, output),
+        Command::Link(link) => link::link(link, settings, output),
+        Command::Unlink(unlink) => unlink::unlink(unlink, settings, output),
+        Command::Coordinator(coordinator) => link::coordinator(coordinator, settings, output),
         Command::Cordon(cordon) => cordon::cordon(cordon, settings, output),
         Command::Uncordon(uncordon) => cordon::uncordon(uncordon, settings, output),
         Command::Drain(drain) => drain::drain(drain, settings, output),

@@ -1,0 +1,194 @@
+//! `mcdns link` and `mcdns coordinator`.
+
+use std::{fmt::Write as _, time::Duration};
+
+use anyhow::{Result, bail, ensure};
+use kube::config::Kubeconfig;
+use mcdns_api::site::inbox;
+use mcdns_control::{
+    join::MemberEndpoint,
+    link::{self, Host, Installation, LinkOptions, Plan, Site, SiteObjects, Step},
+};
+use mcdns_model::{check::OneLine, site::SiteRole};
+use mcdns_sites::Roster;
+use tokio::time::{Instant, sleep};
+
+use super::{Outcome, kube_clients, live, small_runtime};
+use crate::{
+    args::link::{Coordinator, Link, SiteHosts},
+    output::{Output, Paint},
+    settings::Settings,
+};
+
+/// The pause between two checks of something that a site is about to do.
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
+
+/// The operator's access to the hosts of all sites.
+pub(super) struct Contexts {
+    pub(super) kubeconfig: Kubeconfig,
+    pub(super) namespace: String,
+}
+
+impl Contexts {
+    pub(super) fn read(flags: &SiteHosts, settings: &Settings) -> Result<Self> {
+        Ok(Self {
+            kubeconfig: kube_clients::kubeconfig(flags.kubeconfig.as_deref(), "")?,
+            namespace: kube_clients::namespace(flags.kubefed_namespace.as_deref(), settings),
+        })
+    }
+
+    /// Returns the host of a context, by default the current one. `flag` is how the user names it.
+    pub(super) fn host(&self, context: Option<&str>, flag: &str) -> Result<Host> {
+        let context = kube_clients::context(&self.kubeconfig, context, flag)?;
+        let client = kube_clients::client(&self.kubeconfig, context)?;
+        Ok(Host { context: context.to_owned(), client, namespace: self.namespace.clone() })
+    }
+}
+
+/// Links sites, or prints what would be written.
+pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Result<Outcome> {
+    ensure!(
+        arguments.clusters.is_none() || arguments.agent.len() == 1,
+        "--clusters would let each agent report the clusters of the others\n  help: link one agent at a time"
+    );
+    let contexts = Contexts::read(&arguments.hosts, settings)?;
+    let warn = |text: &str| output.say(&format!("{}: {text}", output.paint(Paint::Odd, "warning")));
+    small_runtime()?.block_on(async {
+        let (mut hosts, mut endpoints) = (Vec::new(), Vec::new());
+        for context in &arguments.servers {
+            let (endpoint, warnings) = MemberEndpoint::for_kind(&contexts.kubeconfig, context, "Site")?;
+            for warning in &warnings {
+                warn(warning);
+            }
+            hosts.push(contexts.host(Some(context), "CONTEXT")?);
+            endpoints.push(endpoint);
+        }
+        for context in &arguments.agent {
+            hosts.push(contexts.host(Some(context), "--agent")?);
+        }
+        let mut sites = Vec::new();
+        for (index, host) in hosts.iter().enumerate() {
+            sites.push(host.installation(endpoints.get(index).cloned()).await?);
+        }
+        let options = LinkOptions {
+            clusters: arguments.clusters.clone(),
+            namespaces: arguments.namespaces.clone(),
+            all_namespaces: arguments.all_namespaces,
+            replace: arguments.replace,
+        };
+        let plan = link::plan(&contexts.namespace, &sites, &options, unix_time())?;
+        for agent in &plan.skipped_agents {
+            warn(&format!("{agent} reports only to the earlier servers\n  help: link again, and name it with --agent"));
+        }
+        if arguments.dry_run {
+            output.print(&describe(&plan, &sites, &contexts.namespace, arguments.output.is_some())?)?;
+            return Ok(Outcome::Fine);
+        }
+        let progress = output.progress("linking");
+        let missing = async {
+            link::apply(&hosts, &sites, &plan, &|step| progress.set_message(step)).await?;
+            progress.set_message("waiting for the first reports");
+            await_reports(&hosts, &sites, arguments.timeout).await
+        }
+        .await;
+        progress.finish_and_clear();
+        let missing = missing?;
+        for site in &sites {
+            output.say(&format!("{} is linked as {}", site.name, role(&plan.sites[&site.name])));
+        }
+        if missing.is_empty() {
+            return Ok(Outcome::Fine);
+        }
+        for problem in &missing {
+            warn(&OneLine(problem).to_string());
+        }
+        output.say(
+            "  help: check that the Pods run and reach spec.apiEndpoint of each Site; they keep trying, and `mcdns \
+             sites` shows the result",
+        );
+        Ok(Outcome::Findings)
+    })
+}
+
+/// Returns the reports that are still missing after the timeout.
+async fn await_reports(hosts: &[Host], sites: &[Installation], timeout: Duration) -> Result<Vec<String>> {
+    let (deadline, mut missing) = (Instant::now() + timeout, Vec::new());
+    while Instant::now() < deadline {
+        missing = link::missing_reports(hosts, sites).await?;
+        if missing.is_empty() {
+            break;
+        }
+        sleep(PAUSE).await;
+    }
+    Ok(missing)
+}
+
+fn role(site: &Site) -> String {
+    if site.is_server() {
+        return "a server".to_owned();
+    }
+    let namespaces = site.spec.namespaces.as_ref().map_or_else(|| "all".to_owned(), |names| names.join(", "));
+    format!("an agent (clusters: {}; namespaces: {namespaces})", site.spec.clusters.join(", "))
+}
+
+/// Renders one line per step, or the objects grouped by the site that gets them.
+fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool) -> Result<String> {
+    let (mut text, mut steps) = (String::new(), plan.steps.clone());
+    if as_yaml {
+        steps.sort_by_key(|(index, _)| *index);
+    }
+    for (index, step) in steps {
+        let site = &sites[index].name;
+        let (verb, what) = match step {
+            Step::Apply(object) if as_yaml => {
+                // Tools that split the output by cluster drop comments.
+                let mut value = object.value().clone();
+                value["metadata"]["labels"]["mcdns.io/apply-at"] = site.as_str().into();
+                write!(text, "---\n# {site}: {object}\n{}", serde_saphyr::to_string(&value)?)?;
+                continue;
+            }
+            Step::Apply(object) => ("apply", object.to_string()),
+            Step::Delete(object) => ("delete", object.to_string()),
+            Step::Token(server) => ("apply", format!("Secret {namespace}/{}", inbox(&sites[server].name))),
+        };
+        if as_yaml {
+            writeln!(text, "# {site}: `mcdns link` will {verb} {what}")?;
+        } else {
+            writeln!(text, "{site}\t{verb}\t{what}")?;
+        }
+    }
+    Ok(text)
+}
+
+/// Moves the role of the coordinator.
+pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: Output) -> Result<Outcome> {
+    let (contexts, name) = (Contexts::read(&arguments.hosts, settings)?, &arguments.site);
+    small_runtime()?.block_on(async {
+        let host = contexts.host(arguments.context.as_deref(), "--context")?;
+        let objects = host.sites().await?;
+        if !objects.values().any(|site| site.is_server() && site.spec.secret_ref.is_none()) {
+            bail!("context {} is not a linked server\n  help: name one with --context", host.context);
+        }
+        let servers: Vec<_> = objects.iter().filter(|(_, site)| site.is_server()).map(|(name, _)| &**name).collect();
+        if !servers.contains(&name.as_str()) {
+            bail!("{name} is not a linked server\n  help: the servers are {}", servers.join(", "));
+        }
+        let (_, sites) = live::sites_at(&host.client, &host.namespace, settings).await?;
+        host.set_coordinator(name, next_term(&objects, &sites.roster)).await?;
+        output.say(&format!("{name} is the coordinator; servers that are cut off learn that when they return"));
+        Ok(Outcome::Fine)
+    })
+}
+
+/// Returns a term above all known ones. The clock orders moves on both sides of a partition.
+pub(super) fn next_term(objects: &SiteObjects, roster: &Roster) -> u64 {
+    let servers = roster.peers().values().filter(|peer| peer.link.role == SiteRole::Server);
+    let reports = servers.filter_map(|peer| peer.report.as_ref()).chain(roster.own_report());
+    let reported = reports.filter_map(|report| Some(report.site.as_ref()?.coordinator.as_ref()?.0));
+    let terms = objects.values().map(|site| site.spec.coordinator_term).chain(reported);
+    terms.map(|term| term.saturating_add(1)).fold(unix_time(), u64::max)
+}
+
+fn unix_time() -> u64 {
+    u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(1)
+}
