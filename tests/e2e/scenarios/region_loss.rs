@@ -1,4 +1,4 @@
-//! Follows docs/guides/region-loss.md, with its chart values, policy and commands.
+//! Follows docs/guides/host-only-failover.md, with its chart values, policy and commands.
 
 use std::{fs, net::SocketAddr};
 
@@ -32,7 +32,7 @@ const MISSING: &str = "missing.example.com";
 
 #[test]
 fn a_host_only_server_steers_and_signs_discovered_names_before_and_after_the_loss() {
-    let page = fs::read_to_string(programs::repository().join("docs/guides/region-loss.md")).expect("the guide");
+    let page = fs::read_to_string(programs::repository().join("docs/guides/host-only-failover.md")).expect("the guide");
     let Guide { documents, commands } = Guide::parse(&page);
     let [host_values, tokyo_values, policy] = &documents[..] else { panic!("not followed: {documents:#?}") };
     let [simulate, lookup, print_ds] = &commands[..] else { panic!("not followed: {commands:#?}") };

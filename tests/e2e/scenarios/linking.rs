@@ -1,0 +1,169 @@
+//! `mcdns link`, `unlink` and `coordinator`, and docs/guides/region-loss.md with its values, policy and commands.
+
+use std::{fs, net::SocketAddr};
+
+use e2e::{
+    api::kinds,
+    backend::Backend,
+    dnssec::assert_delv_validates,
+    manifests::parse,
+    objects::{SYSTEM, merge},
+    programs,
+    recorder::Recorder,
+    sites::Sites,
+    until_equal,
+};
+use serde_json::{Value, json};
+use support::free_address;
+
+use crate::traffic_guides::Guide;
+
+const NAME: &str = "web.shop.galactic.svc.example.com";
+const MISSING: &str = "missing.example.com";
+
+#[test]
+fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
+    let page = fs::read_to_string(programs::repository().join("docs/guides/region-loss.md")).expect("the guide");
+    let Guide { documents, commands } = Guide::parse(&page);
+    let [values, policy] = &documents[..] else { panic!("not followed: {documents:#?}") };
+    let commands: Vec<&str> = commands.iter().map(|line| line.trim_start_matches("mcdns ")).collect();
+    let [first, second, link, list, simulate, lookup, print_ds, coordinator, unlink] = commands[..] else {
+        panic!("not followed: {commands:#?}")
+    };
+    let mut sites = Sites::install_each(&[release(first, values), release(second, values)]);
+    let [ohio, tokyo] = ["ohio", "tokyo"].map(|name| sites[name].address(1));
+    let port = free_address().port();
+    let [mut ohio_backend, _tokyo_backend] = [("ohio", &ohio), ("tokyo", &tokyo)].map(|(name, address)| {
+        sites[name].deploy("shop/web", address);
+        Backend::start(SocketAddr::new(address.parse().expect("an address"), port))
+    });
+    sites["ohio"].mcdns.until_ready();
+    sites["ohio"].mcdns.until_data(NAME, &[&ohio]);
+    assert_eq!(sites["tokyo"].mcdns.page("/readyz").expect("a page").0, 503);
+    // There is no Pod to forward a port to. The key from before the link must stay valid.
+    let ds = sites.run(&print_ds.replace("--context ohio", &format!("--admin {}", sites["ohio"].mcdns.admin)));
+    let assert_serves = |site: &e2e::sites::Site, addresses: &[&str]| {
+        site.mcdns.until_data(NAME, addresses);
+        site.mcdns.until_code(MISSING, "NXDOMAIN");
+        assert_delv_validates(site.mcdns.server, ds.trim(), &[NAME, MISSING]);
+    };
+
+    sites.run(link);
+    assert!(sites.run(list).contains("ohio"));
+    sites["tokyo"].mcdns.until_ready();
+    sites.servers().for_each(|site| assert_serves(site, &[&ohio, &tokyo]));
+    let before = link_state(&sites);
+    sites.run(link);
+    assert_eq!(link_state(&sites), before);
+
+    let mut policy = policy.clone();
+    policy["spec"]["healthCheck"]["port"] = port.into();
+    sites["ohio"].api().apply(kinds::TRAFFIC_POLICY, &policy);
+    sites.servers().for_each(|site| assert_serves(site, &[&ohio]));
+    assert!(sites.run(&simulate.replace("us-east-2", "r1")).contains(NAME));
+    let (lookup, _) = lookup.split_once(" --server").expect("servers");
+    let [one, two] = ["ohio", "tokyo"].map(|name| sites[name].mcdns.server);
+    assert!(sites.run(&format!("{lookup} --server {one} --server {two}")).contains(&ohio));
+
+    // Tokyo lacks the namespace of this object.
+    sites["ohio"].api().namespace("blog");
+    sites["ohio"].api().apply(kinds::TRAFFIC_POLICY, &e2e::objects::traffic_policy("blog/web", &json!({"ttl": 5})));
+    until_equal("Tokyo knows the policy", &true, || sites.run(&format!("{unlink} --dry-run")).contains("blog/web"));
+
+    let recorder = Recorder::start(&sites["tokyo"].mcdns, &[NAME]);
+    sites["ohio"].kill();
+    ohio_backend.stop();
+    assert_serves(&sites["tokyo"], &[&tokyo]);
+    sites.run(coordinator);
+    assert_eq!(coordinators(&sites, "tokyo"), ["tokyo"]);
+    assert_refused(&sites, unlink, "blog/web cannot be copied");
+    sites["tokyo"].api().namespace("blog");
+    sites.run(unlink);
+    let copy = sites["tokyo"].api().read(kinds::TRAFFIC_POLICY, "shop/web").expect("a copy");
+    assert_eq!(copy["spec"]["failover"]["tiers"], policy["spec"]["failover"]["tiers"]);
+    assert_refused(&sites, "unlink tokyo --context tokyo", "the last server");
+    assert_serves(&sites["tokyo"], &[&tokyo]);
+
+    // Ohio returns with its side of the old link, and is linked anew.
+    sites["ohio"].revive();
+    ohio_backend.revive();
+    sites["tokyo"].api().finish_namespaces().expect("the old inbox is gone");
+    sites.run(link);
+    sites.servers().for_each(|site| assert_serves(site, &[&ohio]));
+    assert_eq!(coordinators(&sites, "ohio"), ["tokyo"]);
+    recorder.finish().assert_never_denied(NAME);
+
+    sites.run("unlink tokyo --context tokyo");
+    assert_eq!(coordinators(&sites, "ohio"), ["ohio"]);
+    assert_eq!(sites["tokyo"].api().list(kinds::SITE).expect("Sites").len(), 0);
+}
+
+#[test]
+fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
+    const LINK: &str = "link ohio --agent factory";
+    let sites = Sites::install(&["ohio"], &["factory"], &json!({}));
+    let (ohio, factory) = (&sites["ohio"], &sites["factory"]);
+    factory.deploy("shop/web", &factory.address(1));
+    assert_refused(&sites, "link ohio factory", "installed as an agent");
+    ohio.api().namespace("mcdns-site-factory");
+    assert_refused(&sites, LINK, "does not belong to this link");
+
+    for object in parse(&sites.run(&format!("{LINK} --namespaces blog --dry-run -o yaml"))) {
+        assert_ne!(object["kind"], "Secret");
+        let site = &sites[object["metadata"]["labels"]["mcdns.io/apply-at"].as_str().expect("a site")];
+        match object["kind"].as_str() {
+            Some("Site") => drop(site.api().apply(kinds::SITE, &object)),
+            Some("Namespace") => drop(site.api().apply(kinds::NAMESPACE, &object)),
+            _ => {}
+        }
+    }
+    sites.run(LINK);
+    let site = ohio.api().read(kinds::SITE, &format!("{SYSTEM}/factory")).expect("a Site");
+    assert_eq!(site["metadata"]["generation"], 1);
+    ohio.mcdns.until_code(NAME, "NXDOMAIN");
+    sites.run(&format!("{LINK} --all-namespaces"));
+    ohio.mcdns.until_data(NAME, &[&factory.address(1)]);
+    assert_refused(&sites, "coordinator factory", "not a linked server");
+
+    sites.run("unlink factory");
+    ohio.mcdns.until_code(NAME, "NXDOMAIN");
+    assert_eq!(factory.api().list(kinds::SITE).expect("Sites").len(), 0);
+    assert!(factory.api().read(kinds::SECRET, &format!("{SYSTEM}/mcdns-site-ohio")).is_err());
+    assert_eq!(sites.run("unlink factory --dry-run"), "");
+}
+
+/// Returns the context and the values of a `helm install` command.
+fn release<'a>(command: &'a str, file: &Value) -> (&'a str, Value) {
+    let flag = |name: &str| command.split(' ').skip_while(|word| *word != name).nth(1).expect("the flag");
+    let mut values = file.clone();
+    for (path, text) in flag("--set").split(',').filter_map(|pair| pair.split_once('=')) {
+        let value = text.parse::<bool>().map_or_else(|_| json!(text), Value::from);
+        merge(&mut values, &path.rsplit('.').fold(value, |inner, key| json!({key: inner})));
+    }
+    (flag("--kube-context"), values)
+}
+
+/// Returns the generations of all Sites, and the tokens for them.
+fn link_state(sites: &Sites) -> Vec<(Value, Option<Value>)> {
+    let mut state = Vec::new();
+    for host in sites.all() {
+        for name in sites.all().iter().map(|site| &site.name) {
+            let site = host.api().read(kinds::SITE, &format!("{SYSTEM}/{name}")).expect("a Site");
+            let secret = host.api().read(kinds::SECRET, &format!("{SYSTEM}/mcdns-site-{name}")).ok();
+            state.push((site["metadata"]["generation"].clone(), secret));
+        }
+    }
+    state
+}
+
+fn coordinators(sites: &Sites, context: &str) -> Vec<Value> {
+    let rows: Vec<Value> =
+        serde_json::from_str(&sites.run(&format!("sites -o json --context {context}"))).expect("JSON");
+    rows.iter().filter(|row| row["coordinator"] == true).map(|row| row["name"].clone()).collect()
+}
+
+#[track_caller]
+fn assert_refused(sites: &Sites, command: &str, expected: &str) {
+    let error = sites.try_run(command).expect_err(command);
+    assert!(error.contains(expected), "{error}");
+}
