@@ -21,6 +21,7 @@ mod install;
 mod inventories;
 mod karmada;
 mod kubefed;
+mod linking;
 mod members;
 mod outages;
 mod proxies;
