@@ -1,0 +1,77 @@
+//! What a server site states about the dynamic records and the DNSSEC keys of its zones.
+
+use std::sync::Arc;
+
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+/// The subject of a statement. The name is the apex of the zone.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Key {
+    /// One entry of the dynamic records.
+    Entry(OwnerName, EntryId),
+    /// The DNSSEC keys. A site that never had any makes no statement.
+    Keys(OwnerName),
+}
+
+/// The statement for the [`Key`] of the same name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Statement {
+    /// The entry as the site has stored it.
+    Entry(Entry),
+    /// Whether the site has keys. The keys themselves are never part of a report.
+    Keys(KeyState),
+}
+
+/// Whether a site has the DNSSEC keys of a zone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum KeyState {
+    /// It has keys, or has not found out yet.
+    Held,
+    /// It had keys.
+    Lost,
+}
+
+/// The digest of a [`Content`].
+pub type EntryId = u64;
+
+/// The addition or deletion of a [`Content`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Unix time in milliseconds, or more if a higher version was known. Records from before the first link have 0.
+    pub version: u64,
+    /// `None` for a deletion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<Arc<Content>>,
+}
+
+/// One TXT record, or a whole RRset of another type.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Content {
+    /// The owner name.
+    pub name: OwnerName,
+    /// The records.
+    pub rrset: Rrset,
+}
+
+impl Content {
+    /// The identity at all sites, which is also stored. That of a TXT record does not depend on its TTL.
+    pub fn id(&self) -> EntryId {
+        let Rrset { record_type, ttl, .. } = self.rrset;
+        let mut hasher = Sha256::new();
+        hasher.update(self.name.as_wire());
+        hasher.update(record_type.0.to_be_bytes());
+        if record_type != RecordType::TXT {
+            hasher.update(ttl.to_be_bytes());
+        }
+        for data in self.rrset.data() {
+            hasher.update((data.len() as u64).to_be_bytes());
+            hasher.update(data);
+        }
+        hasher.finalize().iter().take(8).fold(0, |id, octet| (id << 8) | u64::from(*octet))
+    }
+}

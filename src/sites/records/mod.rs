@@ -1,0 +1,202 @@
+//! The dynamic records of all server sites.
+//!
+//! Every replica serves the merge of its site's [`Document`] and the other servers' reports. The leader also stores that
+//! merge, and reports what is stored. So a report acknowledges a deletion, and no record depends on the site that
+//! accepted it.
+
+mod document;
+mod ledger;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, RecordType, display_rdata, encoded_length, parse_rdata_text};
+use mcdns_engine::DynamicRecords;
+use mcdns_model::{
+    check::{Diagnostic, Reason},
+    endpoint::why_not_updatable,
+    site::{
+        SiteName,
+        records::{Content, EntryId, Key, KeyState, Statement},
+    },
+};
+
+pub use document::{Document, Versions};
+pub use ledger::{Ledger, MAX_RRSET};
+
+use crate::Roster;
+
+/// What this site has stored for the zone with this apex.
+#[derive(Debug, Clone)]
+pub enum Event {
+    /// The zone accepts updates, and the engine starts with these records.
+    Opened(OwnerName, Document),
+    /// The document was read or written.
+    Stored(OwnerName, Document),
+    /// Whether the site has DNSSEC keys; `None` if it never had any.
+    Keys(OwnerName, Option<KeyState>),
+}
+
+/// The dynamic records of all servers, and which servers have DNSSEC keys.
+#[derive(Debug, Default)]
+pub struct SharedRecords {
+    zones: BTreeMap<OwnerName, Zone>,
+    key_states: BTreeMap<OwnerName, KeyState>,
+    peer_ledgers: BTreeMap<OwnerName, BTreeMap<SiteName, Arc<Ledger>>>,
+    peer_key_states: BTreeMap<(SiteName, OwnerName), KeyState>,
+    invalid: BTreeMap<(SiteName, Key), Arc<Content>>,
+    is_linked: bool,
+    /// The zones that must be merged again.
+    outdated: BTreeSet<OwnerName>,
+    changed: BTreeSet<Key>,
+}
+
+/// A zone that accepts updates at this site.
+#[derive(Debug, Default)]
+struct Zone {
+    document: Document,
+    /// Empty unless the site is linked.
+    reported: Ledger,
+    served: Arc<DynamicRecords>,
+}
+
+impl SharedRecords {
+    /// Notes what this site has stored.
+    pub fn handle(&mut self, event: Event) {
+        match event {
+            Event::Opened(apex, document) => {
+                self.zones.entry(apex.clone()).or_default().served = Arc::clone(&document.records);
+                self.handle(Event::Stored(apex, document));
+            }
+            Event::Stored(apex, document) => {
+                self.zones.entry(apex.clone()).or_default().document = document;
+                self.outdated.insert(apex);
+            }
+            Event::Keys(apex, state) => {
+                self.changed.extend(self.is_linked.then(|| Key::Keys(apex.clone())));
+                set(&mut self.key_states, apex, state);
+            }
+        }
+    }
+
+    /// Notes a changed statement of another server. A missing one deletes nothing that this site has stored.
+    pub fn receive(&mut self, site: &SiteName, key: &Key, statement: Option<&Statement>) {
+        match key {
+            Key::Keys(apex) => {
+                let state = if let Some(Statement::Keys(state)) = statement { Some(*state) } else { None };
+                set(&mut self.peer_key_states, (Arc::clone(site), apex.clone()), state);
+            }
+            Key::Entry(apex, id) => {
+                let entry = if let Some(Statement::Entry(entry)) = statement { Some(entry) } else { None };
+                let invalid = entry.and_then(|entry| entry.content.clone()).filter(|one| !is_valid(one, apex, *id));
+                let ledger = self.peer_ledgers.entry(apex.clone()).or_default().entry(Arc::clone(site)).or_default();
+                set(&mut Arc::make_mut(ledger).0, *id, entry.filter(|_| invalid.is_none()).cloned());
+                set(&mut self.invalid, (Arc::clone(site), key.clone()), invalid);
+                self.outdated.insert(apex.clone());
+            }
+        }
+    }
+
+    /// Returns the records of each zone in which they have changed.
+    pub fn resolve(&mut self, roster: &Roster) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
+        self.merge(roster.is_linked())
+    }
+
+    fn merge(&mut self, is_linked: bool) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
+        if std::mem::replace(&mut self.is_linked, is_linked) != is_linked {
+            self.outdated.extend(self.zones.keys().cloned());
+            self.changed.extend(self.key_states.keys().cloned().map(Key::Keys));
+        }
+        let mut results = Vec::new();
+        for apex in std::mem::take(&mut self.outdated) {
+            let others = self.peer_ledgers(&apex);
+            let Some(zone) = self.zones.get_mut(&apex) else { continue };
+            let (own, records) = if is_linked {
+                let own = Ledger::new(&zone.document);
+                (own.clone(), Arc::new(own.merge(&others).records()))
+            } else {
+                (Ledger::default(), Arc::clone(&zone.document.records))
+            };
+            let ids = own.0.keys().chain(zone.reported.0.keys());
+            let changed = ids.filter(|id| own.0.get(*id) != zone.reported.0.get(*id));
+            self.changed.extend(changed.map(|id| Key::Entry(apex.clone(), *id)));
+            zone.reported = own;
+            if zone.served != records {
+                zone.served = Arc::clone(&records);
+                results.push((apex, records));
+            }
+        }
+        results
+    }
+
+    /// What the other servers have stored for a zone.
+    pub fn peer_ledgers(&self, apex: &OwnerName) -> Vec<Arc<Ledger>> {
+        self.peer_ledgers.get(apex).into_iter().flat_map(BTreeMap::values).cloned().collect()
+    }
+
+    /// What another server reports about the DNSSEC keys of a zone.
+    pub fn peer_key_state(&self, site: &SiteName, apex: &OwnerName) -> Option<KeyState> {
+        self.peer_key_states.get(&(Arc::clone(site), apex.clone())).copied()
+    }
+
+    /// The keys of the own statements that have changed since the last call.
+    pub fn take_changed(&mut self) -> BTreeSet<Key> {
+        std::mem::take(&mut self.changed)
+    }
+
+    /// The keys of all own statements.
+    pub fn keys(&self) -> impl Iterator<Item = Key> {
+        let zones = self.zones.iter();
+        let entries = zones.flat_map(|(apex, zone)| zone.reported.0.keys().map(|id| Key::Entry(apex.clone(), *id)));
+        entries.chain(self.key_states.keys().filter(|_| self.is_linked).cloned().map(Key::Keys))
+    }
+
+    /// The own statement with this key.
+    pub fn statement(&self, key: &Key) -> Option<Statement> {
+        match key {
+            Key::Entry(apex, id) => self.zones.get(apex)?.reported.0.get(id).cloned().map(Statement::Entry),
+            Key::Keys(apex) => self.key_states.get(apex).filter(|_| self.is_linked).copied().map(Statement::Keys),
+        }
+    }
+
+    /// One finding for each invalid record of another server.
+    pub fn findings(&self) -> Vec<Diagnostic> {
+        let finding = |((site, _), content): (&(SiteName, Key), &Arc<Content>)| {
+            let (name, record_type) = (&content.name, content.rrset.record_type);
+            let message = format!("site {site} reports an invalid dynamic record {name} {record_type}; it is ignored");
+            Diagnostic::new(Reason::ZoneStoreDamaged, message)
+                .help("run the same release at all sites, or delete the record at that site")
+        };
+        self.invalid.iter().map(finding).collect()
+    }
+}
+
+/// False for what an update could not have added. Once stored, it would make the whole document unreadable.
+fn is_valid(content: &Content, apex: &OwnerName, id: EntryId) -> bool {
+    let Content { name, rrset } = content;
+    let record_type = rrset.record_type;
+    let most = if matches!(record_type, RecordType::TXT | RecordType::CNAME) { 1 } else { usize::MAX };
+    let is_readable = |data: &[u8]| {
+        let read = parse_rdata_text(record_type, &display_rdata(record_type, data), &OwnerName::root());
+        read.is_ok_and(|read| *read == *data)
+    };
+    content.id() == id
+        && name.is_at_or_below(apex)
+        && why_not_updatable(record_type).is_none()
+        && i32::try_from(rrset.ttl).is_ok()
+        && (1..=most).contains(&rrset.data().len())
+        && rrset.data().is_sorted_by(|one, next| one < next)
+        && encoded_length(rrset) <= MAX_RRSET
+        && rrset.data().iter().all(|data| is_readable(data))
+}
+
+fn set<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+}

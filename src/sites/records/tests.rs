@@ -1,0 +1,298 @@
+//! Sites that accept updates, exchange reports, and are restored.
+
+use mcdns_dns::Rrset;
+use mcdns_model::{Timestamp, site::records::Entry};
+use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed};
+
+use super::{ledger::KEPT_DELETIONS, *};
+
+const SITES: usize = 3;
+
+fn apex() -> OwnerName {
+    "example.com".parse().expect("a name")
+}
+
+/// Reads `LABEL TTL TYPE DATA`.
+fn content(line: &str) -> Content {
+    let words: Vec<_> = line.splitn(4, ' ').collect();
+    let record_type = words[2].parse().expect("a type");
+    let data = parse_rdata_text(record_type, words[3], &apex()).expect("data");
+    Content {
+        name: format!("{}.example.com", words[0]).parse().expect("a name"),
+        rrset: Rrset::new(record_type, words[1].parse().expect("a TTL"), vec![data]),
+    }
+}
+
+fn ledger(lines: &[&str]) -> Ledger {
+    let contents = lines.iter().map(|line| content(line));
+    Ledger(contents.map(|content| (content.id(), Entry { version: 0, content: Some(Arc::new(content)) })).collect())
+}
+
+#[derive(Default)]
+struct Site {
+    shared: SharedRecords,
+    document: Document,
+    backups: Vec<Document>,
+    served: Arc<DynamicRecords>,
+    report: BTreeMap<Key, Statement>,
+    /// The keys of all statements that it has ever made.
+    stated: BTreeSet<Key>,
+}
+
+impl Site {
+    fn resolve(&mut self) {
+        for (_, records) in self.shared.merge(true) {
+            self.served = records;
+        }
+        for key in self.shared.take_changed() {
+            set(&mut self.report, key.clone(), self.shared.statement(&key));
+            self.stated.insert(key);
+        }
+        assert!(self.shared.keys().eq(self.report.keys().cloned()));
+    }
+
+    fn store(&mut self, document: Document) {
+        assert_eq!(document.versions.to_string().parse::<Versions>().as_ref(), Ok(&*document.versions));
+        self.backups.push(std::mem::replace(&mut self.document, document.clone()));
+        self.shared.handle(Event::Stored(apex(), document));
+        self.resolve();
+    }
+
+    fn merged(&self) -> Ledger {
+        Ledger::new(&self.document).merge(&self.shared.peer_ledgers(&apex()))
+    }
+
+    /// Adds a record in place of those that it excludes, or deletes it.
+    fn update(&mut self, line: &str, adds: bool, now: i64) {
+        let (mut merged, content) = (self.merged(), content(line));
+        let (mut wanted, id) = (merged.clone(), content.id());
+        let named = (content.rrset.record_type == RecordType::TXT).then_some(id);
+        wanted.0.insert(id, Entry { version: u64::MAX, content: adds.then(|| Arc::new(content)) });
+        let wanted = wanted.merge(&[]).records();
+        merged.update(&wanted, named, Timestamp(now));
+        self.store(merged.document());
+        assert!(!adds || *self.served == wanted, "a site serves what it has accepted");
+        assert_eq!(self.serves(line), adds);
+    }
+
+    fn serves(&self, line: &str) -> bool {
+        let served = Document { records: Arc::clone(&self.served), ..Document::default() };
+        Ledger::new(&served).0.contains_key(&content(line).id())
+    }
+}
+
+struct World([Site; SITES]);
+
+impl World {
+    /// The first site has these records from before the link.
+    fn new(lines: &[&str]) -> Self {
+        let mut sites: [Site; SITES] = Default::default();
+        for (site, lines) in sites.iter_mut().zip([lines, &[], &[]]) {
+            site.store(Document { records: Arc::new(ledger(lines).records()), ..Document::default() });
+        }
+        Self(sites)
+    }
+
+    fn deliver(&mut self, from: usize, to: usize) {
+        let Ok([sender, receiver]) = self.0.get_disjoint_mut([from, to]) else { return };
+        for key in &sender.stated {
+            receiver.shared.receive(&from.to_string().into(), key, sender.report.get(key));
+        }
+        receiver.resolve();
+    }
+
+    /// The leader stores the merge; true if that is a change.
+    fn persist(&mut self, site: usize) -> bool {
+        let document = self.0[site].merged().document();
+        let is_changed = document != self.0[site].document;
+        self.0[site].store(document);
+        is_changed
+    }
+
+    /// Exchanges reports among the first `count` sites until none of them writes.
+    fn settle(&mut self, count: usize) {
+        let is_idle = (0..6).any(|_| {
+            let mut writes = false;
+            for to in 0..count {
+                for from in 0..count {
+                    self.deliver(from, to);
+                }
+                writes |= self.persist(to);
+            }
+            !writes
+        });
+        assert!(is_idle, "the sites keep writing");
+        assert!(self.0[..count].iter().all(|site| site.served == self.0[0].document.records));
+    }
+
+    #[track_caller]
+    fn assert_settles_at(&mut self, lines: &[&str]) {
+        self.settle(SITES);
+        assert_eq!(*self.0[0].served, ledger(lines).records());
+    }
+}
+
+#[test]
+fn the_id_of_an_entry_is_stable() {
+    assert_eq!(
+        ["a 60 TXT one", "a 60 A 192.0.2.1"].map(|line| content(line).id()),
+        [0xa262_15de_e079_1bd8, 0x7907_5861_6a23_ae23]
+    );
+}
+
+#[test]
+fn challenges_unite_and_any_site_deletes_either_whatever_its_clock_says() {
+    let mut world = World::new(&["old 60 A 192.0.2.1"]);
+    world.0[0].update("a 60 TXT one", true, 1000);
+    world.0[1].update("a 90 TXT two", true, 1001);
+    world.assert_settles_at(&["old 60 A 192.0.2.1", "a 90 TXT one", "a 90 TXT two"]);
+    world.0[2].update("a 0 TXT one", false, 5);
+    world.assert_settles_at(&["old 60 A 192.0.2.1", "a 90 TXT two"]);
+}
+
+#[test]
+fn the_newer_of_two_conflicting_changes_wins_and_the_other_never_returns() {
+    let large = |letter: &str| format!("a 60 TXT {}", vec![letter.repeat(250); 130].join(" "));
+    for (older, newer) in [
+        ("a 60 A 192.0.2.1", "a 60 A 192.0.2.2"),
+        ("a 60 CNAME b", "a 60 TXT one"),
+        ("a 60 TXT one", "a 60 CNAME b"),
+        (large("x").as_str(), large("y").as_str()),
+    ] {
+        let mut world = World::new(&[]);
+        world.0[0].update(older, true, 1);
+        world.0[1].update(newer, true, 2);
+        world.assert_settles_at(&[newer]);
+        world.0[1].update(newer, false, 3);
+        world.assert_settles_at(&[]);
+    }
+}
+
+#[test]
+fn a_restore_changes_nothing_and_an_edit_applies_everywhere() {
+    let mut world = World::new(&["a 60 TXT one"]);
+    let backup = world.0[0].document.clone();
+    world.0[0].update("a 60 TXT one", false, 1);
+    world.0[0].update("a 60 TXT two", true, 2);
+    world.settle(SITES);
+    for restored in [backup.clone(), Document::default()] {
+        world.0[0].store(restored);
+        world.assert_settles_at(&["a 60 TXT two"]);
+    }
+    let edited = Document { records: backup.records, ..world.0[1].document.clone() };
+    world.0[1].store(edited);
+    world.assert_settles_at(&["a 60 TXT one"]);
+}
+
+#[test]
+fn records_are_served_before_they_are_stored_and_outlive_the_link() {
+    let mut world = World::new(&["a 60 TXT one"]);
+    world.deliver(0, 1);
+    assert!(world.0[1].serves("a 60 TXT one") && world.0[1].report.is_empty());
+    world.persist(1);
+    world.0[0].report.clear();
+    world.deliver(0, 1);
+    let site = &mut world.0[1];
+    assert!(site.serves("a 60 TXT one") && site.shared.merge(false).is_empty());
+    assert_eq!(site.shared.keys().count(), 0);
+}
+
+#[test]
+fn an_old_deletion_is_kept_until_the_last_server_has_it() {
+    let mut world = World::new(&["a 60 TXT one"]);
+    world.settle(SITES);
+    world.0[0].update("a 60 TXT one", false, 1);
+    let mut busy = world.0[0].merged();
+    busy.update(&DynamicRecords::new(), (0..).take(KEPT_DELETIONS + 10), Timestamp(2));
+    world.0[0].store(busy.document());
+    world.settle(SITES - 1);
+    assert_eq!(world.0[0].report.len(), KEPT_DELETIONS + 1);
+    world.assert_settles_at(&[]);
+    assert!(world.0.iter().all(|site| site.report.len() == KEPT_DELETIONS));
+}
+
+#[test]
+fn an_invalid_record_gets_a_finding_and_affects_no_other() {
+    let mut world = World::new(&["a 60 TXT one"]);
+    let valid = content("b 60 A 192.0.2.1");
+    for content in [
+        content("b 60 NS ns"),
+        content("b 4294967295 A 192.0.2.1"),
+        Content { name: OwnerName::root(), ..valid.clone() },
+        Content { rrset: Rrset::new(RecordType::A, 60, vec![[1].into()]), ..valid.clone() },
+        Content { rrset: Rrset::new(RecordType::A, 60, Vec::new()), ..valid },
+    ] {
+        let key = Key::Entry(apex(), content.id());
+        let statement = Statement::Entry(Entry { version: 1, content: Some(Arc::new(content)) });
+        world.0[0].shared.receive(&"other".into(), &key, Some(&statement));
+    }
+    world.assert_settles_at(&["a 60 TXT one"]);
+    assert_eq!(world.0[0].shared.findings().len(), 5);
+    assert_eq!("\u{feff}+1 2\r\n\n3 4\n".parse::<Versions>(), Err(3));
+}
+
+#[test]
+fn an_unlinked_site_states_nothing() {
+    let mut shared = SharedRecords::default();
+    shared.handle(Event::Opened(apex(), ledger(&["a 60 TXT one"]).document()));
+    shared.handle(Event::Keys(apex(), Some(KeyState::Held)));
+    assert!(shared.merge(false).is_empty() && shared.take_changed().is_empty() && shared.keys().count() == 0);
+    assert_eq!((shared.merge(true).len(), shared.take_changed().len()), (0, 2));
+}
+
+#[derive(Debug, Clone)]
+enum Step {
+    /// Adds or deletes a TXT value with a TTL, at a site whose clock is right.
+    Challenge(u8, u8, bool),
+    /// Changes another name at any time.
+    Other(&'static str, bool, i64),
+    Hear(usize),
+    Persist,
+    /// Goes back to a backup, after all changes have reached the others.
+    Restore(Index),
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let other =
+        prop::sample::select(vec!["b 1 A 192.0.2.1", "b 1 A 192.0.2.2", "b 1 CNAME c", "b 1 TXT x", "b 2 TXT y"]);
+    prop_oneof![
+        5 => (0..3_u8, 0..3_u8, any::<bool>()).prop_map(|(value, ttl, adds)| Step::Challenge(value, ttl, adds)),
+        5 => (other, any::<bool>(), 0..9_i64).prop_map(|(line, adds, now)| Step::Other(line, adds, now)),
+        6 => (0..SITES).prop_map(Step::Hear),
+        3 => Just(Step::Persist),
+        1 => any::<Index>().prop_map(Step::Restore),
+    ]
+}
+
+fn config() -> ProptestConfig {
+    ProptestConfig { rng_seed: RngSeed::Fixed(2136), failure_persistence: None, ..ProptestConfig::default() }
+}
+
+proptest! {
+    #![proptest_config(config())]
+    #[test]
+    fn all_sites_end_with_the_newest_statement_about_each_value(steps in vec((0..SITES, step()), 0..50)) {
+        let (mut world, mut newest) = (World::new(&[]), BTreeMap::new());
+        for ((site, step), now) in steps.into_iter().zip(1..) {
+            match step {
+                Step::Challenge(value, ttl, adds) => {
+                    world.0[site].update(&format!("a {ttl} TXT {value}"), adds, now);
+                    newest.insert(format!("a 0 TXT {value}"), adds);
+                }
+                Step::Other(line, adds, now) => world.0[site].update(line, adds, now),
+                Step::Hear(from) => world.deliver(from, site),
+                Step::Persist => _ = world.persist(site),
+                Step::Restore(index) => {
+                    world.settle(SITES);
+                    let backup = index.get(&world.0[site].backups).clone();
+                    world.0[site] = Site { stated: world.0[site].stated.clone(), ..Site::default() };
+                    world.0[site].store(backup);
+                }
+            }
+        }
+        world.settle(SITES);
+        for (line, is_present) in newest {
+            prop_assert_eq!(world.0[0].serves(&line), is_present);
+        }
+    }
+}
