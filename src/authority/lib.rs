@@ -2,12 +2,14 @@
 //!
 //! Each is one document in the host, with a copy in the state directory for starts without the host. Without
 //! Kubernetes, that file is the document. A marker outlives each document, so that its loss differs from a new zone.
-//! One task for each document follows it, and hands it to the runtime.
+//! One task for each document follows it, and hands it to the runtime. Linked sites each have their own documents, and
+//! merge those of the other servers into them.
 
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod dnssec;
 mod seal;
+mod sites;
 mod store;
 mod update;
 
@@ -15,8 +17,12 @@ use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
+use mcdns_control::sites::Servers;
 use mcdns_dns::OwnerName;
-use mcdns_runtime::{RuntimeHandle, internal::Setup};
+use mcdns_runtime::{
+    RuntimeHandle,
+    internal::{Components, Setup},
+};
 use mcdns_serve::UpdateQueue;
 use mcdns_state::StateDirectory;
 use thiserror::Error;
@@ -24,6 +30,7 @@ use thiserror::Error;
 pub use dnssec::{DnssecStatus, KeyStatus, Phase, RolloverError, RolloverStatus, SignedZone};
 pub use update::DynamicZone;
 
+use sites::SiteViews;
 use store::{Document, Store, StoreError};
 
 /// The zones that accept updates or are signed online.
@@ -60,21 +67,35 @@ impl ActionError {
         Self::Refused("this replica is host-only, and writes nothing\n  help: ask a replica that writes".to_owned())
     }
 
+    fn not_coordinator(why: &str) -> Self {
+        Self::Refused(format!("{why}\n  help: ask the coordinator, or move that role with `mcdns coordinator SITE`"))
+    }
+
     fn failed(store: &impl Display, error: &StoreError) -> Self {
         Self::Store(format!("{store}: {error}"))
     }
 }
 
 impl Authority {
-    /// Adds what the state directory has to `setup`. Returns the tasks too, which end when the runtime does.
+    /// Adds what the state directory has to `components`. Returns the tasks too, which end when the runtime does.
     pub fn add_to(
         settings: &Settings,
         host: Option<&kube::Client>,
+        servers: &Servers,
         runtime: &RuntimeHandle,
-        setup: &mut Setup,
+        components: &mut Components,
     ) -> Result<(Self, Vec<BoxFuture<'static, ()>>), NoStorage> {
+        let (setup, mut views) = (&mut components.setup, SiteViews::default());
         let state = setup.state.as_ref().map(|(state, _)| Arc::clone(state));
-        Self::open_zones(settings, host, runtime, state.as_ref(), setup)
+        let (this, mut tasks) =
+            Self::open_zones(settings, host, runtime, state.as_ref(), host.and(Some(&mut views)), setup)?;
+        if let Some(host) = host.filter(|_| !views.is_empty()) {
+            components.subscribers.push(Box::new(views));
+            for zone in this.signed.values() {
+                tasks.push(Box::pin(Arc::clone(zone).share(host.clone(), servers.clone())));
+            }
+        }
+        Ok((this, tasks))
     }
 
     fn open_zones(
@@ -82,11 +103,15 @@ impl Authority {
         host: Option<&kube::Client>,
         runtime: &RuntimeHandle,
         state: Option<&Arc<StateDirectory>>,
+        mut views: Option<&mut SiteViews>,
         setup: &mut Setup,
     ) -> Result<(Self, Vec<BoxFuture<'static, ()>>), NoStorage> {
-        let store = |document, apex: &OwnerName| match (host, state) {
-            (None, None) => Err(NoStorage(apex.clone())),
-            _ => Ok(Store::new(document, apex, settings, host, state.cloned(), runtime)),
+        let mut store = |document: Document, apex: &OwnerName| {
+            let sites = views.as_mut().map(|views| views.add(document, apex));
+            match (host, state) {
+                (None, None) => Err(NoStorage(apex.clone())),
+                _ => Ok(Store::new(document, apex, settings, host, state.cloned(), sites, runtime)),
+            }
         };
         let (mut this, mut queue) = (Self::default(), UpdateQueue::default());
         let mut tasks: Vec<BoxFuture<'static, ()>> = Vec::new();

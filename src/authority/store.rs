@@ -30,14 +30,17 @@ use mcdns_runtime::{
 use mcdns_state::StateDirectory;
 use serde_json::json;
 use thiserror::Error;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 
-use crate::{lock, seal};
+use crate::{lock, seal, sites::SiteView};
 
 /// The time limit of one request to the host.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause after a failure.
-const RETRY: Duration = Duration::from_secs(1);
+pub(crate) const RETRY: Duration = Duration::from_secs(1);
 /// How often a document is read again if it is only a file.
 const FILE_PERIOD: Duration = Duration::from_mins(1);
 /// How often a copy that cannot be written is tried again.
@@ -46,6 +49,10 @@ const COPY_RETRY: Duration = Duration::from_secs(5);
 const FAILURE_PERIOD: Duration = Duration::from_mins(10);
 /// How often the write of a marker is tried while other zones change the same object.
 const MARKER_ATTEMPTS: usize = 10;
+/// The entry of the `ConfigMap` with the versions of a linked site's records.
+pub(crate) const VERSIONS_KEY: &str = "versions.v1";
+/// Part of the name of the file with their copy.
+const VERSIONS_FILE: &str = "versions";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Document {
@@ -67,6 +74,9 @@ pub(crate) enum StoreError {
     /// The keys are missing, or are not those of the zone.
     #[error("{0}")]
     Lost(String),
+    /// The site never had keys, and must get them from another.
+    #[error("it does not exist yet: {0}")]
+    Awaited(String),
     /// The records are missing. The checksum releases the hold.
     #[error("it was deleted or emptied")]
     Held(String),
@@ -104,6 +114,8 @@ pub(crate) struct Store {
     /// The name of the object in the host.
     pub(crate) name: String,
     pub(crate) source: SourceId,
+    /// `None` if the server cannot be part of a linked site.
+    sites: Option<watch::Receiver<SiteView>>,
     may_write: bool,
     document: Document,
     host: Option<Host>,
@@ -111,6 +123,8 @@ pub(crate) struct Store {
     first_state: Option<Arc<StateDirectory>>,
     /// What the copy in the state directory is known to contain.
     copied: Mutex<Option<String>>,
+    /// What the copy of the versions is known to contain.
+    copied_versions: Mutex<String>,
     problem: Mutex<Option<StoreError>>,
     failed_writes: Mutex<FailedWrites>,
 }
@@ -146,6 +160,11 @@ impl Stored {
         self.text.as_ref().map(Option::as_deref).map_err(Clone::clone)
     }
 
+    /// The versions of the records; empty at a site that was never linked.
+    pub(crate) fn versions(&self) -> &str {
+        self.object.as_ref().and_then(|object| object.data["data"][VERSIONS_KEY].as_str()).unwrap_or_default()
+    }
+
     /// The UID of the object in the host.
     pub(crate) fn uid(&self) -> Option<&str> {
         self.object.as_ref()?.metadata.uid.as_deref()
@@ -178,6 +197,9 @@ impl StoreError {
             }
             Self::Unavailable(_) | Self::Conflict => {
                 (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume")
+            }
+            Self::Awaited(_) => {
+                (Reason::KeysAwaited, "check with `mcdns sites` that all servers are linked, report, and sign the zone")
             }
             Self::Held(checksum) => {
                 let help = format!("restore it, or delete the records with `mcdns release {checksum}`");
@@ -237,6 +259,7 @@ impl Store {
         settings: &Settings,
         host: Option<&kube::Client>,
         state: Option<Arc<StateDirectory>>,
+        sites: Option<watch::Receiver<SiteView>>,
         runtime: &RuntimeHandle,
     ) -> Self {
         let (prefix, namespace) = (&settings.kubernetes.lease_name.value, &settings.system_namespace.value);
@@ -258,7 +281,9 @@ impl Store {
             document,
             host,
             first_state: state,
+            sites,
             copied: Mutex::default(),
+            copied_versions: Mutex::default(),
             problem: Mutex::default(),
             failed_writes: Mutex::default(),
         }
@@ -266,6 +291,18 @@ impl Store {
 
     pub(crate) fn has_host(&self) -> bool {
         self.host.is_some()
+    }
+
+    pub(crate) fn may_link(&self) -> bool {
+        self.sites.is_some()
+    }
+
+    pub(crate) fn site_views(&self) -> watch::Receiver<SiteView> {
+        self.sites.clone().unwrap_or_else(|| watch::channel(SiteView::default()).1)
+    }
+
+    pub(crate) fn site_view(&self) -> SiteView {
+        self.sites.as_ref().map(|sites| sites.borrow().clone()).unwrap_or_default()
     }
 
     fn state(&self) -> Option<Arc<StateDirectory>> {
@@ -326,6 +363,47 @@ impl Store {
             self.write_file(second, &seal::add(text))?;
         }
         Ok(())
+    }
+
+    /// The versions that were copied together with the records in `text`.
+    pub(crate) fn read_copied_versions(&self, text: &str) -> Option<String> {
+        let file = self.read_file(VERSIONS_FILE).ok()??;
+        let (checksum, versions) = seal::verify(&file).ok()?.split_once('\n')?;
+        (checksum == seal::checksum(text)).then(|| versions.to_owned())
+    }
+
+    /// Keeps the versions of the records in `text`. After a failure the next call tries again.
+    pub(crate) fn copy_versions(&self, text: &str, versions: &str) {
+        let file = format!("{}\n{versions}", seal::checksum(text));
+        if *lock(&self.copied_versions) != file {
+            match self.write_file(VERSIONS_FILE, &seal::add(&file)) {
+                Ok(()) => *lock(&self.copied_versions) = file,
+                Err(error) => {
+                    *lock(&self.copied) = None;
+                    lock(&self.failed_writes).copy = Some(error.at(self.path(VERSIONS_FILE)));
+                }
+            }
+        }
+    }
+
+    /// Like [`Storage::write`], with the versions of the records unless there are none.
+    pub(crate) async fn write_with_versions(
+        &self,
+        before: &Stored,
+        text: &str,
+        versions: &str,
+    ) -> Result<(), StoreError> {
+        let Some(host) = &self.host else { return self.write_main_file(text) };
+        let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
+        let mut object = before.object.clone().unwrap_or_else(new);
+        object.data["data"][self.document.data_key()] = match self.document {
+            Document::Records => text.into(),
+            Document::Keys => BASE64.encode(text.as_bytes()).into(),
+        };
+        if !versions.is_empty() {
+            object.data["data"][VERSIONS_KEY] = versions.into();
+        }
+        request(host.document.write(object)).await
     }
 
     fn text_of(&self, object: &DynamicObject) -> Result<String, StoreError> {
@@ -427,14 +505,7 @@ impl Storage for Store {
     }
 
     async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError> {
-        let Some(host) = &self.host else { return self.write_main_file(text) };
-        let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
-        let mut object = before.object.clone().unwrap_or_else(new);
-        object.data["data"][self.document.data_key()] = match self.document {
-            Document::Records => text.into(),
-            Document::Keys => BASE64.encode(text.as_bytes()).into(),
-        };
-        request(host.document.write(object)).await
+        self.write_with_versions(before, text, "").await
     }
 
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {
@@ -522,7 +593,9 @@ pub(crate) async fn back_off() {
 }
 
 /// The request is boxed, because its future is large and would be part of every caller's.
-fn request<T>(request: impl Future<Output = kube::Result<T>>) -> impl Future<Output = Result<T, StoreError>> {
+pub(crate) fn request<T>(
+    request: impl Future<Output = kube::Result<T>>,
+) -> impl Future<Output = Result<T, StoreError>> {
     Box::pin(timeout(TIMEOUT, request)).map(|result| match result {
         Ok(result) => result.map_err(classify),
         Err(_) => Err(StoreError::Unavailable("the host does not answer".into())),
@@ -541,7 +614,7 @@ fn classify(error: kube::Error) -> StoreError {
 }
 
 /// Characters that Kubernetes does not allow, such as `_`, become `x` and their hexadecimal code.
-fn object_name(prefix: &str, document: Document, apex: &OwnerName) -> String {
+pub(crate) fn object_name(prefix: &str, document: Document, apex: &OwnerName) -> String {
     let mut name = format!("{prefix}-{}-", document.name());
     for octet in apex.to_string().bytes() {
         if octet.is_ascii_alphanumeric() || matches!(octet, b'-' | b'.') {

@@ -35,6 +35,7 @@ pub(super) async fn rollover(
 ) -> Result<Json<DnssecStatus>> {
     let (zone, permission) = find(&admin, &apex)?;
     let action = async move {
+        zone.require_coordinator().map_err(|error| action_error(&error))?;
         zone.start_rollover().await.map_err(|error| match error {
             RolloverError::InProgress => ApiError::new(StatusCode::CONFLICT, error).help(&zone.status().summary),
             RolloverError::ReadOnly => ApiError::new(StatusCode::CONFLICT, error).help("ask a replica that writes"),

@@ -1,9 +1,12 @@
 //! The document with the keys of a zone, and the steps of a rollover.
 //!
 //! A zone has one key, which signs everything. During a rollover two keys sign everything (RFC 6781 section 4.1.3), so
-//! that it can change the algorithm too.
+//! that it can change the algorithm too. Linked sites that had different keys sign with all of them until the next rollover.
 
-use std::fmt;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use data_encoding::BASE64;
 use hickory_proto::dnssec::{
@@ -13,13 +16,15 @@ use hickory_proto::dnssec::{
 };
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
 
 use crate::store::StoreError;
 
 /// The longest time that a wait allows for a change to reach all servers, in seconds.
 const MAX_MARGIN: Ttl = 300;
+/// The end of a wait that has not begun, because a site lacks the new key: the last second of the year 9999.
+pub(super) const NEVER: u64 = 253_402_300_799;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -28,6 +33,9 @@ pub(super) struct Keys {
     pub(super) key: Key,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) rollover: Option<Rollover>,
+    /// Further keys that linked sites had, sorted by ID. The parent may have the DS of any of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) additional: Vec<Key>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,37 +131,60 @@ impl fmt::Debug for Key {
 
 impl Keys {
     pub(super) fn new(zone: OwnerName, key: Key) -> Self {
-        Self { zone, key, rollover: None }
+        Self { zone, key, rollover: None, additional: Vec::new() }
     }
 
-    /// The message of an error never quotes the text.
     pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<Self, StoreError> {
-        let mut keys: Self = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
-            StoreError::Damaged(format!(
-                "line {} column {}: this is not a key file of mcdns",
-                error.line(),
-                error.column()
-            ))
-        })?;
-        if keys.zone != *apex {
-            return Err(StoreError::Damaged(format!("it has the keys of {}", keys.zone)));
+        from_json::<Self>(text)?.checked(apex)
+    }
+
+    /// Checks keys that were just read, and derives their IDs.
+    pub(super) fn checked(mut self, apex: &OwnerName) -> Result<Self, StoreError> {
+        if self.zone != *apex {
+            return Err(StoreError::Damaged(format!("it has the keys of {}", self.zone)));
         }
-        keys.key.identify()?;
-        keys.rollover.iter_mut().try_for_each(|rollover| rollover.key.identify())?;
-        Ok(keys)
+        self.key.identify()?;
+        self.rollover.iter_mut().try_for_each(|rollover| rollover.key.identify())?;
+        self.additional.iter_mut().try_for_each(Key::identify)?;
+        Ok(self)
+    }
+
+    /// All keys of the candidates that are not retired; `None` if none is left.
+    ///
+    /// The oldest current key stays the current one, with the first rollover that a candidate has for it.
+    pub(super) fn unite(candidates: &[&Self], retired: &BTreeSet<KeyId>) -> Option<Self> {
+        let is_live = |key: &&Key| !retired.contains(&key.id);
+        let live = || candidates.iter().flat_map(|keys| keys.all()).filter(is_live);
+        let current = candidates.iter().map(|keys| &keys.key).filter(is_live);
+        let key = current.min_by_key(|&key| (key.created, &key.id)).or_else(|| live().next())?;
+        let mut rollovers = candidates.iter().filter(|keys| keys.key.id == key.id).flat_map(|keys| &keys.rollover);
+        let rollover = rollovers.find(|rollover| !retired.contains(&rollover.key.id)).cloned();
+        let united = Self { rollover, ..Self::new(candidates.first()?.zone.clone(), key.clone()) };
+        let additional: BTreeMap<_, _> = live().filter(|key| !united.has(&key.id)).map(|key| (&key.id, key)).collect();
+        Some(Self { additional: additional.into_values().cloned().collect(), ..united })
     }
 
     pub(super) fn to_text(&self) -> String {
         format!("{:#}\n", serde_json::json!(self))
     }
 
-    /// The current key, then the new one.
+    /// The current key, then the new one, then the additional ones.
     pub(super) fn all(&self) -> impl Iterator<Item = &Key> {
-        std::iter::once(&self.key).chain(self.rollover.as_ref().map(|rollover| &rollover.key))
+        std::iter::once(&self.key).chain(self.rollover.as_ref().map(|rollover| &rollover.key)).chain(&self.additional)
     }
 
+    /// The IDs of the current key and the new one.
     pub(super) fn ids(&self) -> Vec<KeyId> {
-        self.all().map(|key| key.id.clone()).collect()
+        self.all().take(1 + usize::from(self.rollover.is_some())).map(|key| key.id.clone()).collect()
+    }
+
+    pub(super) fn has(&self, id: &KeyId) -> bool {
+        self.all().any(|key| key.id == *id)
+    }
+
+    /// True if the parent should have the DS of this key.
+    pub(super) fn wants_ds(&self, key: &Key) -> bool {
+        self.rollover.as_ref().is_some_and(|rollover| rollover.key.id == key.id) == self.wants_new_ds()
     }
 
     /// Ends the rollover if its new key is known to be the only one by now, as in a backup from its start.
@@ -174,10 +205,22 @@ impl Keys {
         Self { rollover: Some(rollover), ..self.clone() }
     }
 
+    /// The keys while a site lacks the new one: a timed wait starts again once it has the key.
+    pub(super) fn suspended(mut self) -> Self {
+        if let Some(rollover) = &mut self.rollover {
+            rollover.until = NEVER;
+        }
+        self
+    }
+
     /// The keys after the step that is due. `parent` is `None` if it could not be asked.
     pub(super) fn advance(&self, parent: Option<ParentView>, max_ttl: Ttl, now: u64) -> Self {
         let Some(mut rollover) = self.rollover.clone() else { return self.clone() };
         rollover.parent_ttl = parent.map_or(0, |parent| parent.ttl).max(rollover.parent_ttl);
+        if rollover.until == NEVER {
+            let parent_ttl = if rollover.phase == Phase::Retiring { rollover.parent_ttl } else { 0 };
+            rollover.until = after(now, parent_ttl.max(max_ttl), max_ttl);
+        }
         match (rollover.phase, parent.map(|parent| parent.has_switched), now >= rollover.until) {
             (Phase::Publishing, _, true) | (Phase::Retiring, Some(false), _) => rollover.phase = Phase::AwaitingDs,
             (Phase::AwaitingDs, Some(true), _) => {
@@ -188,6 +231,13 @@ impl Keys {
         }
         Self { rollover: Some(rollover), ..self.clone() }
     }
+}
+
+/// The message of an error never quotes the text.
+pub(super) fn from_json<T: DeserializeOwned>(text: &str) -> Result<T, StoreError> {
+    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+        StoreError::Damaged(format!("line {} column {}: this is not a key file of mcdns", error.line(), error.column()))
+    })
 }
 
 /// When records with this TTL have left all caches. The extra second covers the rounding of `now`.

@@ -17,6 +17,12 @@ pub(super) struct Marker {
     pub(super) current: Vec<KeyId>,
     /// The keys that a rollover or a command has replaced.
     pub(super) retired: BTreeSet<KeyId>,
+    /// The site is or was linked, so a key is in use unless it is retired.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) linked: bool,
+    /// A key is listed once for each time that a command at a linked site has undone its retirement.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) adopted: Vec<KeyId>,
 }
 
 impl Marker {
@@ -37,7 +43,23 @@ impl Marker {
     /// The marker once `keys` have replaced the current ones.
     pub(super) fn with_current(&self, keys: &[KeyId]) -> Self {
         let retired = self.retired.iter().chain(&self.current).filter(|key| !keys.contains(key));
-        Self { creating: false, current: keys.to_vec(), retired: retired.cloned().collect() }
+        Self { creating: false, current: keys.to_vec(), retired: retired.cloned().collect(), ..self.clone() }
+    }
+
+    /// Takes from another site's marker each retirement and adoption that this one has not seen.
+    pub(super) fn learn(&mut self, other: &Self) {
+        let adoptions = |marker: &Self, key: &KeyId| marker.adopted.iter().filter(|one| *one == key).count();
+        for key in &other.adopted {
+            if adoptions(self, key) < adoptions(other, key) {
+                self.adopted.push(key.clone());
+                self.retired.remove(key);
+            }
+        }
+        for key in &other.retired {
+            if adoptions(self, key) == adoptions(other, key) {
+                self.retired.insert(key.clone());
+            }
+        }
     }
 }
 

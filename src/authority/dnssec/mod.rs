@@ -1,12 +1,14 @@
 //! The keys of a zone that is signed online.
 //!
-//! The [`keeper`] decides which keys are used; only the leader advances a rollover. Without keys, the zone fails for
-//! validating resolvers.
+//! The [`keeper`] decides which keys are used; only the leader advances a rollover, and of linked sites only that of the
+//! coordinator. Without keys, the zone fails for validating resolvers.
 
+mod exchange;
 mod keeper;
 mod keys;
 mod marker;
 mod parent;
+mod peers;
 mod signer;
 mod status;
 
@@ -20,7 +22,16 @@ use std::{
 
 use futures::FutureExt as _;
 use mcdns_config::DnssecSettings;
-use mcdns_runtime::internal::{Change, Setup, SourceEvent, SourceStatus};
+use mcdns_control::sites::Servers;
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    site::records::KeyState,
+};
+use mcdns_runtime::{
+    changed,
+    internal::{Change, Setup, SourceEvent, SourceStatus},
+};
+use mcdns_sites::{SiteEvent, records::Event};
 use thiserror::Error;
 use tokio::sync::Notify;
 
@@ -29,8 +40,10 @@ pub use status::{DnssecStatus, KeyStatus, RolloverStatus};
 
 use crate::{
     ActionError, lock,
+    sites::Membership,
     store::{Storage as _, Store, StoreError},
 };
+use exchange::Exchange;
 use keeper::{Current, Keeper};
 use keys::Keys;
 use signer::Signer;
@@ -42,6 +55,10 @@ const ROLLOVER_PERIOD: u32 = 60;
 #[derive(Debug)]
 pub struct SignedZone {
     keeper: Keeper<Store>,
+    exchange: Exchange,
+    /// What was last reported to the runtime about the keys, and about their exchange.
+    key_state: Mutex<Option<KeyState>>,
+    exchange_findings: Mutex<Vec<Diagnostic>>,
     settings: DnssecSettings,
     /// The keys that the runtime has.
     loaded: Mutex<Option<(Keys, Arc<Signer>)>>,
@@ -68,10 +85,22 @@ pub enum RolloverError {
 
 impl SignedZone {
     pub(crate) fn open(store: Store, settings: DnssecSettings, setup: &mut Setup) -> Self {
-        let (loaded, signatures, parent_problem, turn, wake) = Default::default();
+        let (exchange_findings, loaded, signatures, parent_problem, turn, wake) = Default::default();
         let apex = store.apex.clone();
         let keeper = Keeper::open(store, apex.clone(), settings.algorithm);
-        let this = Self { keeper, settings, loaded, signatures, parent_problem, turn, wake };
+        let (exchange, key_state) = (Exchange::new(&apex), Mutex::new(Some(KeyState::Held)));
+        let this = Self {
+            keeper,
+            exchange,
+            key_state,
+            exchange_findings,
+            settings,
+            loaded,
+            signatures,
+            parent_problem,
+            turn,
+            wake,
+        };
         // Files are read without waiting, so that the first answer is signed.
         if !this.store().has_host()
             && let Some(result) = this.keeper.refresh(now()).now_or_never()
@@ -79,7 +108,7 @@ impl SignedZone {
             this.note(&result);
         }
         let signer = this.load().unwrap_or_else(|| Arc::new(this.empty_signer()));
-        let changes = vec![Change::Signer(apex, signer)];
+        let changes = std::iter::once(Change::Signer(apex, signer)).chain(this.key_statement()).collect();
         setup.events.push(SourceEvent::new(this.store().source, changes, Some(this.source_status())));
         this
     }
@@ -99,6 +128,15 @@ impl SignedZone {
         self.store().problem().is_none()
     }
 
+    /// Fails at a site that leaves rollovers to the coordinator.
+    pub fn require_coordinator(&self) -> Result<(), ActionError> {
+        match self.store().site_view().membership {
+            // The rollover itself reports whether the host is at fault.
+            Membership::Unknown => Ok(()),
+            known => known.coordinates("starts rollovers").map_err(|why| ActionError::not_coordinator(&why)),
+        }
+    }
+
     /// Adds a new key. The leader takes the further steps when they are due.
     pub async fn start_rollover(&self) -> Result<(), RolloverError> {
         self.command(self.keeper.start_rollover(self.settings.max_ttl, now())).await
@@ -116,6 +154,7 @@ impl SignedZone {
 
     async fn command<E>(&self, operation: impl Future<Output = Result<(), E>>) -> Result<(), E> {
         let _turn = self.turn.lock().await;
+        self.update_peers();
         let result = operation.await;
         if result.is_ok() {
             self.report(&self.keeper.refresh(now()).await).await;
@@ -124,9 +163,19 @@ impl SignedZone {
         result
     }
 
+    /// Exchanges the keys with the other server sites. A host-only replica has them from its own site.
+    pub(crate) async fn share(self: Arc<Self>, host: kube::Client, servers: Servers) {
+        if self.store().may_write() {
+            self.exchange.run(host, servers, self.store().site_views()).await;
+        }
+    }
+
     pub(crate) async fn run(self: Arc<Self>) {
+        let mut sites = self.store().site_views();
         while self.store().runtime.is_running() {
             let turn = self.turn.lock().await;
+            sites.mark_unchanged();
+            self.update_peers();
             let result = self.step().await;
             self.report(&result).await;
             drop(turn);
@@ -136,9 +185,15 @@ impl SignedZone {
             tokio::select! {
                 () = self.store().changed(seen.as_ref()) => {}
                 () = self.wake.notified() => {}
+                () = self.exchange.news.notified() => {}
+                () = changed(&mut sites) => {}
                 () = tokio::time::sleep(period), if is_rolling => {}
             }
         }
+    }
+
+    fn update_peers(&self) {
+        self.keeper.set_peers(self.exchange.peers(self.store().site_view()));
     }
 
     /// Reads the keys, and advances a rollover.
@@ -148,7 +203,8 @@ impl SignedZone {
         *lock(&self.parent_problem) = match self.loaded().filter(|_| current.keys.rollover.is_some()) {
             Some((_, signer)) if self.leads().await => {
                 let parent = parent::ask(&signer, &self.settings.parent_servers).await;
-                let next = current.keys.advance(parent.as_ref().ok().copied(), self.settings.max_ttl, now());
+                let next =
+                    self.keeper.next_step(&current.keys, parent.as_ref().ok().copied(), self.settings.max_ttl, now());
                 if next != current.keys {
                     self.keeper.save(&current, next, now()).await?;
                 }
@@ -162,15 +218,29 @@ impl SignedZone {
     async fn leads(&self) -> bool {
         let has_host = self.store().has_host();
         let leads = self.store().runtime.view(move |state| !state.is_paused() && (state.role().leads || !has_host));
-        self.store().may_write() && leads.await.unwrap_or(false)
+        let coordinates = matches!(self.keeper.peers().view.membership, Membership::Alone | Membership::Coordinator);
+        coordinates && self.store().may_write() && leads.await.unwrap_or(false)
     }
 
-    /// Hands the outcome of a refresh, and the keys in use, to the runtime.
+    /// Hands the outcome of a refresh, and the keys in use, to the runtime and the other sites.
     async fn report(&self, result: &Result<Current, StoreError>) {
-        let is_news = self.note(result);
+        let findings = self.exchange.findings();
+        let before = std::mem::replace(&mut *lock(&self.exchange_findings), findings.clone());
+        let is_news = self.note(result) || before != findings;
         if self.serve().await || is_news {
             self.store().runtime.report_status(self.store().source, self.source_status());
         }
+        self.exchange.offer(result.as_ref().ok().filter(|_| self.store().site_view().leads).and_then(Current::offer));
+        let state = self.keeper.key_state(result);
+        let before = std::mem::replace(&mut *lock(&self.key_state), state);
+        if let Some(change) = self.key_statement().filter(|_| before != state) {
+            self.store().serve(change).await;
+        }
+    }
+
+    fn key_statement(&self) -> Option<Change> {
+        let event = Event::Keys(self.store().apex.clone(), *lock(&self.key_state));
+        self.store().may_link().then_some(Change::Site(SiteEvent::Records(event)))
     }
 
     fn note(&self, result: &Result<Current, StoreError>) -> bool {
@@ -211,10 +281,19 @@ impl SignedZone {
     }
 
     fn source_status(&self) -> SourceStatus {
-        self.store().status(match self.loaded() {
+        let mut status = self.store().status(match self.loaded() {
             Some(_) => "the keys that were read last stay in use",
             None => "queries that ask for signatures get SERVFAIL",
-        })
+        });
+        status.findings.extend(self.exchange.findings());
+        if self.loaded().is_some_and(|(keys, _)| keys.rollover.is_none() && !keys.additional.is_empty()) {
+            let message = format!("{}: linked sites had different keys, so all of them sign", self.store());
+            let help = format!("replace them with one: `mcdns dnssec rollover {}`", self.store().apex);
+            status
+                .findings
+                .push(Diagnostic::new(Reason::KeysUnited, message).with_severity(Severity::Warning).help(help));
+        }
+        status
     }
 }
 

@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// The addresses of one server, with its name for messages.
 type Server = (String, Vec<SocketAddr>);
 
-/// Fails unless each server answers at one of its addresses. `signer` has the old key and the new one.
+/// Fails unless each server answers at one of its addresses. The second key of `signer` is the new one.
 pub(super) async fn ask(signer: &Signer, configured: &[SocketAddr]) -> Result<ParentView, String> {
     let apex = signer.apex();
     let servers = match configured {
@@ -43,7 +43,7 @@ pub(super) async fn ask(signer: &Signer, configured: &[SocketAddr]) -> Result<Pa
                 .filter_map(as_ds)
                 .any(|ds| ds.key_tag() == key.ds.key_tag() && ds.covers(apex, &key.dnskey).unwrap_or(false))
         };
-        view.has_switched &= signer.keys.iter().map(has).eq([false, true]);
+        view.has_switched &= signer.keys.iter().enumerate().all(|(index, key)| has(key) == (index == 1));
         view.ttl = records.iter().map(|record| record.ttl).fold(view.ttl, u32::max);
     }
     Ok(view)

@@ -76,12 +76,12 @@ impl Signer {
     /// `None` if a key is invalid, which [`Keys::parse`] rules out.
     pub(super) fn with_keys(self, keys: &Keys) -> Option<Self> {
         let loaded: Vec<_> = keys.all().map(|key| LoadedKey::new(key, &self.apex)).collect::<Option<_>>()?;
-        let wanted = &loaded[usize::from(keys.wants_new_ds())];
+        let wanted = || keys.all().zip(&loaded).filter(|(key, _)| keys.wants_ds(key)).map(|(_, loaded)| loaded);
         let ttl = KEY_TTL.min(self.max_ttl);
         let apex_rrsets = vec![
             Rrset::new(RecordType::DNSKEY, ttl, loaded.iter().map(|key| encode(&key.dnskey)).collect()),
-            Rrset::new(RecordType::CDS, ttl, vec![encode(&wanted.ds)]),
-            Rrset::new(RecordType::CDNSKEY, ttl, vec![encode(&wanted.dnskey)]),
+            Rrset::new(RecordType::CDS, ttl, wanted().map(|key| encode(&key.ds)).collect()),
+            Rrset::new(RecordType::CDNSKEY, ttl, wanted().map(|key| encode(&key.dnskey)).collect()),
         ];
         Some(Self { keys: loaded, apex_rrsets, ..self })
     }

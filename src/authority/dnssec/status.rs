@@ -6,8 +6,8 @@ use mcdns_dns::{RecordType, display_rdata};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Phase, SignedZone, signer::encode};
-use crate::lock;
+use super::{Phase, SignedZone, keys::NEVER, signer::encode};
+use crate::{lock, store::Storage as _};
 
 /// The keys of a zone that is signed online.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -68,6 +68,7 @@ impl SignedZone {
             summary: "there are no keys, so validating resolvers get SERVFAIL".to_owned(),
             problem: self.store().problem().or_else(|| lock(&self.parent_problem).clone()),
         };
+        status.problem = status.problem.or_else(|| Some(self.exchange.findings().pop()?.message));
         let Some((keys, signer)) = self.loaded() else { return status };
         status.keys.extend(keys.all().zip(&signer.keys).map(|(key, loaded)| KeyStatus {
             tag: loaded.ds.key_tag(),
@@ -81,9 +82,19 @@ impl SignedZone {
         status.rollover = keys.rollover.as_ref().map(|rollover| RolloverStatus {
             phase: rollover.phase,
             started: rollover.key.created,
-            until: (rollover.phase != Phase::AwaitingDs).then_some(rollover.until),
+            until: (rollover.phase != Phase::AwaitingDs && rollover.until != NEVER).then_some(rollover.until),
         });
+        let peers = self.keeper.peers();
+        let lagging = if self.store().may_write() { peers.lagging(&keys).join(", ") } else { String::new() };
+        let is_suspended = keys.rollover.as_ref().is_some_and(|rollover| rollover.until == NEVER);
         status.summary = match keys.rollover.as_ref().map(|rollover| (rollover.phase, show(rollover.until))) {
+            Some(_) if !lagging.is_empty() => {
+                format!("rollover: waiting for the new key to reach site {lagging}; do not change the DS")
+            }
+            Some(_) if is_suspended => "rollover: waiting for the coordinator; do not change the DS".to_owned(),
+            None if !keys.additional.is_empty() => {
+                "signed with the keys of several sites; a rollover replaces them with one".to_owned()
+            }
             None if keys.key.algorithm == self.settings.algorithm => "signed".to_owned(),
             None => format!("signed; a rollover would change the algorithm to {}", self.settings.algorithm.as_str()),
             Some((Phase::Publishing, until)) => {

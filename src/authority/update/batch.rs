@@ -9,9 +9,10 @@ use futures::future::join_all;
 use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
 use mcdns_dns::OwnerName;
+use mcdns_sites::records::{Document, Ledger};
 use tokio::sync::{mpsc, oneshot};
 
-use super::{DynamicZone, Rejection, message::Update, rules, text};
+use super::{DynamicZone, Rejection, linked, message::Update, rules, text};
 use crate::store::{Storage as _, StoreError, back_off};
 
 /// No attempt starts later than this after an update has arrived: its client has probably given up.
@@ -73,10 +74,14 @@ impl DynamicZone {
     async fn attempt(&self, jobs: &[Job]) -> Result<Vec<Outcome>, StoreError> {
         let (stored, before) = self.refresh().await?;
         let targets = join_all(jobs.iter().map(|job| self.targets(&job.update))).await;
-        let (mut records, mut bytes) = ((*before).clone(), text::write(&*before).len());
+        let view = self.store.site_view();
+        let ledger = linked::merged(&before, &view);
+        let mut records = ledger.as_ref().map_or_else(|| (*before.records).clone(), Ledger::records);
+        let mut bytes = text::write(&records).len();
         let mut outcomes = Vec::new();
         for (job, targets) in jobs.iter().zip(targets) {
             outcomes.push(targets.and_then(|targets| {
+                linked::admit(&job.update, &records, &view.membership, ledger.is_some())?;
                 let changes = rules::apply(&job.update, &self.grants_of(&job.key), &targets, &records)?;
                 bytes = text::size_after(&changes, &records, bytes)?;
                 let names = changes.len();
@@ -85,17 +90,16 @@ impl DynamicZone {
             }));
         }
         records.retain(|_, rrsets| !rrsets.is_empty());
-        if records != *before {
-            let text = text::write(&records);
-            let written = self.store.write(&stored, &text).await;
-            self.store.note_write(&written);
-            written?;
-            self.serve(&Arc::new(records), &text).await;
-            if stored.text() == Ok(None) {
-                // The new document is marked before its first update is acknowledged.
-                let _ = self.refresh().await;
+        let after = match ledger {
+            Some(mut ledger) => {
+                let applied = jobs.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
+                let named = applied.flat_map(|(job, _)| linked::named_values(&job.update));
+                ledger.update(&records, named, mcdns_runtime::now());
+                ledger.document()
             }
-        }
+            None => Document { records: Arc::new(records), ..Document::default() },
+        };
+        self.save(&stored, &before, &after).await?;
         Ok(outcomes)
     }
 

@@ -1,9 +1,8 @@
 //! Tells a lost document from one that never existed, and holds its records until it returns or is released.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
+
+use mcdns_sites::records::Document;
 
 use super::{DynamicZone, text};
 use crate::{
@@ -38,7 +37,7 @@ impl DynamicZone {
             return Err(ActionError::read_only());
         } else {
             // Only this server remembers the records.
-            self.serve(&Arc::default(), "").await;
+            self.serve(&Document::default(), "").await;
         }
         self.refresh().await.map(drop).map_err(failed)
     }

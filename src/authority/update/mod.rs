@@ -5,6 +5,7 @@
 
 mod batch;
 mod handler;
+mod linked;
 mod loss;
 mod message;
 mod rules;
@@ -25,15 +26,19 @@ use mcdns_config::Grant;
 use mcdns_engine::{DynamicRecords, HoldSummary};
 use mcdns_model::check::{Diagnostic, Reason};
 use mcdns_runtime::{
-    InitialSync,
+    InitialSync, changed,
     internal::{Change, Input, Setup, SourceEvent, SourceStatus},
 };
 use mcdns_serve::UpdateRequest;
+use mcdns_sites::{
+    SiteEvent,
+    records::{Document, Event},
+};
 use tokio::sync::mpsc;
 
 use crate::{
     lock,
-    store::{Storage as _, Store, StoreError, Stored},
+    store::{Storage as _, Store, StoreError, Stored, VERSIONS_KEY},
 };
 
 /// A zone that accepts updates.
@@ -41,8 +46,8 @@ use crate::{
 pub struct DynamicZone {
     store: Store,
     grants: Vec<Grant>,
-    /// The served records and the size of their document; `None` until they have been read.
-    served: Mutex<Option<(Arc<DynamicRecords>, usize)>>,
+    /// The site's own records that are served, and the size of their text; `None` until they have been read.
+    served: Mutex<Option<(Document, usize)>>,
     /// Why the copy in the state directory was of no use at the start.
     damaged_copy: Option<StoreError>,
     /// False if deleting the document deletes the records.
@@ -72,7 +77,12 @@ impl DynamicZone {
     pub const MAX_BYTES: usize = text::MAX_BYTES;
 
     pub(crate) fn open(store: Store, grants: Vec<Grant>, is_guarded: bool, setup: &mut Setup) -> Self {
-        let parse = |text: String| Ok((Arc::new(text::parse(&text, &store.apex)?), text.len()));
+        let parse = |text: String| {
+            let records = Arc::new(text::parse(&text, &store.apex)?);
+            // Without their versions, the records count as older than those of other sites until the host is read.
+            let versions = store.read_copied_versions(&text).and_then(|versions| versions.parse().ok());
+            Ok((Document { records, versions: Arc::new(versions.unwrap_or_default()) }, text.len()))
+        };
         let copy = store.read_copy().and_then(|text| text.map(parse).transpose());
         let (damaged_copy, served) = (copy.clone().err(), Mutex::new(copy.ok().flatten()));
         let (marked, turn, counts) = Default::default();
@@ -80,15 +90,20 @@ impl DynamicZone {
         // Files are read without waiting, so that the first answers have the records.
         if !this.store.has_host() {
             match this.read().now_or_never() {
-                Some(Ok((_, records, text))) => {
-                    this.remember(&records, &text);
+                Some(Ok((_, document, text))) => {
+                    this.remember(&document, &text);
                     this.store.note(None);
                 }
                 result => drop(this.store.note(result.and_then(Result::err))),
             }
         }
         setup.dynamic_records.insert(this.store.apex.clone(), this.records().unwrap_or_default());
-        setup.events.push(this.event());
+        let mut event = this.event();
+        if this.store.may_link() {
+            let (document, _) = lock(&this.served).clone().unwrap_or_default();
+            event.changes.push(Change::Site(SiteEvent::Records(Event::Opened(this.store.apex.clone(), document))));
+        }
+        setup.events.push(event);
         this
     }
 
@@ -108,9 +123,15 @@ impl DynamicZone {
     }
 
     pub(crate) async fn run(self: Arc<Self>, mut requests: mpsc::Receiver<UpdateRequest>) {
+        let mut sites = self.store.site_views();
         while self.store.runtime.is_running() {
             let turn = self.turn.lock().await;
-            let stored = self.refresh().await.ok().filter(|_| self.is_readable()).map(|(stored, _)| stored);
+            sites.mark_unchanged();
+            let stored = match self.refresh().await {
+                Ok((stored, document)) => self.store_merged(&stored, &document).await.is_ok().then_some(stored),
+                Err(_) => None,
+            };
+            let stored = stored.filter(|_| self.is_readable());
             drop(turn);
             tokio::select! {
                 Some(first) = requests.recv() => {
@@ -119,6 +140,7 @@ impl DynamicZone {
                     self.answer(std::iter::once(first).chain(waiting).collect()).await;
                 }
                 () = self.store.changed(stored.as_ref()) => {}
+                () = changed(&mut sites) => {}
             }
         }
     }
@@ -136,12 +158,12 @@ impl DynamicZone {
     }
 
     /// Reads the document and serves it.
-    async fn refresh(&self) -> Result<(Stored, Arc<DynamicRecords>), StoreError> {
+    async fn refresh(&self) -> Result<(Stored, Document), StoreError> {
         let was_unread = self.records().is_none();
         let result = self.read().await;
         let problem = match &result {
-            Ok((stored, records, text)) => {
-                self.serve(records, text).await;
+            Ok((stored, document, text)) => {
+                self.serve(document, text).await;
                 self.mark(stored).await.err().map(StoreError::unmarked)
             }
             Err(error) => Some(error.clone()),
@@ -149,30 +171,61 @@ impl DynamicZone {
         if self.store.note(problem) || was_unread && result.is_ok() {
             self.store.runtime.execute(Input::Source(self.event()), |_, _| ()).await;
         }
-        result.map(|(stored, records, _)| (stored, records))
+        result.map(|(stored, document, _)| (stored, document))
     }
 
     /// Returns the document with its records and its text. It is empty if the zone never had one.
-    async fn read(&self) -> Result<(Stored, Arc<DynamicRecords>, String), StoreError> {
+    async fn read(&self) -> Result<(Stored, Document, String), StoreError> {
         let stored = self.read_unless_lost().await?;
         let text = stored.text()?.unwrap_or_default().to_owned();
-        Ok((stored, Arc::new(text::parse(&text, &self.store.apex)?), text))
+        let records = Arc::new(text::parse(&text, &self.store.apex)?);
+        let versions = stored.versions().parse().map(Arc::new).map_err(|line: usize| {
+            StoreError::Damaged(format!(
+                "line {line} of {VERSIONS_KEY} is invalid (mcdns rebuilds that key if you remove it)"
+            ))
+        })?;
+        Ok((stored, Document { records, versions }, text))
     }
 
-    async fn serve(&self, records: &Arc<DynamicRecords>, text: &str) {
-        if self.remember(records, text) {
-            self.store.serve(Change::DynamicRecords(self.store.apex.clone(), Arc::clone(records))).await;
+    /// Replaces `before`, which was read as `stored`, and serves the result.
+    async fn save(&self, stored: &Stored, before: &Document, after: &Document) -> Result<(), StoreError> {
+        if after != before {
+            let text = text::write(&*after.records);
+            let written = self.store.write_with_versions(stored, &text, &after.versions.to_string()).await;
+            self.store.note_write(&written);
+            written?;
+            self.serve(after, &text).await;
+            if stored.text() == Ok(None) {
+                // The new document is marked before its first update is acknowledged.
+                let _ = self.refresh().await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn serve(&self, document: &Document, text: &str) {
+        if self.remember(document, text) {
+            let (apex, document) = (self.store.apex.clone(), document.clone());
+            let change = if self.store.may_link() {
+                Change::Site(SiteEvent::Records(Event::Stored(apex, document)))
+            } else {
+                Change::DynamicRecords(apex, document.records)
+            };
+            self.store.serve(change).await;
         }
     }
 
-    /// Keeps valid records, also in the copy; true if they have changed.
-    fn remember(&self, records: &Arc<DynamicRecords>, text: &str) -> bool {
+    /// Keeps a valid document, also in the copy; true if it has changed.
+    fn remember(&self, document: &Document, text: &str) -> bool {
         self.store.write_copy(text);
-        lock(&self.served).replace((Arc::clone(records), text.len())).is_none_or(|(before, _)| before != *records)
+        if !document.versions.is_empty() {
+            self.store.copy_versions(text, &document.versions.to_string());
+        }
+        lock(&self.served).replace((document.clone(), text.len())).is_none_or(|(before, _)| before != *document)
     }
 
     fn records(&self) -> Option<Arc<DynamicRecords>> {
-        lock(&self.served).as_ref().map(|(records, _)| Arc::clone(records))
+        lock(&self.served).as_ref().map(|(document, _)| Arc::clone(&document.records))
     }
 
     /// The status and the hold.

@@ -7,14 +7,13 @@ use mcdns_answer::master;
 use mcdns_dns::{OwnerName, RecordType, Rrset, encoded_length};
 use mcdns_engine::DynamicRecords;
 use mcdns_model::{check::Severity, endpoint::why_not_updatable};
+use mcdns_sites::records::MAX_RRSET;
 
 use super::Rejection;
 use crate::store::StoreError;
 
 /// Half of what a `ConfigMap` holds.
 pub(super) const MAX_BYTES: usize = 512 << 10;
-/// The size limit of an RRset in a message, which leaves room for signatures.
-const MAX_RRSET: usize = 60_000;
 
 /// Fails on the first invalid line: a part of the records must not pass for all.
 pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<DynamicRecords, StoreError> {

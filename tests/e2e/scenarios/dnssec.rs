@@ -10,6 +10,7 @@ use e2e::{
     mcdns::{Wanted, command_with_code},
     nsupdate,
     objects::{SYSTEM, domain, service_record},
+    sites::Sites,
     unbound::Unbound,
     wait_for,
 };
@@ -84,7 +85,7 @@ fn a_new_pod_creates_no_key_for_a_zone_whose_secret_is_lost() {
     assert_signed(&replicas[1..], &old);
 
     // A Secret with an unrelated key replaces nothing.
-    let mut other = Parent::start(&world).mcdns;
+    let mut other = Parent::start(world.folder("parent")).mcdns;
     other.stop();
     let unrelated = fs::read_to_string(other.folder().join("state/dnssec-com")).expect("keys");
     let unrelated = BASE64.encode(unrelated.replace("\"com", "\"example.com").as_bytes());
@@ -193,7 +194,7 @@ fn delv_and_unbound_validate_both_replicas_through_a_backend_change_and_a_rollov
     world.host().create(kinds::DOMAIN, &domain("galactic", APEX));
     world.host().create(kinds::SERVICE_RECORD, &service_record("test/nginx", "galactic", &json!({})));
     world.api(1).serve("test/nginx", &[ONE]);
-    let mut parent = Parent::start(&world);
+    let mut parent = Parent::start(world.folder("parent"));
     let guarded = json!({"admin": {"trustLoopback": false, "authenticate": "actions"}});
     let replicas = start_together([(); 2].map(|()| with_parent(&world, parent.mcdns.server).settings(&guarded)));
     let servers = replicas.each_ref().map(|replica| replica.server);
@@ -254,6 +255,65 @@ fn delv_and_unbound_validate_both_replicas_through_a_backend_change_and_a_rollov
     assert_signed(&replicas, &new);
 }
 
+#[test]
+fn linked_sites_share_keys_and_records_and_a_survivor_continues() {
+    const CHALLENGE: &str = "challenge.example.com TXT";
+    const HOST: &str = "host.example.com";
+    let address = |address: &str| format!("update delete {HOST} A\nupdate add {HOST} 60 A {address}");
+    let folder = tempfile::tempdir().expect("a directory");
+    let mut parent = Parent::start(folder.path().to_owned());
+    let settings = signed_zone(parent.mcdns.server);
+    let mut sites = Sites::install(&["ohio", "tokyo"], &[], &json!({"settings": settings}));
+    let assert_all_signed = |sites: &Sites, ds: &str| {
+        for site in sites.servers() {
+            assert_signed(std::slice::from_ref(&site.mcdns), ds);
+        }
+    };
+    sites["ohio"].mcdns.until_ready();
+    let old = ds(&sites["ohio"].mcdns);
+    parent.publish(&old);
+    apply(&sites["ohio"].mcdns, &format!("{}\n{}", add("kept", "kept"), address(ONE)));
+    sites["tokyo"].mcdns.until_page("/api/v1/dnssec", |_, body| body.contains("site.join"));
+
+    sites.link();
+    assert_all_signed(&sites, &old);
+    for site in sites.servers() {
+        apply(&site.mcdns, &add("challenge", &site.name));
+    }
+    for site in sites.servers() {
+        site.mcdns.until_data(CHALLENGE, &["ohio", "tokyo"]);
+    }
+    assert_eq!(update(&sites["tokyo"].mcdns, &address(TWO)), "REFUSED");
+    assert_contains(&expect(409, &sites["tokyo"].mcdns, "POST", ROLLOVER, None), &["site ohio"]);
+
+    sites["ohio"].kill();
+    sites["tokyo"].replace_pod();
+    sites["tokyo"].mcdns.until_ready();
+    apply(&sites["tokyo"].mcdns, &format!("update delete {CHALLENGE} ohio"));
+    sites.run("coordinator tokyo --context tokyo");
+    e2e::until_equal("tokyo coordinates", &"NOERROR".to_owned(), || update(&sites["tokyo"].mcdns, &address(TWO)));
+    assert_contains(&expect(200, &sites["tokyo"].mcdns, "POST", ROLLOVER, None), &["reach site ohio"]);
+
+    sites["ohio"].revive();
+    sites["ohio"].mcdns.until_page("/api/v1/dnssec", |_, body| body.contains("AwaitingDs"));
+    let new = ds(&sites["ohio"].mcdns);
+    assert_ne!(new, old);
+    parent.publish(&new);
+    for name in ["ohio", "tokyo"] {
+        let mcdns = &mut sites[name].mcdns;
+        mcdns.until_page("/api/v1/dnssec", |_, body| body.contains("\"summary\":\"signed\",\"problem\":null"));
+        mcdns.until_data(CHALLENGE, &["tokyo"]);
+        mcdns.until_data(HOST, &[TWO]);
+    }
+    assert_all_signed(&sites, &new);
+
+    sites.run("unlink ohio --context tokyo");
+    sites["tokyo"].replace_pod();
+    sites["tokyo"].mcdns.until_ready();
+    sites["tokyo"].mcdns.until_data(KEPT, &["kept"]);
+    assert_eq!(ds(&sites["tokyo"].mcdns), new);
+}
+
 /// The zone `com`, signed online, with a delegation of [`APEX`].
 struct Parent {
     mcdns: Mcdns,
@@ -262,8 +322,7 @@ struct Parent {
 }
 
 impl Parent {
-    fn start(world: &World) -> Self {
-        let folder = world.folder("parent");
+    fn start(folder: PathBuf) -> Self {
         let file = folder.join("com.zone");
         fs::write(&file, Self::zone(1, "")).expect("a file that can be written");
         let signed = json!({"serve": {"zones": [{"apex": "com",
@@ -301,10 +360,14 @@ fn replica(world: &World) -> Wanted {
 }
 
 fn with_parent(world: &World, parent: SocketAddr) -> Wanted {
+    Wanted::new(world).settings(&signed_zone(parent))
+}
+
+fn signed_zone(parent: SocketAddr) -> Value {
     let mut settings = nsupdate::settings(APEX);
     settings["serve"]["zones"][0]["dnssec"] =
         json!({"enabled": true, "maxTtl": "2s", "parentServers": [parent.to_string()]});
-    Wanted::new(world).settings(&settings)
+    settings
 }
 
 /// Starts both at once, so that they race to create the key. Then adds the record [`KEPT`] through the first.

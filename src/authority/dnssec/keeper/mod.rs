@@ -3,9 +3,13 @@
 //! * A first key is created only if the [`Marker`] was read and shows that none was ever used.
 //! * Stored keys are used only if they follow from the marker, and from the keys that this server has.
 //! * Only a command overwrites stored keys that cannot be used. Until then, the keys in use stay in use.
+//! * A [`linked`] site also uses the keys of the other servers.
 
+mod linked;
 #[cfg(test)]
 mod simulation;
+#[cfg(test)]
+mod site_simulation;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -18,8 +22,9 @@ use mcdns_dns::{OwnerName, Ttl};
 
 use super::{
     RolloverError,
-    keys::{Key, KeyId, Keys},
+    keys::{Key, KeyId, Keys, ParentView},
     marker::{Marker, follows},
+    peers::{Offer, Peers},
 };
 use crate::{
     ActionError, lock,
@@ -36,6 +41,7 @@ pub(super) struct Keeper<S> {
     apex: OwnerName,
     algorithm: KeyType,
     in_use: Mutex<Option<Keys>>,
+    peers: Mutex<Peers>,
 }
 
 /// Stored keys that are in use.
@@ -44,6 +50,14 @@ pub(super) struct Current {
     pub(super) keys: Keys,
     /// Why the marker does not name them.
     pub(super) unmarked: Option<StoreError>,
+    marker: Marker,
+}
+
+impl Current {
+    /// What the other servers get; `None` while it is unknown which keys are retired.
+    pub(super) fn offer(&self) -> Option<Offer> {
+        self.unmarked.is_none().then(|| Offer { keys: self.keys.clone(), marker: self.marker.clone() })
+    }
 }
 
 /// The text of the marker, or why access to it is refused.
@@ -52,7 +66,7 @@ type MarkerText = Result<Option<String>, StoreError>;
 impl<S: Storage> Keeper<S> {
     /// Starts with the copy in the state directory.
     pub(super) fn open(store: S, apex: OwnerName, algorithm: KeyType) -> Self {
-        let this = Self { store, apex, algorithm, in_use: Mutex::default() };
+        let this = Self { store, apex, algorithm, in_use: Mutex::default(), peers: Mutex::default() };
         // A damaged copy matters only if the stored keys are missing too.
         let _ = this.own_keys();
         this
@@ -60,6 +74,15 @@ impl<S: Storage> Keeper<S> {
 
     pub(super) fn in_use(&self) -> Option<Keys> {
         lock(&self.in_use).clone()
+    }
+
+    pub(super) fn peers(&self) -> Peers {
+        lock(&self.peers).clone()
+    }
+
+    /// Sets what the next operations know about the other sites.
+    pub(super) fn set_peers(&self, peers: Peers) {
+        *lock(&self.peers) = peers;
     }
 
     /// Reads the stored keys and uses them. If there are none, restores them or creates the first one.
@@ -72,6 +95,7 @@ impl<S: Storage> Keeper<S> {
                 // Keys without a readable marker are from an older release, unless their creation has only just begun, or
                 // a starting API server has refused the first request.
                 Some(_) if !matches!(marker, Ok(Some(_))) && self.read_marker().await? != marker => continue,
+                found if self.unites(&parse_marker(&marker)) => Box::pin(self.unite(&marker, stored, found, now)).await,
                 Some(keys) => self.accept(&marker, stored, keys).await,
                 None => self.supply(&marker, &stored, now).await.map(|()| None),
             };
@@ -94,19 +118,33 @@ impl<S: Storage> Keeper<S> {
         if current.keys.rollover.is_some() {
             return Err(RolloverError::InProgress);
         }
+        let view = self.peers().view;
+        view.membership.coordinates("starts rollovers").map_err(RolloverError::Store)?;
         let key = loop {
             let key = Key::generate(self.algorithm, now).map_err(failed)?;
             // People and some validators tell keys apart by their tags.
-            if key.id.tag != current.keys.key.id.tag {
+            if current.keys.all().all(|other| other.id.tag != key.id.tag) {
                 break key;
             }
         };
-        self.save(&current, current.keys.with_rollover(key, max_ttl, now), now).await.map_err(failed)
+        let next = current.keys.with_rollover(key, max_ttl, now);
+        self.save(&current, if view.servers.is_empty() { next } else { next.suspended() }, now).await.map_err(failed)
+    }
+
+    /// The keys after the step of their rollover that is due. No wait ends while a server site lacks the new key.
+    pub(super) fn next_step(&self, keys: &Keys, parent: Option<ParentView>, max_ttl: Ttl, now: u64) -> Keys {
+        if self.peers().lagging(keys).is_empty() {
+            keys.advance(parent, max_ttl, now)
+        } else {
+            // The parent's DS and its TTL are still followed.
+            keys.clone().suspended().advance(parent, max_ttl, now).suspended()
+        }
     }
 
     /// Stores the next step of a rollover. The marker must have the last one, or other servers could not follow.
     pub(super) async fn save(&self, current: &Current, next: Keys, now: u64) -> Result<(), StoreError> {
         current.unmarked.clone().map_or(Ok(()), Err)?;
+        self.retire(current, &next).await?;
         self.store.write(&current.stored, &next.to_text()).await?;
         self.take(next);
         // This updates the marker. If it fails, the next refresh of any replica does that.
@@ -122,6 +160,7 @@ impl<S: Storage> Keeper<S> {
         let failed = |error| ActionError::failed(&self.store, &error);
         match self.refresh(now).await {
             Err(StoreError::Damaged(_) | StoreError::Lost(_)) => {}
+            Err(StoreError::Awaited(why)) => return Err(ActionError::Refused(why)),
             Err(error) => return Err(failed(error)),
             Ok(_) => {
                 let text = "the keys are not lost\n  help: `mcdns dnssec rollover` replaces a key without an outage";
@@ -135,6 +174,7 @@ impl<S: Storage> Keeper<S> {
                 self.store
             )));
         }
+        self.may_replace_keys(&marker)?;
         let stored = self.store.read().await.map_err(failed)?;
         let keys = Keys::new(self.apex.clone(), Key::generate(self.algorithm, now).map_err(failed)?);
         self.store.write(&stored, &keys.to_text()).await.map_err(failed)?;
@@ -167,8 +207,14 @@ impl<S: Storage> Keeper<S> {
     async fn declare(&self, keys: Keys, overwritten: Option<Keys>) -> Result<(), StoreError> {
         let text = self.store.read_marker().await?;
         let mut marker = text.as_deref().map(Marker::parse).unwrap_or_default();
-        marker.retired.extend(self.in_use().iter().chain(&overwritten).flat_map(Keys::ids));
-        self.store.write_marker(text.as_deref(), &marker.with_current(&keys.ids()).to_text()).await?;
+        if self.unites(&marker) {
+            self.peers().inform(&mut marker);
+            marker.adopted.extend(keys.all().map(|key| key.id.clone()).filter(|id| marker.retired.contains(id)));
+        }
+        marker.retired.extend(self.in_use().iter().chain(&overwritten).flat_map(Keys::all).map(|key| key.id.clone()));
+        let mut marker = marker.with_current(&keys.ids());
+        marker.retired.retain(|id| !keys.has(id));
+        self.store.write_marker(text.as_deref(), &marker.to_text()).await?;
         self.take(keys);
         Ok(())
     }
@@ -193,6 +239,18 @@ impl<S: Storage> Keeper<S> {
         if keys != found && self.store.may_write() {
             return self.store.write(&stored, &keys.to_text()).await.map(|()| None);
         }
+        self.mark_and_take(text, next, stored, keys).await.map(Some)
+    }
+
+    /// Replaces the marker with `next`, which names the stored keys, and uses them.
+    async fn mark_and_take(
+        &self,
+        text: &MarkerText,
+        next: Marker,
+        stored: Stored,
+        keys: Keys,
+    ) -> Result<Current, StoreError> {
+        let marker = parse_marker(text);
         let marked = match text {
             Ok(text) if next != marker && self.store.may_write() => {
                 self.store.write_marker(text.as_deref(), &next.to_text()).await
@@ -205,7 +263,7 @@ impl<S: Storage> Keeper<S> {
             Err(error) if marker.creating || error == StoreError::Conflict => Err(error),
             marked => {
                 self.take(keys.clone());
-                Ok(Some(Current { stored, keys, unmarked: marked.err() }))
+                Ok(Current { stored, keys, unmarked: marked.err(), marker: next })
             }
         }
     }
@@ -221,6 +279,7 @@ impl<S: Storage> Keeper<S> {
                 own
             }
             (None, true) if is_first => {
+                self.may_create_first_key()?;
                 let creating = Marker { creating: true, ..Marker::default() };
                 self.store.write_marker(text.clone()?.as_deref(), &creating.to_text()).await?;
                 Keys::new(self.apex.clone(), Key::generate(self.algorithm, now)?)
@@ -229,15 +288,17 @@ impl<S: Storage> Keeper<S> {
                 let why = "it does not exist, and a host-only replica cannot create it";
                 return Err(StoreError::Unavailable(why.to_owned()));
             }
-            _ => {
-                return Err(StoreError::Lost(format!(
-                    "it is missing, although the zone had keys (restore it from a backup or from the state directory of \
-                     another server, or start over with `mcdns dnssec new-key {}`)",
-                    self.apex
-                )));
-            }
+            _ => return Err(self.lost()),
         };
         self.store.write(stored, &keys.to_text()).await
+    }
+
+    fn lost(&self) -> StoreError {
+        StoreError::Lost(format!(
+            "it is missing, although the zone had keys (restore it from a backup or from the state directory of another \
+             server, or start over with `mcdns dnssec new-key {}`)",
+            self.apex
+        ))
     }
 
     fn conflict(&self, stored: &[KeyId], who: &str, expected: &[KeyId]) -> StoreError {

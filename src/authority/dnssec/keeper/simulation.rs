@@ -260,7 +260,7 @@ impl Simulation {
     }
 }
 
-fn config() -> ProptestConfig {
+pub(super) fn config() -> ProptestConfig {
     let cases = std::env::var("MCDNS_SEEDS").map_or(300, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"));
     ProptestConfig { cases, rng_seed: RngSeed::Fixed(4641), failure_persistence: None, ..ProptestConfig::default() }
 }

@@ -1,7 +1,6 @@
 //! Single cases of lost and conflicting keys.
 
 use super::{
-    super::keys::ParentView,
     world::{Access, Machine, finish, poll, unrelated_keys},
     *,
 };

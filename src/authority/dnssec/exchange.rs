@@ -1,0 +1,190 @@
+//! Writes a zone's keys to this site's namespace at each other server, and reads theirs from the host.
+
+use std::{
+    collections::BTreeMap,
+    future::pending,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures::future::{join_all, join3};
+use k8s_openapi::{ByteString, api::core::v1::Secret};
+use kube::{Api, Client};
+use mcdns_api::site::inbox;
+use mcdns_control::{
+    named::NamedObject,
+    sites::{Server, Servers},
+};
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    check::{Diagnostic, Reason},
+    site::SiteName,
+};
+use mcdns_runtime::changed;
+use tokio::{
+    sync::{Notify, watch},
+    time::sleep,
+};
+
+use super::peers::{Offer, Peers};
+use crate::{
+    lock,
+    sites::SiteView,
+    store::{Document, RETRY, StoreError, back_off, object_name, request},
+};
+
+/// The Secret in a site's namespace at another server. It has an entry for each zone.
+const SECRET: &str = "mcdns-keys";
+/// How often the Secret at another server is read, because a watch does not notice that the server was replaced.
+const CHECK_PERIOD: Duration = Duration::from_secs(20);
+
+#[derive(Debug)]
+pub(super) struct Exchange {
+    apex: OwnerName,
+    /// The zone's entry in the Secret. Another format needs another key.
+    data_key: String,
+    outgoing: watch::Sender<Option<Offer>>,
+    received: Mutex<BTreeMap<SiteName, Offer>>,
+    problems: Mutex<BTreeMap<(SiteName, Direction), String>>,
+    /// Notified when an offer or a problem has changed.
+    pub(super) news: Notify,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Direction {
+    Incoming,
+    Outgoing,
+}
+
+impl Exchange {
+    pub(super) fn new(apex: &OwnerName) -> Self {
+        let (outgoing, received, problems, news) = Default::default();
+        Self {
+            apex: apex.clone(),
+            data_key: object_name("v1", Document::Keys, apex),
+            outgoing,
+            received,
+            problems,
+            news,
+        }
+    }
+
+    /// Sets what the other servers should have. With `None`, nothing is written.
+    pub(super) fn offer(&self, offer: Option<Offer>) {
+        self.outgoing.send_if_modified(|known| std::mem::replace(known, offer) != *known);
+    }
+
+    pub(super) fn peers(&self, view: SiteView) -> Peers {
+        let mut offers = lock(&self.received).clone();
+        offers.retain(|site, _| view.servers.contains_key(site));
+        Peers { view, offers }
+    }
+
+    pub(super) fn findings(&self) -> Vec<Diagnostic> {
+        let help = "run `mcdns link` again, which grants the rights, and use the same release at all sites";
+        let problems = lock(&self.problems);
+        problems.values().map(|message| Diagnostic::new(Reason::KeysUnshared, message.clone()).help(help)).collect()
+    }
+
+    /// Runs until the runtime stops. A server that does not answer delays no other.
+    pub(super) async fn run(&self, host: Client, mut servers: Servers, mut views: watch::Receiver<SiteView>) {
+        loop {
+            let sites: Vec<_> = views.borrow_and_update().servers.keys().cloned().collect();
+            let targets = servers.borrow_and_update().clone();
+            lock(&self.received).retain(|site, _| sites.contains(site));
+            if !std::mem::take(&mut *lock(&self.problems)).is_empty() {
+                self.news.notify_one();
+            }
+            let receivers = join_all(sites.iter().map(|site| self.receive(site, &host)));
+            let senders = join_all(sites.iter().filter_map(|site| Some(self.send(site, targets.get(site)?))));
+            let relinked = async { views.wait_for(|view| !view.servers.keys().eq(&sites)).await.is_ok() };
+            tokio::select! {
+                _ = join3(receivers, senders, pending::<()>()) => {}
+                () = changed(&mut servers) => {}
+                is_running = relinked => if !is_running { return },
+            }
+        }
+    }
+
+    async fn receive(&self, site: &SiteName, host: &Client) {
+        let secret = secret_in(host, &inbox(site));
+        loop {
+            let read = request(secret.read()).await;
+            let result = read.as_ref().map_err(Clone::clone).and_then(|(found, _)| self.accept(site, found.as_ref()));
+            self.note(site, Direction::Incoming, result.err());
+            wait_for_change(&secret, read.map(|(_, version)| version)).await;
+        }
+    }
+
+    fn accept(&self, site: &SiteName, secret: Option<&Secret>) -> Result<(), StoreError> {
+        let entry = secret.and_then(|secret| secret.data.as_ref()?.get(&self.data_key));
+        let offer = entry.map(|entry| Offer::parse(&String::from_utf8_lossy(&entry.0), &self.apex)).transpose()?;
+        let mut received = lock(&self.received);
+        if received.remove(site) != offer {
+            self.news.notify_one();
+        }
+        received.extend(offer.map(|offer| (Arc::clone(site), offer)));
+        Ok(())
+    }
+
+    async fn send(&self, site: &SiteName, server: &Server) {
+        let (secret, mut outgoing) = (secret_in(&server.client, &server.namespace), self.outgoing.subscribe());
+        loop {
+            let text = outgoing.borrow_and_update().as_ref().map(Offer::to_text);
+            let Some(text) = text else {
+                self.note(site, Direction::Outgoing, None);
+                changed(&mut outgoing).await;
+                continue;
+            };
+            let result = self.write(&secret, text).await;
+            self.note(site, Direction::Outgoing, result.clone().err());
+            tokio::select! {
+                () = wait_for_change(&secret, result) => {}
+                () = changed(&mut outgoing) => {}
+                () = sleep(CHECK_PERIOD) => {}
+            }
+        }
+    }
+
+    /// Writes the entry unless it is there already. Returns the version to watch from.
+    async fn write(&self, secret: &NamedObject<Secret>, text: String) -> Result<String, StoreError> {
+        let (found, version) = request(secret.read()).await?;
+        let (mut object, entry) = (found.unwrap_or_default(), ByteString(text.into_bytes()));
+        if object.data.get_or_insert_default().insert(self.data_key.clone(), entry.clone()) != Some(entry) {
+            request(secret.write(object)).await?;
+        }
+        Ok(version)
+    }
+
+    /// An unreachable server has a finding of its own.
+    fn note(&self, site: &SiteName, direction: Direction, error: Option<StoreError>) {
+        let (key, apex) = ((Arc::clone(site), direction), &self.apex);
+        let error = error.filter(|error| matches!(error, StoreError::Refused(_) | StoreError::Damaged(_)));
+        let message = error.map(|error| match direction {
+            Direction::Incoming => {
+                format!("Secret {}/{SECRET}: the keys of {apex} cannot be read: {error}", inbox(site))
+            }
+            Direction::Outgoing => {
+                format!("Secret {SECRET} at site {site}: the keys of {apex} cannot be written: {error}")
+            }
+        });
+        let mut problems = lock(&self.problems);
+        if problems.remove(&key) != message {
+            self.news.notify_one();
+        }
+        problems.extend(message.map(|message| (key, message)));
+    }
+}
+
+fn secret_in(client: &Client, namespace: &str) -> NamedObject<Secret> {
+    NamedObject { api: Api::namespaced(client.clone(), namespace), name: SECRET.to_owned() }
+}
+
+/// Waits until the Secret may differ from that version, or until a failed request is worth repeating.
+async fn wait_for_change(secret: &NamedObject<Secret>, version: Result<String, StoreError>) {
+    match version {
+        Ok(version) if Box::pin(secret.changed(&version)).await => back_off().await,
+        Err(StoreError::Conflict) => back_off().await,
+        _ => sleep(RETRY).await,
+    }
+}

@@ -1,0 +1,135 @@
+//! The keys of a site that is or was linked: all keys that any server has, except those that a marker lists as retired.
+//!
+//! A key that is merely absent comes back from another server. So a retirement is written to the marker first.
+
+use mcdns_model::site::records::KeyState;
+
+use super::{Current, Keeper, Key, KeyId, Keys, Marker, MarkerText, parse_marker};
+use crate::{
+    ActionError,
+    sites::Membership,
+    store::{Storage, StoreError, Stored},
+};
+
+impl<S: Storage> Keeper<S> {
+    /// The marker decides for a replica that has not read the Sites, and after an unlink.
+    pub(super) fn unites(&self, marker: &Marker) -> bool {
+        marker.linked
+            || self.peers().view.membership.is_linked()
+            || self.in_use().is_some_and(|own| !own.additional.is_empty())
+    }
+
+    /// Stores and uses the union of all keys. `None` if they must be read again.
+    pub(super) async fn unite(
+        &self,
+        text: &MarkerText,
+        stored: Stored,
+        found: Option<Keys>,
+        now: u64,
+    ) -> Result<Option<Current>, StoreError> {
+        let (marker, peers, own) = (parse_marker(text), self.peers(), self.own_keys().ok().flatten());
+        let others: Vec<_> = peers.offers.values().map(|offer| &offer.keys).chain(&own).collect();
+        if found.is_none() && (others.is_empty() || !self.store.may_write()) {
+            return self.supply(text, &stored, now).await.map(|()| None);
+        }
+        let mut next = match &found {
+            // Before the link, the marker followed the keys.
+            Some(found) if !marker.linked && found.additional.is_empty() && marker.admits(&found.ids()) => {
+                marker.with_current(&found.ids())
+            }
+            _ => marker.clone(),
+        };
+        peers.inform(&mut next);
+        let is_known = |Key { id, .. }: &Key| {
+            next.current.contains(id) || next.retired.contains(id) || others.iter().any(|keys| keys.has(id))
+        };
+        let is_related = next.current.is_empty() || found.as_ref().is_none_or(|found| found.all().any(is_known));
+        let candidates: Vec<_> = peers.followed().into_iter().chain(&found).chain(others).collect();
+        // A key that no other server has cannot have got as far as the parent.
+        let is_complete = |keys: &Keys| {
+            peers.are_complete() || next.current.iter().all(|id| keys.has(id) || next.retired.contains(id))
+        };
+        let united = Keys::unite(&candidates, &next.retired).filter(|keys| is_related && is_complete(keys));
+        if united.is_none() || united != found {
+            // A retirement between the two reads would look like a loss.
+            if self.read_marker().await? != *text {
+                return Ok(None);
+            }
+        }
+        let Some(keys) = united else {
+            return Err(match found {
+                Some(found) if found.ids() == marker.current => StoreError::Lost(format!(
+                    "another site has retired its keys, and no others are left (choose the keys of one site by running \
+                     `mcdns dnssec adopt {}` there)",
+                    self.apex
+                )),
+                Some(found) => self.conflict(&found.ids(), "the zone has", &marker.current),
+                None => self.lost(),
+            });
+        };
+        if found.as_ref() != Some(&keys) && self.store.may_write() {
+            if let Ok(text) = text
+                && next != marker
+            {
+                self.store.write_marker(text.as_deref(), &next.to_text()).await?;
+            }
+            return self.store.write(&stored, &keys.to_text()).await.map(|()| None);
+        }
+        let next = Marker { creating: false, current: keys.ids(), ..next };
+        self.mark_and_take(text, next, stored, keys).await.map(Some)
+    }
+
+    /// Lists the keys as retired that the next step of a rollover removes.
+    pub(super) async fn retire(&self, current: &Current, next: &Keys) -> Result<(), StoreError> {
+        let removed: Vec<KeyId> = current.keys.all().map(|key| key.id.clone()).filter(|id| !next.has(id)).collect();
+        if !current.marker.linked || removed.is_empty() {
+            return Ok(());
+        }
+        let text = self.store.read_marker().await?;
+        let marker = text.as_deref().map(Marker::parse).filter(|marker| *marker == current.marker);
+        let mut marker = marker.ok_or(StoreError::Conflict)?;
+        marker.retired.extend(removed);
+        self.store.write_marker(text.as_deref(), &marker.to_text()).await
+    }
+
+    /// Fails unless this site is the coordinator, and no other server has ever had a key.
+    pub(super) fn may_create_first_key(&self) -> Result<(), StoreError> {
+        let view = self.peers().view;
+        if view.membership == Membership::Unknown {
+            // This is part of every start, and no problem to report.
+            return Err(StoreError::Conflict);
+        }
+        view.membership.coordinates("creates keys").map_err(StoreError::Awaited)?;
+        match view.servers.iter().find(|(_, state)| **state == Some(KeyState::Held)) {
+            Some((site, _)) => Err(StoreError::Awaited(format!("site {site} may have the keys"))),
+            None if view.servers.values().any(Option::is_some) => Err(self.lost()),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails unless this site is the coordinator, and the other servers have lost the keys too.
+    pub(super) fn may_replace_keys(&self, marker: &Marker) -> Result<(), ActionError> {
+        let peers = self.peers();
+        peers.view.membership.coordinates("creates keys").map_err(|why| ActionError::not_coordinator(&why))?;
+        for (site, state) in &peers.view.servers {
+            let mut offered = peers.offers.get(site).into_iter().flat_map(|offer| offer.keys.all());
+            if *state == Some(KeyState::Held) || offered.any(|key| !marker.retired.contains(&key.id)) {
+                return Err(ActionError::Refused(format!(
+                    "site {site} may still have the keys\n  help: delete {}, and that site restores them; if the site \
+                     is gone, unlink it",
+                    self.store
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// What the site reports about its keys after a refresh.
+    pub(in crate::dnssec) fn key_state(&self, result: &Result<Current, StoreError>) -> Option<KeyState> {
+        match result {
+            Err(StoreError::Awaited(_)) => None,
+            Err(StoreError::Lost(_) | StoreError::Damaged(_)) if self.in_use().is_none() => Some(KeyState::Lost),
+            _ => Some(KeyState::Held),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Tells the task of each document what the runtime knows about the other server sites.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::site::{SiteName, SiteRole, records::KeyState};
+use mcdns_runtime::{
+    State,
+    internal::{Commit, Subscriber},
+};
+use mcdns_sites::{Roster, records::Ledger};
+use tokio::sync::watch;
+
+use crate::store::Document;
+
+/// How this site relates to others.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Membership {
+    #[default]
+    Alone,
+    /// The Sites have not been read.
+    Unknown,
+    /// It has `site.join`, and is not linked.
+    Joining,
+    Coordinator,
+    /// It is linked, and this other site is the coordinator.
+    Follower(Option<SiteName>),
+}
+
+/// What concerns one document.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct SiteView {
+    pub(crate) membership: Membership,
+    /// This replica is the leader of a linked site.
+    pub(crate) leads: bool,
+    /// For keys: the other servers. One without a report counts as having keys.
+    pub(crate) servers: BTreeMap<SiteName, Option<KeyState>>,
+    /// For records: what the other servers have stored.
+    pub(crate) ledgers: Vec<Arc<Ledger>>,
+}
+
+/// The subscriber that keeps the views up to date.
+#[derive(Default)]
+pub(crate) struct SiteViews {
+    views: Vec<(Document, OwnerName, watch::Sender<SiteView>)>,
+    last: Option<(Membership, bool)>,
+}
+
+impl Membership {
+    fn of(roster: &Roster) -> Self {
+        match (roster.is_linked(), roster.is_known()) {
+            (true, _) if roster.is_coordinator() => Self::Coordinator,
+            (true, _) => Self::Follower(roster.coordinator().cloned()),
+            _ if roster.awaits_link() => Self::Joining,
+            (false, true) => Self::Alone,
+            (false, false) => Self::Unknown,
+        }
+    }
+
+    pub(crate) fn is_linked(&self) -> bool {
+        matches!(self, Self::Coordinator | Self::Follower(_))
+    }
+
+    /// Fails with the reason unless this site may do what only the coordinator `does`.
+    pub(crate) fn coordinates(&self, does: &str) -> Result<(), String> {
+        Err(match self {
+            Self::Alone | Self::Coordinator => return Ok(()),
+            Self::Unknown => "the Site objects have not been read yet".to_owned(),
+            Self::Joining => "this site has site.join, and is not linked yet".to_owned(),
+            Self::Follower(Some(site)) => format!("only the coordinator, site {site}, {does}"),
+            Self::Follower(None) => format!("only the coordinator {does}, and there is none"),
+        })
+    }
+}
+
+impl SiteViews {
+    pub(crate) fn add(&mut self, document: Document, apex: &OwnerName) -> watch::Receiver<SiteView> {
+        let (sender, receiver) = watch::channel(SiteView { membership: Membership::Unknown, ..SiteView::default() });
+        self.views.push((document, apex.clone(), sender));
+        receiver
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.views.is_empty()
+    }
+}
+
+impl Subscriber for SiteViews {
+    fn commit(&mut self, commit: &Commit, state: &State) {
+        let (roster, records) = (&state.sites().roster, &state.sites().records);
+        let leads = roster.is_linked() && state.role().leads && !state.is_paused();
+        let membership = Membership::of(roster);
+        if self.last.replace((membership.clone(), leads)) == self.last && !commit.sites {
+            return;
+        }
+        for (document, apex, sender) in &self.views {
+            let mut view = SiteView { membership: membership.clone(), leads, ..SiteView::default() };
+            match document {
+                _ if !roster.is_linked() => {}
+                Document::Records => view.ledgers = records.peer_ledgers(apex),
+                Document::Keys => {
+                    for (site, peer) in roster.peers().iter().filter(|(_, peer)| peer.link.role == SiteRole::Server) {
+                        let assumed = peer.report.is_none().then_some(KeyState::Held);
+                        view.servers.insert(Arc::clone(site), records.peer_key_state(site, apex).or(assumed));
+                    }
+                }
+            }
+            sender.send_if_modified(|known| std::mem::replace(known, view) != *known);
+        }
+    }
+}

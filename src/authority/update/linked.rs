@@ -1,0 +1,95 @@
+//! What differs for updates at a linked site. [`mcdns_sites::records`] merges the records of all servers.
+
+use hickory_proto::op::ResponseCode;
+use mcdns_dns::{RecordType, Rrset};
+use mcdns_engine::DynamicRecords;
+use mcdns_model::site::records::{Content, EntryId};
+use mcdns_sites::records::{Document, Ledger};
+
+use super::{
+    DynamicZone, Rejection,
+    message::{Item, Operation, Update},
+};
+use crate::{
+    sites::{Membership, SiteView},
+    store::{Storage as _, StoreError, Stored},
+};
+
+impl DynamicZone {
+    /// At the leader, stores the changes of the other servers.
+    pub(super) async fn store_merged(&self, stored: &Stored, document: &Document) -> Result<(), StoreError> {
+        let view = self.store.site_view();
+        match (view.leads && self.store.may_write()).then(|| merged(document, &view)).flatten() {
+            Some(ledger) => self.save(stored, document, &ledger.document()).await,
+            None => Ok(()),
+        }
+    }
+}
+
+/// All that the site knows; `None` if it was never linked. After an unlink, changes get versions for the next link.
+pub(super) fn merged(document: &Document, view: &SiteView) -> Option<Ledger> {
+    (view.membership.is_linked() || !document.versions.is_empty()).then(|| Ledger::new(document).merge(&view.ledgers))
+}
+
+/// Fails if this site may not apply the update to `records`.
+pub(super) fn admit(
+    update: &Update,
+    records: &DynamicRecords,
+    membership: &Membership,
+    was_linked: bool,
+) -> Result<(), Rejection> {
+    let is_only_txt = update.operations.iter().all(|Item { name, record_type, .. }| match *record_type {
+        RecordType::ANY => records.get(name).into_iter().flatten().all(|rrset| rrset.record_type == RecordType::TXT),
+        other => other == RecordType::TXT,
+    });
+    let code = match membership {
+        Membership::Joining => ResponseCode::ServFail,
+        Membership::Unknown if was_linked && !is_only_txt => ResponseCode::ServFail,
+        Membership::Follower(_) if !is_only_txt => ResponseCode::Refused,
+        _ => return Ok(()),
+    };
+    membership.coordinates("accepts other types than TXT").map_err(|why| Rejection::new(code, why))
+}
+
+/// The TXT records that an update adds or deletes by value.
+pub(super) fn named_values(update: &Update) -> impl Iterator<Item = EntryId> {
+    update.operations.iter().filter_map(|Item { name, record_type, what }| match what {
+        Operation::Add(_, data) | Operation::Delete(data) if *record_type == RecordType::TXT => {
+            Some(Content { name: name.clone(), rrset: Rrset::new(RecordType::TXT, 0, vec![data.clone()]) }.id())
+        }
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use hickory_proto::op::ResponseCode::{Refused, ServFail};
+
+    use super::{super::text, *};
+
+    #[test]
+    fn only_the_coordinator_changes_other_types_than_txt() {
+        let stored = "text 60 IN TXT x\nboth 60 IN TXT x\nboth 60 IN A 192.0.2.1\n";
+        let records = text::parse(stored, &"example.com".parse().expect("a name")).expect("records");
+        for (membership, was_linked, txt, other) in [
+            (Membership::Alone, true, None, None),
+            (Membership::Coordinator, true, None, None),
+            (Membership::Follower(Some("ohio".into())), true, None, Some(Refused)),
+            (Membership::Unknown, false, None, None),
+            (Membership::Unknown, true, None, Some(ServFail)),
+            (Membership::Joining, false, Some(ServFail), Some(ServFail)),
+        ] {
+            for (name, record_type, expected) in [
+                ("both.example.com", RecordType::TXT, txt),
+                ("text.example.com", RecordType::ANY, txt),
+                ("text.example.com", RecordType::A, other),
+                ("both.example.com", RecordType::ANY, other),
+            ] {
+                let item = Item { name: name.parse().expect("a name"), record_type, what: Operation::DeleteAll };
+                let update = Update { operations: vec![item], ..Update::default() };
+                let code = admit(&update, &records, &membership, was_linked).err().map(|rejection| rejection.code);
+                assert_eq!(code, expected, "{membership:?} {name} {record_type}");
+            }
+        }
+    }
+}
