@@ -337,6 +337,12 @@ reasons! {
         ZoneStoreDamaged = "zone-store-damaged",
         /// The host or the volume that stores the dynamic records or the keys of a zone is unavailable.
         ZoneStoreUnavailable = "zone-store-unavailable",
+        /// A site has no DNSSEC keys for a zone, and waits for those of another site.
+        KeysAwaited = "keys-awaited",
+        /// The DNSSEC keys of a zone cannot be written to another server site, or those of that site cannot be read.
+        KeysUnshared = "keys-unshared",
+        /// Linked sites had different DNSSEC keys for a zone, and sign with all of them until the next rollover.
+        KeysUnited = "keys-united",
     }
     PublisherFailing {
         /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.
