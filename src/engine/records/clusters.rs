@@ -47,6 +47,8 @@ pub(crate) struct Clusters {
     /// Requests to this replica: true for a cordon, false for none. They override the annotation until the
     /// KubeFedCluster is read again.
     pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
+    /// Orders of linked sites, which override the annotation too.
+    pub(crate) ordered_cordons: BTreeMap<ClusterName, bool>,
 }
 
 impl ClusterState {
@@ -121,7 +123,8 @@ impl Clusters {
                     last_localities.insert(name.clone(), last.clone());
                 }
             }
-            let cordoned = self.asked_cordons.get(name).copied().unwrap_or(cluster.cordoned);
+            let cordoned =
+                self.asked_cordons.get(name).or(self.ordered_cordons.get(name)).copied().unwrap_or(cluster.cordoned);
             let state = ClusterState {
                 object: object.clone(),
                 health,

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_answer::Entry;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::{ClusterName, Timestamp};
+use mcdns_model::{ClusterName, NamespacedName, Resource, Timestamp};
 
 use super::{
     causes::Causes,
@@ -25,6 +25,7 @@ use super::{
     engine::{Affected, Engine},
     update::{NameChange, Update},
 };
+use crate::store::Touched;
 
 /// Annotation of a KubeFedCluster that takes it out of all answers; its value is the reason, and `false` means no
 /// cordon.
@@ -53,6 +54,33 @@ impl Engine {
         let asked = Some(format!("{what} of {cluster} at the admin port"));
         let update = self.update(Affected::Names(names), Vec::new());
         Update { asked, records, all_records: true, causes: Causes::of_clusters(&clusters), ..update }
+    }
+
+    /// Sets the cordons (true) and uncordons that linked sites have ordered, for the next update. Returns whether they
+    /// have changed.
+    pub fn set_ordered_cordons(&mut self, ordered: BTreeMap<ClusterName, bool>) -> bool {
+        let old = std::mem::replace(&mut self.clusters.ordered_cordons, ordered);
+        let new = &self.clusters.ordered_cordons;
+        for name in old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)) {
+            // This host never reports another site's cluster, so an order must end a request to this replica.
+            if self.clusters.states.get(name).is_some_and(|state| state.site.is_some()) {
+                self.clusters.asked_cordons.remove(name);
+            }
+            self.staged.insert(Touched::Cluster(name.clone()));
+        }
+        old != *new
+    }
+
+    /// Whether any site has the cordon annotation on a cluster.
+    pub fn has_cordon_annotation(&self, name: &str) -> bool {
+        self.clusters.states.get(name).is_some_and(|state| state.fact().cordoned)
+    }
+
+    /// Whether the KubeFedCluster in this host has the cordon annotation; `None` if there is no such object.
+    pub fn own_cordon_annotation(&self, name: &str) -> Option<bool> {
+        let object = self.model.clusters.get(&NamespacedName::new(&self.options.system_namespace, name))?;
+        let Resource::Cluster(fact) = &object.resource else { return None };
+        (fact.inventory.is_none() && object.origin.is_none()).then_some(fact.cordoned)
     }
 
     /// The names that the latest update has left without addresses. A level that falls back to another is not one.

@@ -3,6 +3,8 @@
 //! A Drain in the host follows the status that the leader has written. A *local* drain, from a file or the admin port,
 //! has nowhere to write one, so this server advances it and keeps its status in the state directory.
 
+mod shared;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -16,6 +18,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
+pub use self::shared::{AppliedDrain, SharedDrain};
 use super::{
     drain_clock,
     drain_scope::{DrainScope, Selector},
@@ -41,6 +44,9 @@ pub(super) struct Drains {
     /// Drains to examine before the update is complete.
     unreviewed: BTreeSet<Arc<str>>,
     pub(super) memory: DrainMemory,
+    /// `None` unless this site is linked.
+    pub(super) shared: Option<BTreeMap<Arc<str>, SharedDrain>>,
+    revision: u64,
 }
 
 /// What is kept of local drains.
@@ -65,6 +71,8 @@ pub(super) struct DrainState {
     scope: Arc<DrainScope>,
     /// The status as the leader wrote it; `None` for a local drain.
     written: Option<DrainStatus>,
+    /// `None` for a local drain, and without a link.
+    shared: Option<SharedDrain>,
     /// The status in force, in this server's time; `None` until the drain has started.
     status: Option<DrainStatus>,
     confirmation: Option<(Confirmation, Timestamp)>,
@@ -103,6 +111,7 @@ pub struct DrainCheckpoint {
     /// The drain.
     pub name: Arc<str>,
     status: DrainStatus,
+    shared_spec: Option<Arc<Drain>>,
 }
 
 impl RecordEffect {
@@ -144,7 +153,8 @@ impl DrainState {
         let status =
             self.status.as_ref().filter(|status| self.confirmation.is_none() && status.awaits_confirmation())?;
         let status = DrainStatus { percent: 0, blocked: Vec::new(), ..status.clone() };
-        Some(DrainCheckpoint { name: self.name.clone(), status })
+        let shared_spec = self.shared.as_ref().map(|_| self.spec.clone());
+        Some(DrainCheckpoint { name: self.name.clone(), status, shared_spec })
     }
 
     /// Puts a status in force. A confirmation holds for one phase of one generation.
@@ -272,7 +282,7 @@ impl Engine {
     /// Returns the progress of a drain at `now`.
     pub fn report_drain(&self, name: &str, now: Option<Timestamp>) -> Option<DrainReport> {
         let state = self.traffic.drains.states.get(name)?;
-        let status = self.next_status(state, now);
+        let status = if state.shared.is_some() { state.mirrored_status() } else { self.next_status(state, now) };
         let problems = if status.is_none() { self.diagnose_drain(&state.spec) } else { Vec::new() };
         let accepted = match problems.first() {
             Some((reason, _)) => condition("Accepted", false, reason, summarize(problems.iter().map(|(_, one)| one))),
@@ -281,7 +291,7 @@ impl Engine {
         Some(DrainReport {
             spec: state.spec.clone(),
             object: state.object.clone(),
-            conditions: vec![accepted, drained(&state.spec, status.as_ref())],
+            conditions: vec![accepted, drained(state, status.as_ref())],
             status,
             records: state.effects.iter().map(|(key, one)| (key.clone(), one.effect)).collect(),
         })
@@ -325,6 +335,7 @@ impl Engine {
     /// Advances the drains by one step. Returns the records to compute again, or `None` if no drain needed a review.
     pub(in crate::records) fn review_drains(&mut self) -> Option<BTreeSet<Touched>> {
         let names = Some(self.traffic.drains.take_unreviewed()).filter(|names| !names.is_empty())?;
+        self.traffic.drains.revision += 1;
         let mut records = BTreeSet::new();
         for name in names {
             let before = self.traffic.drains.states.remove(&name);
@@ -376,12 +387,19 @@ impl Engine {
                 (None, Some((object, Resource::Drain(spec)))) => (Some(object.clone()), spec.clone()),
                 _ => return None,
             };
+        let is_in_host = object.as_ref().is_some_and(|object| object.origin.is_none());
+        let shared = self.traffic.drains.shared.as_ref().filter(|_| is_in_host);
+        let shared = shared.map(|all| all.get(name).cloned().unwrap_or_default());
+        if shared.as_ref().is_some_and(|shared| shared.is_removed) {
+            return None;
+        }
         // A new spec has no effects until its records have been computed, so it is advanced in the next round.
         let scope = before.as_ref().filter(|before| before.spec == spec).map(|before| before.scope.clone());
         let (is_new, scope) = (scope.is_none(), scope.unwrap_or_else(|| Arc::new(DrainScope::new(&spec))));
         let (previous, status, confirmation, effects) = before
             .map(|before| (before.written, before.status, before.confirmation, before.effects))
             .unwrap_or_default();
+        let confirmation = confirmation.filter(|_| shared.is_none());
         let generation = object.as_ref().and_then(|object| object.object_generation).unwrap_or(1);
         let (name, percent, written, deadline) = (name.clone(), 0, None, None);
         let mut state = DrainState {
@@ -392,6 +410,7 @@ impl Engine {
             generation,
             scope,
             written,
+            shared,
             status,
             confirmation,
             effects,
@@ -403,11 +422,9 @@ impl Engine {
                 let recovered_at = self.now.filter(|_| state.status.is_none());
                 state.spec.edited(state.generation, &drain_clock::localize(status, None, recovered_at))
             })
-        } else if let Some((_, Resource::DrainStatus(status))) =
-            self.model.resource(ResourceKind::DrainStatus, &Scope::Host, &key)
-        {
-            state.written = Some(DrainStatus::clone(status));
-            let (drains, mut status) = (&self.traffic.drains, DrainStatus::clone(status));
+        } else if let Some(mut status) = self.stored_status(&state, &key) {
+            state.written = Some(status.clone());
+            let drains = &self.traffic.drains;
             if let Some((millis, now)) = drains.early_steps.get(&state.name).zip(self.now)
                 && drain_clock::predates_step(status.start, drains.latest_start, *millis, now)
             {
@@ -427,11 +444,20 @@ impl Engine {
             self.traffic.drains.latest_start = self.traffic.drains.latest_start.max(Some(status.start));
             state.percent = self.now.map_or(status.percent, |now| status.percent_at(now));
             state.deadline = self.now.and_then(|now| status.next_change(now));
-            if !self.traffic.options.awaits_publishers && state.confirmation.is_none() {
+            if !self.traffic.options.awaits_publishers && state.confirmation.is_none() && state.shared.is_none() {
                 state.confirmation = self.now.map(|now| (Confirmation { fixed_ttl: 0 }, now));
             }
         }
         Some(state)
+    }
+
+    /// Returns the status that a leader has written, here or at a linked site.
+    fn stored_status(&self, state: &DrainState, key: &NamespacedName) -> Option<DrainStatus> {
+        let written: Option<&DrainStatus> = match self.model.resource(ResourceKind::DrainStatus, &Scope::Host, key) {
+            Some((_, Resource::DrainStatus(status))) => Some(status),
+            _ => None,
+        };
+        state.shared.as_ref().map_or_else(|| written.cloned(), |shared| shared.status(state, written))
     }
 
     /// Returns the status that follows the one in force; `None` while the drain cannot start.
@@ -497,8 +523,7 @@ impl Engine {
                 .map(|(_, finding)| finding.with_severity(severity))
                 .collect();
             if matches!(state.phase(), Some(DrainPhase::Paused | DrainPhase::Blocked)) {
-                let finding =
-                    Diagnostic::new(Reason::DrainBlocked, drained(&state.spec, state.status.as_ref()).message);
+                let finding = Diagnostic::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
                 own.push(
                     finding.help("give these names a healthy pool elsewhere for each address family, or cordon the cluster to empty them"),
                 );
@@ -513,16 +538,18 @@ impl Engine {
 }
 
 /// Returns the condition Drained.
-fn drained(drain: &Drain, status: Option<&DrainStatus>) -> RecordCondition {
+fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition {
     let Some(status) = status else {
         return condition("Drained", false, "NotStarted", "the drain has not started".to_owned());
     };
-    let (cluster, blocked) = (&drain.cluster, status.blocked.join(", "));
+    let (cluster, blocked) = (&state.spec.cluster, status.blocked.join(", "));
+    let awaited = state.shared.as_ref().map(|shared| shared.awaited.join(", ")).unwrap_or_default();
     let message = match status.phase {
         DrainPhase::LoweringTtl => "waiting for answers with the previous TTL to expire".to_owned(),
         DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
         DrainPhase::Paused => format!("no destination is healthy, so {cluster} keeps its traffic for {blocked}"),
         DrainPhase::Blocked => format!("these names have no healthy pool to move to, and keep {cluster}: {blocked}"),
+        DrainPhase::Waiting if !awaited.is_empty() => format!("waiting for {awaited}"),
         DrainPhase::Waiting if status.awaits_confirmation() => "waiting for the publishers".to_owned(),
         DrainPhase::Waiting => format!("waiting for cached answers with {cluster} to expire"),
         DrainPhase::Drained => format!("{cluster} receives no more traffic from the drained records"),

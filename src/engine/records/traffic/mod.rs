@@ -29,6 +29,7 @@ mod routing;
 mod scenario;
 mod shares;
 mod simulate;
+mod survival;
 mod track;
 
 use std::{
@@ -38,7 +39,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-pub use drains::{DrainCheckpoint, DrainReport};
+pub use drains::{AppliedDrain, DrainCheckpoint, DrainReport, SharedDrain};
 pub(super) use evaluate::Evaluation;
 pub use explain::*;
 pub use policies::PolicyReport;
@@ -46,6 +47,7 @@ pub use routing::*;
 pub use scenario::Scenario;
 pub use shares::*;
 pub use simulate::*;
+pub use survival::{PublisherSurvival, Survival};
 pub(super) use track::RecordTraffic;
 pub use track::{TrafficEvent, TrafficEventKind};
 

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use utoipa::ToSchema;
 
-use super::{Evaluation, drain_scope::DrainScope, names::Coverage};
+use super::{Evaluation, Survival, drain_scope::DrainScope, names::Coverage};
 use crate::{
     options::EmptyLevels,
     records::{
@@ -69,6 +69,9 @@ pub struct Simulation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub failed_host: Option<ClusterName>,
+    /// What a failure leaves of the linked sites. Absent without a link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites: Option<Survival>,
 }
 
 /// What happens to one name.
@@ -169,6 +172,8 @@ impl Engine {
         copy.model.reported.lists.retain(|list| list.kind.inventory().is_none());
         copy.clusters.last_localities = self.clusters.last_localities.clone();
         copy.preset_cordons(self.asked_cordons().clone());
+        copy.clusters.ordered_cordons.clone_from(&self.clusters.ordered_cordons);
+        copy.traffic.drains.shared.clone_from(&self.traffic.drains.shared);
         copy.remember_traffic(self.traffic_memory());
         for kind in [ResourceKind::TrafficPolicy, ResourceKind::Drain] {
             for (name, _) in self.model.objects_of_kind(kind, &Scope::Host) {
@@ -419,6 +424,8 @@ impl Simulator {
         };
         let is_host = |pool: &&ClusterName| self.0.clusters.states.get(*pool).is_some_and(|state| state.fact().is_host);
         let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, Cause::Failure(_))).cloned();
+        // Linked servers notice that a site is silent.
+        let failed_host = failed_host.filter(|_| self.0.traffic.drains.shared.is_none());
         let (mut all, mut names) = (self.answers(), Vec::new());
         let covered = || before.iter().filter(|(key, _)| is_covered(key));
         let in_pools =
@@ -480,6 +487,7 @@ impl Simulator {
             unread_workloads: unread.map(|workload| workload.to_string()).collect(),
             unknown_lists: self.0.unknown_lists().map(ToString::to_string).collect(),
             failed_host,
+            sites: None,
         }
     }
 }

@@ -1,0 +1,135 @@
+//! What linked servers tell each other about cordons, drains and publishers.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use data_encoding::HEXLOWER;
+use mcdns_dns::{OwnerName, Ttl};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::SiteName;
+use crate::{
+    ClusterName,
+    traffic::{Drain, DrainStatus},
+};
+
+/// The prefix of the annotations of a site's own Site that hold new orders.
+const ORDER_PREFIX: &str = "orders.mcdns.io/";
+
+/// New orders, by the key of their annotation.
+pub type Orders = BTreeMap<String, Order>;
+
+/// What a statement is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Key {
+    /// The newest order.
+    Order(Subject),
+    /// The drain of this name.
+    Drain(Arc<str>),
+    /// The site's publishers.
+    Publications,
+}
+
+/// The value of a [`Key`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Statement {
+    /// An order, and whether the annotations that the site knows agree with it.
+    Order(Order, bool),
+    /// The schedule that the site follows.
+    Drain(Arc<Progress>),
+    /// Each zone of each publisher.
+    Publications(Vec<Publication>),
+}
+
+/// What an order is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Subject {
+    /// The cordon of a cluster.
+    Cordon(ClusterName),
+    /// The removal of the Drain with this UID.
+    Removal(Arc<str>),
+}
+
+/// An operator's change to an object that may be at another site. Of two orders on one subject, the greater wins.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Order {
+    /// What it is about.
+    pub subject: Subject,
+    /// Its time in milliseconds, raised above that of the order that it replaces.
+    pub version: i64,
+    /// The reason of a cordon, which may be empty; `None` for an uncordon or a removal.
+    pub reason: Option<String>,
+    /// The cluster's annotation has been changed, and decides again.
+    #[serde(default)]
+    pub is_settled: bool,
+}
+
+/// The schedule of a drain, for all sites.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schedule {
+    /// Rises when the drain starts anew for another cluster.
+    pub round: u64,
+    /// Rises with every change.
+    pub version: u64,
+    /// The site that made the last change.
+    pub author: SiteName,
+    /// The UID of the Drain at each site. A later drain of the same name has none of them.
+    pub copies: BTreeMap<SiteName, Arc<str>>,
+    /// The spec that the status follows from.
+    pub spec: Arc<Drain>,
+    /// Its generation counts the specs, whichever copy had them.
+    pub status: DrainStatus,
+}
+
+/// How far one site is with a drain.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The newest schedule that it knows.
+    pub schedule: Schedule,
+    /// Set while the schedule waits for a confirmation and the site answers by it.
+    pub deliveries: Option<Vec<Delivery>>,
+}
+
+/// The state of a drain's names in one zone of one publisher.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Delivery {
+    /// The name of the publisher.
+    pub publisher: String,
+    /// The apex of the zone.
+    pub zone: OwnerName,
+    /// Once this site has published them, the TTL that it cannot lower, or 0.
+    pub fixed_ttl: Option<Ttl>,
+}
+
+/// One zone of one publisher, as a site sees it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Publication {
+    /// The name of the publisher.
+    pub publisher: String,
+    /// The apex of the zone.
+    pub zone: OwnerName,
+    /// The site that writes it, if that is known.
+    pub holder: Option<SiteName>,
+    /// Whether another site can take over by itself. Otherwise only the coordinator writes.
+    pub has_lease: bool,
+}
+
+impl Order {
+    /// Returns the key and the value of its annotation. Different orders have different keys, so writers never conflict.
+    pub fn annotation(&self) -> (String, String) {
+        let value = serde_json::json!(self).to_string();
+        (format!("{ORDER_PREFIX}{}", HEXLOWER.encode(&Sha256::digest(value.as_bytes())[..8])), value)
+    }
+}
+
+/// Returns the orders among the annotations of a Site. Those of a newer release are left for a leader that knows them.
+pub fn orders(annotations: &BTreeMap<String, String>) -> Orders {
+    let own = annotations.iter().filter(|(key, _)| key.starts_with(ORDER_PREFIX));
+    own.filter_map(|(key, value)| Some((key.clone(), serde_json::from_str(value).ok()?))).collect()
+}
