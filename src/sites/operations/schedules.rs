@@ -1,0 +1,147 @@
+//! The schedules of drains: which one counts, who advances it, and when all servers have confirmed it.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_engine::{AppliedDrain, Engine, SharedDrain};
+use mcdns_model::{
+    Timestamp,
+    site::{
+        Contact,
+        operations::{Delivery, Key, Progress, Schedule, Statement},
+    },
+    traffic::Confirmation,
+};
+
+use super::{Operations, replace};
+
+impl Operations {
+    pub(super) fn shared_drains(&self) -> BTreeMap<Arc<str>, SharedDrain> {
+        let stated = self.received.values().flat_map(BTreeMap::keys).filter_map(|key| match key {
+            Key::Drain(name) => Some(name),
+            _ => None,
+        });
+        let names: BTreeSet<_> = stated.chain(self.progress.keys()).chain(self.context.copies.keys()).collect();
+        let shared = |name: &Arc<str>| {
+            let schedule = self.schedule(name);
+            let waiting = schedule.filter(|schedule| schedule.status.awaits_confirmation());
+            SharedDrain {
+                is_removed: self.is_removed(name),
+                has_stale_copy: self.stale_copy(name).is_some(),
+                schedule: schedule.map(|schedule| (schedule.spec.clone(), schedule.status.clone())),
+                awaited: waiting.and_then(|schedule| self.confirmation(name, schedule).err()).unwrap_or_default(),
+            }
+        };
+        names.into_iter().map(|name| (name.clone(), shared(name))).collect()
+    }
+
+    pub(super) fn review_drains(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
+        let (mut progress, mut known) = (BTreeMap::new(), std::mem::take(&mut self.deliveries));
+        for drain in engine.shared_drains() {
+            let delivered = known.remove(drain.name).filter(|(at, _)| Some(at) == drain.checkpoint.as_ref());
+            if let Some(schedule) = leads.then(|| self.next_schedule(engine, &drain, now)).flatten() {
+                progress.insert(drain.name.clone(), Arc::new(Progress { schedule, deliveries: None }));
+                self.is_dirty = true;
+            } else if let Some(schedule) = self.schedule(drain.name).cloned() {
+                let deliveries = delivered.as_ref().map(|(_, deliveries)| deliveries.clone());
+                let deliveries = deliveries.or_else(|| (!engine.awaits_publishers()).then(Vec::new));
+                let deliveries = deliveries.filter(|_| drain.checkpoint.is_some() && schedule.spec == *drain.spec);
+                progress.insert(drain.name.clone(), Arc::new(Progress { schedule, deliveries }));
+            }
+            self.deliveries.extend(delivered.map(|delivered| (drain.name.clone(), delivered)));
+        }
+        self.changed.extend(replace(&mut self.progress, progress).into_iter().map(Key::Drain));
+    }
+
+    fn progress_at(&self, site: &str, name: &Arc<str>) -> Option<&Progress> {
+        let Statement::Drain(progress) = self.stated(site, &Key::Drain(name.clone()))? else { return None };
+        Some(progress)
+    }
+
+    /// Returns the schedule in force. If two sites have started a drain separately, the earlier start wins, so that no
+    /// traffic returns.
+    fn schedule(&self, name: &Arc<str>) -> Option<&Schedule> {
+        let live = self.live_copies(name);
+        let is_current = |schedule: &&Schedule| {
+            let copies = &schedule.copies;
+            // `unlink` replaces the copy of the site that leaves.
+            let has_moved = live.is_empty() || copies.keys().any(|site| !self.context.servers.contains_key(site));
+            copies.iter().any(|(site, uid)| live.get(site) == Some(uid))
+                || has_moved && !copies.values().any(|uid| self.has_removal(uid))
+        };
+        let stated = self.received.keys().filter_map(|site| self.progress_at(site, name));
+        let all = stated.chain(self.progress.get(name).map(|own| &**own)).map(|progress| &progress.schedule);
+        all.filter(is_current).max_by_key(|&one| (one.round, Reverse(one.status.start), one.version, &one.author))
+    }
+
+    /// Returns the schedule that this site's leader issues now, if any.
+    fn next_schedule(&self, engine: &Engine, drain: &AppliedDrain<'_>, now: Timestamp) -> Option<Schedule> {
+        let copies = Some(self.live_copies(drain.name)).filter(|copies| !copies.is_empty())?;
+        let last = self.schedule(drain.name);
+        let current = last.filter(|last| last.status.cluster == drain.spec.cluster);
+        let status = match drain.status {
+            // Only this host has the status, so the drain began before the link.
+            Some(status) if current.is_none_or(|current| status.start < current.status.start) => status.clone(),
+            _ if self.context.advancer.as_ref() != Some(&self.context.own) => return None,
+            _ => {
+                let current = current.filter(|current| current.spec == *drain.spec);
+                let confirmation = current.and_then(|current| self.confirmation(drain.name, current).ok());
+                let next = engine.advance_drain(drain.name, confirmation, now)?;
+                let is_known = |current: &Schedule| current.copies == copies && !self.has_rival(drain.name, current);
+                if Some(&next) == drain.status && current.is_some_and(is_known) {
+                    return None;
+                }
+                next
+            }
+        };
+        Some(Schedule {
+            round: last.map_or(0, |last| last.round + u64::from(current.is_none())),
+            version: last.map_or(0, |last| last.version + 1),
+            author: self.context.own.clone(),
+            copies,
+            spec: drain.spec.clone(),
+            status,
+        })
+    }
+
+    /// Whether an earlier leader of the author has used the same version for another schedule.
+    fn has_rival(&self, name: &Arc<str>, schedule: &Schedule) -> bool {
+        let mut stated = self.received.keys().filter_map(|site| Some(&self.progress_at(site, name)?.schedule));
+        stated.any(|other| (other.version, &other.author) == (schedule.version, &schedule.author) && other != schedule)
+    }
+
+    /// Confirms a schedule once every server that is not silent answers by it, and all their publishers have it.
+    /// Otherwise returns what is missing. This site also counts by its report, which its other replicas follow.
+    fn confirmation(&self, name: &Arc<str>, schedule: &Schedule) -> Result<Confirmation, Vec<String>> {
+        let servers = self.context.servers.iter().filter(|(_, contact)| !matches!(contact, Contact::Silent(_)));
+        let (mut confirmed, mut awaited, mut fixed_ttl) = (BTreeMap::new(), BTreeSet::new(), 0);
+        for (site, _) in servers {
+            let progress = self.progress_at(site, name).filter(|progress| progress.schedule == *schedule);
+            if let Some(deliveries) = progress.and_then(|progress| progress.deliveries.as_ref()) {
+                confirmed.insert(site.clone(), deliveries);
+            } else {
+                awaited.insert(format!("site {site}"));
+            }
+        }
+        for (site, deliveries) in &confirmed {
+            for Delivery { publisher, zone, fixed_ttl: own } in *deliveries {
+                let at_holder = || {
+                    let mut publications = self.publications(site).iter();
+                    let holder =
+                        publications.find(|one| one.publisher == *publisher && one.zone == *zone)?.holder.as_ref()?;
+                    // If the holder has another name for the publisher, all those of the zone count.
+                    let of_zone = confirmed.get(holder)?.iter().filter(|one| one.zone == *zone);
+                    of_zone.min_by_key(|one| (one.publisher != *publisher, one.fixed_ttl))?.fixed_ttl
+                };
+                match own.or_else(at_holder) {
+                    Some(ttl) => fixed_ttl = ttl.max(fixed_ttl),
+                    None => _ = awaited.insert(format!("publisher {publisher}")),
+                }
+            }
+        }
+        if awaited.is_empty() { Ok(Confirmation { fixed_ttl }) } else { Err(awaited.into_iter().collect()) }
+    }
+}
