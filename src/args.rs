@@ -37,8 +37,8 @@ pub use crate::compat::{Arguments, Command};
 
 pub use admin::AdminUrl;
 use command_line::CommandLine;
-pub(crate) use console::Findings;
 pub use console::{Dashboard, Status};
+pub(crate) use console::{Findings, Sites};
 pub use dnssec::{Dnssec, DnssecAction};
 use examples::{
     CHECK_EXAMPLES, COMPLETIONS_EXAMPLES, DEMO_EXAMPLES, LOOKUP_EXAMPLES, RECORDS_EXAMPLES, RUN_EXAMPLES,

@@ -6,7 +6,8 @@ use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::Engine;
 use mcdns_model::check::OneLine;
-use mcdns_runtime::{internal::Input, plural};
+use mcdns_runtime::{internal::Input, now, plural};
+use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -66,16 +67,35 @@ pub(crate) async fn set(
     if reason.as_deref() == Some("false") {
         return Err(ApiError::invalid("reason", "`false` would mean that there is no cordon").help("write another"));
     }
-    let local = admin.view(move |state| {
-        require_cluster(state.engine(), &name).map(|()| state.engine().asked_cordons().get(&*name).copied())
+    let wanted = reason.clone();
+    let checked = admin.view(move |state| {
+        let (engine, Sites { roster, operations, .. }) = (state.engine(), state.sites());
+        // An order outlives its cluster.
+        if operations.cordon_reason(&name).is_none() {
+            require_cluster(engine, &name)?;
+        }
+        let order = roster
+            .is_linked()
+            .then(|| (roster.name().clone(), operations.cordon_order(&name, wanted.as_deref(), now())));
+        Ok::<_, ApiError>((
+            engine.asked_cordons().get(&*name).copied(),
+            engine.own_cordon_annotation(&name).is_some(),
+            order,
+        ))
     });
-    let local = local.await??;
-    at_host(host.cordon(&cluster, reason.as_deref())).await?;
+    let (local, is_own, order) = checked.await??;
+    let reach = if order.is_some() { "at all linked sites" } else { "in the host cluster, for all replicas" };
+    if is_own || order.is_none() {
+        at_host(host.cordon(&cluster, reason.as_deref())).await?;
+    }
+    if let Some((site, order)) = order {
+        at_host(host.orders().submit(&site, &[order])).await?;
+    }
     // A local override would outlast a write that changes nothing in the host.
     if local == Some(!cordoned) {
         at_replica(&admin, cluster.clone(), cordoned).await?;
     }
-    let message = format!("{cluster} {} in the host cluster, for all replicas", state_words(cordoned));
+    let message = format!("{cluster} {} {reach}", state_words(cordoned));
     Ok(CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new() })
 }
 

@@ -9,10 +9,12 @@ use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Timestamp,
     check::OneLine,
+    site::operations::Order,
     traffic::{Drain, DrainPhase, DrainStatus},
     units::TimeSpan,
 };
 use mcdns_runtime::{internal::Input, now};
+use mcdns_sites::Sites;
 use mcdns_sources::internal::validate_drain;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -272,6 +274,25 @@ impl DrainRequest {
         response
     }
 
+    /// Selects among the `stored` drains of the host and those of linked sites. Also returns the orders that remove them.
+    #[doc(hidden)]
+    pub fn select_at_sites(
+        &self,
+        cluster: &str,
+        mut stored: Vec<DrainSummary>,
+        sites: &Sites,
+        engine: &Engine,
+    ) -> (UndrainResponse, Vec<Order>) {
+        let mut all: Vec<_> =
+            engine.shared_drains().filter_map(|drain| DrainSummary::of(engine, drain.name, None)).collect();
+        stored.retain(|own| all.iter().all(|shared| shared.name != own.name));
+        all.append(&mut stored);
+        let response = self.select(cluster, all, &DrainSource::Host);
+        let orders =
+            response.removed.iter().flat_map(|drain| sites.operations.removal_orders(&drain.name, now())).collect();
+        (response, orders)
+    }
+
     fn has_scope_of(&self, drain: &DrainSummary) -> bool {
         entries(&self.namespaces) == drain.namespaces && entries(&self.records) == drain.records
     }
@@ -330,14 +351,18 @@ pub(crate) async fn start(
     let checked = admin.view(move |state| {
         let plan = request.check(&cluster, state.engine(), &writable)?;
         let existing = DrainSummary::of(state.engine(), &plan.name, Some(now()));
-        Ok::<_, ApiError>((plan, existing.filter(|drain| drain.source != writable)))
+        let stale = state.sites().operations.stale_copy(&plan.name).cloned();
+        Ok::<_, ApiError>((plan, existing.filter(|drain| drain.source != writable), stale))
     });
-    let (DrainPlan { name, spec, change }, defined_elsewhere) = checked.await??;
+    let (DrainPlan { name, spec, change }, defined_elsewhere, stale) = checked.await??;
     let has_state = admin.runtime.status().state.is_some();
     if let Some(drain) = defined_elsewhere {
         return Ok(DrainResponse { change, persistent: has_state || drain.source != DrainSource::Admin, drain });
     }
     if let Some(host) = host {
+        if let Some(uid) = stale {
+            at_host(host.orders().delete_drain(&name, &uid)).await?;
+        }
         let stored = DrainSummary::stored(&at_host(host.drain(&name, &spec)).await?);
         let drain = stored.map_err(|why| ApiError::new(StatusCode::BAD_GATEWAY, why))?;
         return Ok(DrainResponse { change, persistent: true, drain });
@@ -363,7 +388,17 @@ pub(crate) async fn remove(
     if let Some(host) = admin.host_for(scope)? {
         all.retain(|drain| drain.source != DrainSource::Host);
         let stored = at_host(host.drains()).await?;
-        in_host = request.select(&cluster, stored.iter().flat_map(DrainSummary::stored).collect(), &DrainSource::Host);
+        let stored: Vec<_> = stored.iter().flat_map(DrainSummary::stored).collect();
+        let (request, cluster) = (request.clone(), cluster.clone());
+        let selected = admin.view(move |state| {
+            (
+                request.select_at_sites(&cluster, stored, state.sites(), state.engine()),
+                state.sites().roster.name().clone(),
+            )
+        });
+        let ((selected, orders), site) = selected.await?;
+        at_host(host.orders().submit(&site, &orders)).await?;
+        in_host = selected;
         for drain in &in_host.removed {
             at_host(host.undrain(&drain.name)).await?;
         }

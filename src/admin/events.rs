@@ -79,6 +79,7 @@ impl Events {
         let mut updates = commit.updates.iter();
         let has_changed = updates.any(|one| one.all_records || !one.records.is_empty() || !one.changes.is_empty())
             || commit.review
+            || commit.sites
             || !traffic.drains.is_empty()
             || !traffic.policies.is_empty();
         if !has_changed || self.sender.receiver_count() == 0 {

@@ -42,6 +42,8 @@ mod routes;
 mod scope;
 mod server_metrics;
 mod simulate;
+mod site_metrics;
+mod sites;
 pub mod traffic;
 mod traffic_metrics;
 mod vitals;
@@ -64,7 +66,7 @@ use mcdns_runtime::{
 };
 use mcdns_serve::{CertificateFiles, Server};
 use mcdns_sources::skydns::Releases;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{Semaphore, oneshot, watch};
 
 pub use access::Access;
 pub use error::ApiError;
@@ -77,7 +79,11 @@ use traffic_metrics::TrafficMetrics;
 /// The successors of released items, for the crates of mcdns. They are no interface.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::findings::ReportedFinding;
+    pub use crate::{
+        findings::ReportedFinding,
+        site_metrics::collect_sites,
+        sites::{SiteContact, SitePublisher, SiteSummary, Topology},
+    };
 }
 
 /// What the admin port reads.
@@ -107,6 +113,8 @@ pub struct Admin {
 pub struct AdminServer {
     admin: Arc<Admin>,
     traffic: Arc<Mutex<TrafficMetrics>>,
+    /// As of the last review, so that a scrape need not wait for the engine.
+    sites: watch::Sender<Vec<sites::SiteSummary>>,
     _close: oneshot::Sender<()>,
 }
 
@@ -155,6 +163,8 @@ impl Admin {
         let traffic = Arc::<Mutex<TrafficMetrics>>::default();
         let noted = traffic.clone();
         self.metrics.add(move |families| noted.lock().unwrap_or_else(PoisonError::into_inner).collect(families));
+        let (sites, noted) = watch::channel(Vec::<sites::SiteSummary>::new());
+        self.metrics.add(move |families| site_metrics::collect_sites(&noted.borrow(), mcdns_runtime::now(), families));
         listener.set_nonblocking(true)?;
         let certificate =
             self.access.tls.as_ref().map(CertificateFiles::resolver).transpose().map_err(io::Error::other)?;
@@ -174,13 +184,16 @@ impl Admin {
                 faults::note(&format!("the admin port has closed: {error}"));
             }
         })?;
-        Ok(AdminServer { admin, traffic, _close: close })
+        Ok(AdminServer { admin, traffic, sites, _close: close })
     }
 }
 
 impl Subscriber for AdminServer {
     fn commit(&mut self, commit: &Commit, state: &State) {
         self.traffic.lock().unwrap_or_else(PoisonError::into_inner).note(commit, state);
+        if commit.review {
+            self.sites.send_replace(sites::SiteSummary::all(state.sites()));
+        }
         self.admin.shared_index.note(commit, state);
         self.admin.events.note(commit);
         for update in commit.updates.iter().filter(|_| !commit.initial) {

@@ -18,6 +18,7 @@ use crate::{
     error::Result,
     index::{Index, PoolTotal},
     publishers, readiness, release,
+    sites::SiteSummary,
 };
 
 /// Most items of one kind that need attention; the rest are counted.
@@ -46,6 +47,10 @@ pub struct Overview {
     pub clusters: Vec<ClusterSummary>,
     /// The percentage of the traffic of each external target.
     pub external_targets: BTreeMap<String, f64>,
+    /// The linked sites. Absent without a link.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<SiteSummary>,
 }
 
 /// Something that an operator should look at.
@@ -126,7 +131,8 @@ impl ClusterStatus {
 
 pub(crate) async fn overview(admin: &Admin) -> Result<Overview> {
     let index = admin.index().await?;
-    let (mut clusters, drains, leader) = admin.view(read_clusters).await?;
+    let ((mut clusters, drains, leader), sites) =
+        admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()))).await?;
     let mut pools = index.totals.pools.clone();
     #[expect(clippy::cast_precision_loss, reason = "the sums are far below 2^53")]
     let percent = {
@@ -146,6 +152,7 @@ pub(crate) async fn overview(admin: &Admin) -> Result<Overview> {
     }
     let readiness = readiness::of(admin);
     let mut attention = of_server(admin, &readiness);
+    attention.extend(of_sites(&sites));
     attention.extend(of_names(&index).chain(of_clusters(&clusters, &drains)).chain(of_findings(&index)));
     attention.sort_by_key(|one| one.severity);
     Ok(Overview {
@@ -158,6 +165,7 @@ pub(crate) async fn overview(admin: &Admin) -> Result<Overview> {
         attention,
         clusters,
         external_targets: pools.iter().map(|(name, total)| (name.to_string(), percent(total))).collect(),
+        sites,
     })
 }
 
@@ -222,6 +230,12 @@ fn of_server(admin: &Admin, readiness: &readiness::Readiness) -> Vec<Attention> 
     all.extend(shortened(failing, "zones cannot be published", "/ui/publishers"));
     all.extend(shortened(stale, "sources are stale", findings));
     all
+}
+
+fn of_sites(sites: &[SiteSummary]) -> Vec<Attention> {
+    let problems = sites.iter().filter_map(SiteSummary::problem);
+    let problems = problems.map(|(_, message)| attention(Severity::Warning, message, "/#sites"));
+    shortened(problems, "sites have no current report", "/#sites")
 }
 
 fn of_names(index: &Index) -> impl Iterator<Item = Attention> {

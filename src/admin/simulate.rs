@@ -11,6 +11,7 @@ use crate::{
     Admin, cordon,
     drain::{DrainRequest, DrainSource, DrainSummary},
     error::{ApiError, Result},
+    sites::Topology,
 };
 
 /// What is simulated.
@@ -99,13 +100,13 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
     let slot = admin.simulations.clone().acquire_owned().await;
     let prepared = admin.view(|state| {
         let scenario = query.scenario(state.engine())?;
-        Ok::<_, ApiError>((state.engine().simulator_for(&scenario), scenario))
+        Ok::<_, ApiError>((state.engine().simulator_for(&scenario), scenario, Topology::of(state.sites())))
     });
-    let (simulator, scenario) = prepared.await??;
+    let (simulator, scenario, topology) = prepared.await??;
     let until_unready = admin.until_unready;
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        simulator.simulate(&scenario, until_unready)
+        topology.simulate(simulator, &scenario, until_unready)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

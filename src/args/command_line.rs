@@ -9,7 +9,7 @@ use clap::{
 
 use super::{
     Check, Clusters, Common, Completions, Cordon, Dashboard, Demo, Dnssec, Drain, Explain, Findings, Host, Join,
-    Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, SkyDns, Status, Uncordon,
+    Listening, Lookup, Plan, Records, Release, Run, Serve, Server, Settings, Simulate, Sites, SkyDns, Status, Uncordon,
     Undrain, Unjoin,
     examples::TOP_EXAMPLES,
     link::{Coordinator, Link, Unlink},
@@ -72,6 +72,7 @@ pub(crate) enum Command {
     Findings(Findings),
     Dashboard(Dashboard),
     Clusters(Clusters),
+    Sites(Sites),
     Join(Join),
     Unjoin(Unjoin),
     Link(Link),
@@ -133,6 +134,7 @@ impl CommandLine {
             Command::Lookup(lookup) => Some(&lookup.host),
             Command::Explain(explain) => Some(&explain.host),
             Command::Clusters(clusters) => Some(&clusters.host),
+            Command::Sites(sites) => Some(&sites.host),
             Command::Simulate(simulate) => Some(&simulate.host),
             _ => None,
         }

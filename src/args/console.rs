@@ -1,4 +1,4 @@
-//! Arguments of `mcdns status`, `mcdns findings` and `mcdns dashboard`.
+//! Arguments of `mcdns status`, `mcdns findings`, `mcdns sites` and `mcdns dashboard`.
 
 use std::net::SocketAddr;
 
@@ -45,6 +45,23 @@ pub(crate) struct Findings {
     pub(crate) host: Host,
 }
 
+/// List the linked sites: role, clusters, last report, differences, and who publishes.
+///
+/// Reads the host cluster of a server site. With --admin, or without Kubernetes, it asks the running server.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = SITES_EXAMPLES)]
+pub(crate) struct Sites {
+    /// Output format
+    #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
+    pub(crate) output: Output,
+    /// Ask the server at this admin address: ADDR:PORT or a URL
+    #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
+    pub(crate) admin: Option<String>,
+    /// Where the host is.
+    #[command(flatten)]
+    pub(crate) host: Host,
+}
+
 /// Open the web console in a browser.
 ///
 /// Forwards a local port to a replica in the host cluster until it is interrupted. With --admin, or without Kubernetes,
@@ -80,6 +97,13 @@ Examples:
       List the findings of the leader
   mcdns findings --severity warning --admin 127.0.0.1:8080 -o json
       Print the warnings of one server as JSON";
+
+const SITES_EXAMPLES: &str = "\
+Examples:
+  mcdns sites --context tokyo
+      List the sites as tokyo knows them
+  mcdns sites --admin 127.0.0.1:8080 -o json
+      Ask one server, and print JSON";
 
 const DASHBOARD_EXAMPLES: &str = "\
 Examples:

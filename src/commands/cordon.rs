@@ -1,10 +1,15 @@
 //! `mcdns cordon` and `mcdns uncordon`.
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use http::Method;
 use mcdns_admin::cordon::CordonResponse;
-use mcdns_control::cordon;
-use mcdns_model::check::OneLine;
+use mcdns_control::{
+    cordon,
+    join::ControlError,
+    orders::{Linkage, OrderStore},
+};
+use mcdns_model::check::{OneLine, suggestion};
+use mcdns_runtime::now;
 
 use super::{
     Outcome,
@@ -57,16 +62,29 @@ pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output
     Ok(Outcome::Fine)
 }
 
+/// Changes the annotation and, at a linked server, writes an order for all sites. Returns the previous reason.
 fn at_host(host: &Host, cluster: &str, reason: Option<&str>, settings: &Settings) -> Result<Option<String>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
-    let done = small_runtime()?.block_on(async {
-        let client = kube_clients::host(host, settings, "").await?;
-        anyhow::Ok(cordon::set(&client, &namespace, cluster, reason).await?)
-    });
-    done.map_err(|error| match error.downcast_ref::<mcdns_control::join::ControlError>() {
-        // If the host answered with an error, bypassing it is not the remedy.
-        Some(refused) if !refused.is_silence() => error,
-        _ => error.context(format!("the host was not updated\n  help: {HOST_DOWN}")),
+    let host_down = |error: anyhow::Error| error.context(format!("the host was not updated\n  help: {HOST_DOWN}"));
+    small_runtime()?.block_on(async {
+        let client = kube_clients::host(host, settings, "").await.map_err(host_down)?;
+        let own = match cordon::set(&client, &namespace, cluster, reason).await {
+            own @ (Ok(_) | Err(ControlError::NoCluster { .. })) => own,
+            Err(error) if error.is_silence() => return Err(host_down(error.into())),
+            // If the host answered with an error, bypassing it is not the remedy.
+            Err(error) => return Err(error.into()),
+        };
+        let store = OrderStore::new(&client, &namespace);
+        let Linkage::Server(site) = store.linkage().await? else { return Ok(own?) };
+        let (engine, sites) = live::sites_at(&client, &namespace, settings).await?;
+        let ordered = sites.operations.cordon_reason(cluster).map(str::to_owned);
+        let state = engine.cluster_states().find(|(name, _)| ***name == *cluster).map(|(_, state)| state);
+        if own.is_err() && state.is_none() && ordered.is_none() {
+            let help = suggestion(cluster, engine.cluster_states().map(|(name, _)| &**name), "clusters");
+            bail!("no linked site has a cluster {}\n  help: {help}", OneLine(cluster));
+        }
+        store.submit(&site, &[sites.operations.cordon_order(cluster, reason, now())]).await?;
+        Ok(ordered.or(own.unwrap_or_else(|_| state.filter(|state| state.cordoned).map(|_| String::new()))))
     })
 }
 

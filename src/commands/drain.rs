@@ -5,20 +5,25 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, bail};
 use http::Method;
 use kube::Client;
 use mcdns_admin::drain::{DrainChange, DrainRequest, DrainResponse, DrainSource, DrainSummary, UndrainResponse};
-use mcdns_control::drain as objects;
+use mcdns_control::{
+    drain as objects,
+    orders::{Linkage, OrderStore},
+};
 use mcdns_engine::Simulation;
-use mcdns_model::{check::OneLine, units::TimeSpan};
+use mcdns_model::{check::OneLine, site::SiteRole, units::TimeSpan};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::runtime::Runtime;
 
 use super::{
     Outcome,
     admin_port::{AdminPort, QUICK, SLOW, escape},
-    kube_clients, live, simulate, small_runtime,
+    kube_clients, live,
+    load::Loaded,
+    simulate, small_runtime,
 };
 use crate::{
     args::{self, Drain, DrainTarget},
@@ -27,6 +32,7 @@ use crate::{
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const USE_SERVER: &str = "name a server site with --context";
 
 /// Where drains are kept.
 enum Store {
@@ -59,13 +65,19 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
     let mut response: DrainResponse = match &store {
         Store::Server(port) => at_server(port, Method::POST, target, &request)?,
         Store::Host { runtime, client, namespace } => {
-            let mut engine = live::load(&target.host, settings, output)?.engine;
+            let Loaded { mut engine, sites, .. } = live::load(&target.host, settings, output)?;
+            if sites.roster.own_link().is_some_and(|link| link.role == SiteRole::Agent) {
+                bail!("this site is an agent, so a drain here would have no effect\n  help: {USE_SERVER}");
+            }
             for cluster in arguments.to.iter().chain([&target.cluster]) {
                 live::assume_cluster(&mut engine, cluster, settings, output);
             }
             let plan = request.plan(&target.cluster, &engine, &DrainSource::Host).map_err(anyhow::Error::msg)?;
             if request.dry_run {
                 return preview(&engine.simulator().simulate_drain(&plan.name, &plan.spec), target, output);
+            }
+            if let Some(uid) = sites.operations.stale_copy(&plan.name) {
+                runtime.block_on(OrderStore::new(client, namespace).delete_drain(&plan.name, uid))?;
             }
             let stored = runtime.block_on(objects::apply(client, namespace, &plan.name, &plan.spec))?;
             let drain = DrainSummary::stored(&stored).map_err(anyhow::Error::msg)?;
@@ -104,7 +116,17 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
                     Err(why) => output.say(&format!("warning: {why}\n  help: correct or delete it with kubectl")),
                 }
             }
-            let response = request.select(&target.cluster, all, &DrainSource::Host);
+            let store = OrderStore::new(client, namespace);
+            let response = match runtime.block_on(store.linkage())? {
+                Linkage::Unlinked => request.select(&target.cluster, all, &DrainSource::Host),
+                Linkage::Agent => bail!("this site is an agent, which knows no drains\n  help: {USE_SERVER}"),
+                Linkage::Server(site) => {
+                    let (engine, sites) = runtime.block_on(live::sites_at(client, namespace, settings))?;
+                    let (response, orders) = request.select_at_sites(&target.cluster, all, &sites, &engine);
+                    runtime.block_on(store.submit(&site, &orders))?;
+                    response
+                }
+            };
             for drain in &response.removed {
                 runtime.block_on(objects::delete(client, namespace, &drain.name))?;
             }

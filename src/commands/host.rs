@@ -8,6 +8,7 @@ use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer}
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
     delegate::Delegate,
+    orders::{Executor, OrderStore},
     report::{ReportChanges, ReportWriter},
     sites::{Server, SiteObjects, keep_linked},
     tokens::{self, SecretRef},
@@ -71,6 +72,8 @@ pub(super) async fn add(
         tokio::spawn(keep_linked(client.clone(), system, runtime.clone(), leadership.clone(), changes, site_objects));
         let writer = ReportWriter::start(client.clone(), settings, runtime, leadership, report_changes);
         builder.components.subscribers.push(Box::new(writer));
+        let orders = OrderStore::new(&client, &settings.system_namespace.value);
+        builder.components.subscribers.push(Box::new(Executor::start(orders, builder.runtime.clone())));
     }
     let leadership = controller.leadership();
     builder.components.setup.replicated = true;

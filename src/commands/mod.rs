@@ -30,6 +30,7 @@ mod release;
 mod run;
 mod serve;
 mod simulate;
+mod sites;
 mod status;
 mod unlink;
 
@@ -168,6 +169,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),
         Command::Plan(plan) => plan::plan(plan, settings, output),
         Command::Status(status) => status::status(status, settings, output),
+        Command::Sites(sites) => sites::sites(sites, settings, output),
         Command::Findings(findings) => findings::findings(findings, settings, output),
         Command::Dashboard(dashboard) => dashboard::dashboard(dashboard, settings, output),
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use http::Method;
-use mcdns_engine::{Scenario, SimulatedName, SimulatedOutcome, Simulation};
+use mcdns_admin::internal::Topology;
+use mcdns_engine::{Scenario, SimulatedName, SimulatedOutcome, Simulation, Survival};
 use mcdns_model::{ClusterName, check::OneLine};
 
 use super::{
@@ -30,7 +31,7 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
         }
         let scenario =
             Scenario::Fail { clusters: arguments.fail_cluster.clone(), regions: arguments.fail_region.clone() };
-        loaded.engine.simulator().simulate(&scenario, settings.kubernetes.until_unready())
+        Topology::of(&loaded.sites).simulate(loaded.engine.simulator(), &scenario, settings.kubernetes.until_unready())
     };
     let directory = live::directory_instead(arguments.directory.as_deref(), &arguments.host, settings);
     let simulation = match (directory, &arguments.admin) {
@@ -43,7 +44,9 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
     };
     print(&simulation, "without", arguments.output, output)?;
     let is_complete = simulation.unresolved_hosts.is_empty() && simulation.has_all_workloads();
-    let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0 && is_complete;
+    let is_safe = simulation.count(SimulatedOutcome::NoHealthyTarget) == 0
+        && is_complete
+        && simulation.sites.as_ref().is_none_or(Survival::is_safe);
     Ok(if is_safe { Outcome::Fine } else { Outcome::Findings })
 }
 
@@ -79,6 +82,9 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             .extend(Some(simulation.count(outcome)).filter(|count| *count > 0).map(|count| format!("{count} {what}")));
     }
     output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary.join(", ")));
+    for (text, is_warning) in simulation.sites.iter().flat_map(Survival::sentences) {
+        output.say(&format!("{}{}", if is_warning { "warning: " } else { "" }, OneLine(&text)));
+    }
     for warning in simulation.unchecked_warnings() {
         output.say(&format!(
             "warning: {}\n  help: give the names a TrafficPolicy with a healthCheck that may probe their addresses",

@@ -18,7 +18,7 @@ use crate::join::{ControlError, Place, objects};
 /// Field manager of the annotation.
 const MANAGER: &str = "mcdns-cordon";
 /// Value of the annotation if no reason is given.
-const NO_REASON: &str = "true";
+pub(crate) const NO_REASON: &str = "true";
 /// What to do for a cluster without a KubeFedCluster, whose object may be on another API server.
 const OTHER_INVENTORIES: &str = "\n  help: for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate` on its Cluster \
                                  or Secret: mcdns.io/cordon=true cordons it, and mcdns.io/cordon- undoes that";

@@ -11,6 +11,7 @@ use crate::{
     drain::{self, DrainError, StoredDrain},
     host::{CLUSTERS, DOMAINS, DRAINS, Host, Place, Resource, SERVICE_RECORDS},
     join::ControlError,
+    orders::OrderStore,
 };
 
 /// Time limit of one review.
@@ -119,6 +120,12 @@ impl Delegate {
     /// Deletes a Drain.
     pub async fn undrain(&self, name: &str) -> Result<(), DrainError> {
         drain::delete(&self.client, &self.namespace, name).await.map(drop)
+    }
+
+    /// Where orders for linked sites are written.
+    #[doc(hidden)]
+    pub fn orders(&self) -> OrderStore {
+        OrderStore::new(&self.client, &self.namespace)
     }
 
     /// Creates a review, and returns its status.

@@ -104,7 +104,9 @@ async fn find(host: &Host, place: Place<'_>) -> Result<Option<Value>, ApiError> 
     }
 }
 
-async fn retry_conflicts<T, F: Future<Output = Result<T, ApiError>>>(attempt: impl Fn() -> F) -> Result<T, ApiError> {
+pub(crate) async fn retry_conflicts<T, F: Future<Output = Result<T, ApiError>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T, ApiError> {
     for _ in 1..ATTEMPTS {
         match attempt().await {
             Err(ApiError::Conflict { .. }) => {}

@@ -53,6 +53,8 @@ pub mod lease;
 pub mod link;
 pub mod named;
 mod notice;
+#[doc(hidden)]
+pub mod orders;
 pub mod replicas;
 #[doc(hidden)]
 pub mod report;

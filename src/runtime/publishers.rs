@@ -191,7 +191,7 @@ impl Subscriber for Publishers {
         if was_incomplete && unread.is_empty() {
             publishing.compare();
         }
-        self.confirmations.update(engine, publishing, &self.leadership, &self.runtime);
+        self.confirmations.update(state, publishing, &self.leadership, &self.runtime);
         if domains_changed || started {
             let offers = self
                 .releases

@@ -109,6 +109,11 @@ fn every_operation_answers_as_the_openapi_document_says() {
         cases.push(json!([schema, body]));
         tested.insert(operation.to_owned());
     }
+    // Only a linked site has items.
+    assert_eq!(demo.api("GET sites"), json!([]));
+    let schema = &document["paths"]["/sites"]["get"]["responses"]["200"]["content"]["application/json"]["schema"];
+    cases.push(json!([schema, [mcdns_admin::internal::SiteSummary::default()]]));
+    tested.insert("get /sites".to_owned());
     let paths = document["paths"].as_object().unwrap().iter();
     let all =
         paths.flat_map(|(path, item)| item.as_object().unwrap().keys().map(move |method| format!("{method} {path}")));

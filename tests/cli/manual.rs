@@ -258,6 +258,10 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     // And others where something is published, or external-dns publishes here.
     admin.metrics.add(|families| collect_publishers(&[zone_report()], families));
     admin.metrics.add(|families| collect_webhook(&[(("/records", "ok"), 1)].into(), 0, families));
+    let publishes = vec![mcdns_admin::internal::SitePublisher::default()];
+    let sites =
+        [mcdns_admin::internal::SiteSummary { last_report: Some(Timestamp(0)), publishes, ..Default::default() }];
+    admin.metrics.add(move |families| mcdns_admin::internal::collect_sites(&sites, Timestamp(0), families));
     let probes = mcdns_probe::Statistics { peers: [("https://peer".to_owned(), true)].into(), ..Default::default() };
     admin.metrics.add(move |families| collect_probes(&probes, families));
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");

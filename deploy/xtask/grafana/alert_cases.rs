@@ -165,6 +165,20 @@ const CASES: &[Case] = &[
         30,
         &[("mcdns_drains{phase='Waiting'}", "0", "1"), ("mcdns_drains{phase='Moving'}", "1", "0")],
     ),
+    (
+        "McdnsSiteDown",
+        2,
+        &[("mcdns_site_up{pod='a',site='ohio'}", "1", "0"), ("mcdns_site_up{pod='b',site='ohio'}", "0", "0")],
+    ),
+    ("McdnsSiteReportRefused", 5, &[("mcdns_site_report_refused{site='ohio'}", "0", "1")]),
+    ("McdnsSiteSettingsDiffer", 30, &[("mcdns_site_differences{site='ohio'}", "0", "1")]),
+    ("McdnsSiteConfigConflict", 15, &[("mcdns_site_config_conflicts{site='ohio'}", "0", "1")]),
+    (
+        "McdnsSiteNoPublisher",
+        5,
+        &[("mcdns_site_publishing{site='ohio'}", "1", "0"), ("mcdns_site_publishing{site='tokyo'}", "0", "0")],
+    ),
+    ("McdnsSiteLeaseFlapping", 6, &[("mcdns_site_publishing{site='ohio'}", "1 0 1", "1 0 1 0 1 0 1")]),
     ("McdnsDnssecNoKeys", 2, &[("mcdns_dnssec_keys{pod='a'}", "2", "1"), ("mcdns_dnssec_keys{pod='b'}", "1", "0")]),
     (
         "McdnsZoneStoreUnreadable",

@@ -121,6 +121,21 @@ pub(super) const ROWS: &[Row] = &[
         ],
     },
     Row {
+        title: "Sites",
+        panels: &[
+            panel!("Sites with a current report", Lines, "none",
+                "max by (site) (mcdns_site_up{$sel})" => "{{site}}",
+            ),
+            panel!("Who publishes", Lines, "none",
+                "max by (site, publisher, zone) (mcdns_site_publishing{$sel})" => "{{site}}: {{zone}} to {{publisher}}",
+            ),
+            panel!("Differences between sites", Lines, "none",
+                "max by (site) (mcdns_site_differences{$sel})" => "{{site}}: settings",
+                "max by (site) (mcdns_site_config_conflicts{$sel})" => "{{site}}: superseded objects",
+            ),
+        ],
+    },
+    Row {
         title: "Publishers",
         panels: &[
             panel!("In sync", Lines, "none",

@@ -55,6 +55,7 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
     let (router, mut document) = OpenApiRouter::with_openapi(Document::openapi())
         .routes(routes!(reads::overview))
         .routes(routes!(reads::clusters))
+        .routes(routes!(reads::sites))
         .routes(routes!(reads::names))
         .routes(routes!(reads::name))
         .routes(routes!(reads::explain))

@@ -24,6 +24,7 @@ use crate::{
     publishers::{self, PublisherSummary},
     release::{self, Hold},
     simulate::{self, SimulateQuery},
+    sites::SiteSummary,
     traffic::{self, PoliciesQuery, PolicySummary, ProbeSummary, ProbesQuery},
 };
 
@@ -99,6 +100,13 @@ pub(super) async fn overview(State(admin): Shared, _: Params<NoParams>) -> Resul
 #[utoipa::path(get, path = "/clusters", responses((status = OK, description = "By name.", body = Vec<ClusterSummary>)))]
 pub(super) async fn clusters(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Vec<ClusterSummary>>> {
     Ok(Json(overview::overview(&admin).await?.clusters))
+}
+
+/// The linked sites, including this one; none without a link.
+#[utoipa::path(get, path = "/sites",
+    responses((status = OK, description = "Servers first, by name.", body = Vec<SiteSummary>)))]
+pub(super) async fn sites(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Vec<SiteSummary>>> {
+    admin.view(|state| Json(SiteSummary::all(state.sites()))).await
 }
 
 /// Searches the names.

@@ -24,6 +24,7 @@ use axum::{
 use maud::html;
 use serde::de::DeserializeOwned;
 
+pub(crate) use self::widgets::abridged;
 use crate::{
     Admin,
     error::{self, ApiError, Result},

@@ -14,6 +14,7 @@ use crate::{
     Admin,
     error::{ApiError, Result},
     overview::{self, ClusterStatus, ClusterSummary, Overview},
+    sites::SiteSummary,
 };
 
 /// With more clusters, the picture uses small tiles.
@@ -62,8 +63,24 @@ pub(super) async fn overview(admin: Arc<Admin>, _: Query) -> Result<View> {
                 p.note { "Shares of the answers at global names and hosts, with every record counted equally." }
             }
         }
+        @if !overview.sites.is_empty() { section.card #sites { h2 { "Sites" } (site_table(&overview.sites)) } }
     };
     Ok(View::new("Overview", html! {}).live(live))
+}
+
+fn site_table(sites: &[SiteSummary]) -> Markup {
+    let rows = html! {
+        @for site in sites {
+            @let [name, role, state, rest @ ..] = site.cells(mcdns_runtime::now());
+            tr {
+                td { (name) }
+                td { (role) }
+                td { (if site.problem().is_some() { Tone::Bad } else { Tone::Good }.badge(&state)) }
+                @for cell in &rest { td { (cell) } }
+            }
+        }
+    };
+    widgets::table(&SiteSummary::COLUMNS, &rows)
 }
 
 /// A tree from the answers to the regions and their clusters. A branch is as wide as its share.

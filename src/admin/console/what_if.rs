@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use maud::{Markup, html};
-use mcdns_engine::{SimulatedOutcome, Simulation};
+use mcdns_engine::{SimulatedOutcome, Simulation, Survival};
 use mcdns_model::ClusterName;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -144,6 +144,15 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
         }
         @for warning in simulation.unchecked_warnings() {
             p.banner.warn { (Tone::Warn.icon()) "Warning: " (warning) "." }
+        }
+        @if let Some(sentences) = simulation.sites.as_ref().map(Survival::sentences) {
+            (card("Sites", &html! {
+                ul.attention {
+                    @for (text, is_warning) in &sentences {
+                        li { (if *is_warning { Tone::Warn.badge("Warning") } else { Tone::Good.badge("Survives") }) span { (text) } }
+                    }
+                }
+            }))
         }
         (card(&format!("Names affected by {}", abridged(&simulation.pools, POOLS, ", ")), &html! {
             @if page.total == 0 { (widgets::empty("No name changes", "Every name keeps the pools that it has now.")) }

@@ -94,7 +94,7 @@ pub(super) fn bar(filled: f64) -> Markup {
 }
 
 /// The first items, and the number of the others.
-pub(super) fn abridged<T: ToString>(items: impl IntoIterator<Item = T>, most: usize, separator: &str) -> String {
+pub(crate) fn abridged<T: ToString>(items: impl IntoIterator<Item = T>, most: usize, separator: &str) -> String {
     let mut items = items.into_iter();
     let shown = items.by_ref().take(most).map(|item| item.to_string()).collect::<Vec<_>>().join(separator);
     match items.count() {

@@ -1,35 +1,65 @@
 //! Confirms the checkpoints of drains once the publishers hold their content.
+//!
+//! At a linked site, another one may write a zone. So each zone is reported on its own, and so is its holder.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_engine::{DrainCheckpoint, Engine};
-use mcdns_model::traffic::Confirmation;
+use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_engine::DrainCheckpoint;
+use mcdns_model::{
+    site::operations::{Delivery, Publication},
+    traffic::Confirmation,
+};
 use mcdns_publish::{Leadership, Publishing};
+use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::task::AbortHandle;
 
-use crate::{RuntimeHandle, internal::Input};
+use crate::{
+    RuntimeHandle, SourceId, State,
+    internal::{Change, Input, SourceEvent},
+};
 
 /// One waiting task for each checkpoint.
 #[derive(Default)]
-pub(super) struct Confirmations(Vec<(DrainCheckpoint, AbortHandle)>);
+pub(super) struct Confirmations {
+    tasks: Vec<(DrainCheckpoint, AbortHandle)>,
+    /// As last reported.
+    publications: Vec<Publication>,
+}
 
 impl Confirmations {
     /// Waits for the current checkpoints, and no longer for others.
     pub(super) fn update(
         &mut self,
-        engine: &Engine,
+        state: &State,
         publishing: &Publishing,
         leadership: &Arc<dyn Leadership>,
         runtime: &RuntimeHandle,
     ) {
+        let engine = state.engine();
+        if state.sites().roster.is_linked() {
+            self.report_holders(publishing, runtime);
+        }
         let mut checkpoints: BTreeMap<_, _> = engine.drain_checkpoints().map(|one| (one.name.clone(), one)).collect();
-        let outdated = self.0.extract_if(.., |(known, _)| checkpoints.get(&known.name) != Some(&*known));
+        let outdated = self.tasks.extract_if(.., |(known, _)| checkpoints.get(&known.name) != Some(&*known));
         outdated.for_each(|(_, task)| task.abort());
-        for (known, _) in &self.0 {
+        for (known, _) in &self.tasks {
             checkpoints.remove(&known.name);
         }
         for checkpoint in checkpoints.into_values() {
-            let in_force = publishing.in_force(&engine.drained_names(&checkpoint.name));
+            let names = engine.drained_names(&checkpoint.name);
+            if checkpoint.is_shared() {
+                let task = tokio::spawn(report_deliveries(
+                    checkpoint.clone(),
+                    publishing.in_force_each(&names),
+                    leadership.clone(),
+                    runtime.clone(),
+                ));
+                self.tasks.push((checkpoint, task.abort_handle()));
+                continue;
+            }
+            let in_force = publishing.in_force(&names);
             let (confirmed, leadership, runtime) = (checkpoint.clone(), leadership.clone(), runtime.clone());
             let task = tokio::spawn(async move {
                 leadership.until(true).await;
@@ -37,13 +67,52 @@ impl Confirmations {
                 tracing::info!(drain = %confirmed.name, "the publishers hold the current step of the drain");
                 runtime.submit(Input::ConfirmDrain(confirmed, Confirmation { fixed_ttl }));
             });
-            self.0.push((checkpoint, task.abort_handle()));
+            self.tasks.push((checkpoint, task.abort_handle()));
+        }
+    }
+
+    fn report_holders(&mut self, publishing: &Publishing, runtime: &RuntimeHandle) {
+        let publications = publishing.leases().into_iter().map(|(publisher, zone, lease)| Publication {
+            publisher,
+            zone,
+            has_lease: lease.holder.is_none() || lease.counter > 0,
+            holder: lease.holder,
+        });
+        let publications: Vec<_> = publications.collect();
+        if publications != self.publications {
+            submit(runtime, Event::Publications(publications.clone()));
+            self.publications = publications;
         }
     }
 }
 
+/// Reports the zones that a checkpoint waits for, and again whenever this site has published one.
+async fn report_deliveries(
+    checkpoint: DrainCheckpoint,
+    zones: Vec<(String, OwnerName, BoxFuture<'static, Ttl>)>,
+    leadership: Arc<dyn Leadership>,
+    runtime: RuntimeHandle,
+) {
+    leadership.until(true).await;
+    let (mut deliveries, mut pending) = (Vec::new(), FuturesUnordered::new());
+    for (index, (publisher, zone, in_force)) in zones.into_iter().enumerate() {
+        deliveries.push(Delivery { publisher, zone, fixed_ttl: None });
+        pending.push(async move { (index, in_force.await) }.boxed());
+    }
+    loop {
+        submit(&runtime, Event::Deliveries(checkpoint.clone(), deliveries.clone()));
+        let Some((index, fixed_ttl)) = pending.next().await else { return };
+        deliveries[index].fixed_ttl = Some(fixed_ttl);
+    }
+}
+
+fn submit(runtime: &RuntimeHandle, event: Event) {
+    let changes = vec![Change::Site(SiteEvent::Operations(event))];
+    runtime.submit(Input::Source(SourceEvent::new(SourceId::PUBLISHERS, changes, None)));
+}
+
 impl Drop for Confirmations {
     fn drop(&mut self) {
-        self.0.iter().for_each(|(_, task)| task.abort());
+        self.tasks.iter().for_each(|(_, task)| task.abort());
     }
 }

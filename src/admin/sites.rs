@@ -1,0 +1,324 @@
+//! The linked sites, for the API, the console, metrics and commands.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use mcdns_engine::{PublisherSurvival, Scenario, Simulation, Simulator, Survival, UnknownLocation};
+use mcdns_model::{
+    Resource, Timestamp, level_label,
+    report::SiteReport,
+    site::{Contact, Link, SiteName, SiteRole, operations::Publication},
+};
+use mcdns_sites::{Sites, transport::SILENCE};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// One linked site, as one server sees it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SiteSummary {
+    /// Its name.
+    pub name: String,
+    /// `server` or `agent`.
+    pub role: String,
+    /// Whether this is the site that was asked.
+    pub local: bool,
+    /// Whether it is the coordinator.
+    pub coordinator: bool,
+    /// The region of its host.
+    pub region: Option<String>,
+    /// Whether its heartbeats and reports arrive.
+    pub contact: SiteContact,
+    /// Since when it has been silent or leaderless, in milliseconds since 1970.
+    #[schema(value_type = Option<i64>)]
+    pub since: Option<Timestamp>,
+    /// The sequence number of its last accepted report.
+    pub sequence: Option<u64>,
+    /// When that report was written, in milliseconds since 1970. An idle site writes none.
+    #[schema(value_type = Option<i64>)]
+    pub last_report: Option<Timestamp>,
+    /// Why its newest report is refused.
+    pub refusal: Option<String>,
+    /// The clusters in its report.
+    pub clusters: Vec<String>,
+    /// The topics in which its settings differ from those of the local site.
+    pub differences: Vec<String>,
+    /// Its configuration objects that a newer copy supersedes.
+    pub superseded: Vec<String>,
+    /// The zones that it writes.
+    pub publishes: Vec<SitePublisher>,
+    /// The zones for which it has a publisher, but which it does not write.
+    pub standby: Vec<SitePublisher>,
+}
+
+/// Whether a site's heartbeats and reports arrive.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum SiteContact {
+    /// Both do.
+    #[default]
+    Heard,
+    /// Its replicas run, but no leader keeps its report current.
+    Leaderless,
+    /// Neither does.
+    Silent,
+}
+
+/// One zone of one publisher.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SitePublisher {
+    /// The name of the publisher.
+    pub publisher: String,
+    /// The apex of the zone.
+    pub zone: String,
+}
+
+/// Where the sites are and what they publish, for a simulation.
+#[derive(Debug)]
+pub struct Topology(Vec<SiteLocation>);
+
+#[derive(Debug)]
+struct SiteLocation {
+    summary: SiteSummary,
+    /// The member that is its host.
+    host: Option<Arc<str>>,
+    publications: Vec<Publication>,
+}
+
+impl SiteSummary {
+    /// The headings of [`Self::cells`].
+    pub const COLUMNS: [&'static str; 7] =
+        ["Site", "Role", "State", "Clusters", "Last report", "Publishes", "Differences"];
+
+    /// Returns the servers and then the agents, by name; none without a link.
+    pub fn all(sites: &Sites) -> Vec<Self> {
+        let roster = &sites.roster;
+        let Some(own) = roster.own_link() else { return Vec::new() };
+        let mut all = vec![Self::of(sites, roster.name(), own, Contact::Heard)];
+        for (name, peer) in roster.peers() {
+            all.push(Self { refusal: peer.refusal.clone(), ..Self::of(sites, name, &peer.link, peer.contact) });
+        }
+        all.sort_by_cached_key(|site| (!site.is_server(), site.name.clone()));
+        for (key, conflict) in sites.config.conflicts() {
+            if let Some(loser) = all.iter_mut().find(|site| site.name == *conflict.site) {
+                loser.superseded.push(format!("{} {}", key.kind.as_str(), key.namespaced_name()));
+            }
+        }
+        all
+    }
+
+    fn of(sites: &Sites, name: &SiteName, link: &Link, contact: Contact) -> Self {
+        let (roster, report, is_server) = (&sites.roster, report_of(sites, name), link.role == SiteRole::Server);
+        let header = report.and_then(|report| report.site.as_ref());
+        // A command has not the settings of the servers, so reports are compared.
+        let own = roster.own_report().and_then(|report| report.site.as_ref()).filter(|_| is_server);
+        let differences = header.zip(own).into_iter().flat_map(|(theirs, own)| {
+            own.settings
+                .iter()
+                .filter(|(topic, digest)| theirs.settings.get(*topic).is_some_and(|other| other != *digest))
+        });
+        let (contact, since) = match contact {
+            Contact::Heard => (SiteContact::Heard, None),
+            Contact::Leaderless(since) => (SiteContact::Leaderless, Some(since)),
+            Contact::Silent(since) => (SiteContact::Silent, Some(since)),
+        };
+        let mut clusters: Vec<_> =
+            report.into_iter().flat_map(SiteReport::clusters).map(|(name, _)| name.to_string()).collect();
+        clusters.sort();
+        let (mut publishes, mut standby) = (Vec::new(), Vec::new());
+        for Publication { publisher, zone, holder, .. } in sites.operations.publications(name) {
+            // A site that is only cut off goes on renewing its lease, which this site then sees.
+            let mut seen = sites.operations.publications(roster.name()).iter();
+            let is_seen = seen.any(|one| one.has_lease && one.zone == *zone && one.holder == *holder);
+            let writes = holder.as_ref() == Some(name) && (contact == SiteContact::Heard || is_seen);
+            let list = if writes { &mut publishes } else { &mut standby };
+            list.push(SitePublisher { publisher: publisher.clone(), zone: zone.to_string() });
+        }
+        Self {
+            name: name.to_string(),
+            role: if is_server { "server" } else { "agent" }.to_owned(),
+            local: name == roster.name(),
+            coordinator: roster.coordinator() == Some(name),
+            region: header.and_then(|header| header.region.as_deref()).map(str::to_owned),
+            contact,
+            since,
+            sequence: report.map(|report| report.sequence),
+            last_report: report.and_then(|report| report.written),
+            clusters,
+            differences: differences.map(|(topic, _)| topic.clone()).collect(),
+            publishes,
+            standby,
+            ..Self::default()
+        }
+    }
+
+    fn is_server(&self) -> bool {
+        self.role == "server"
+    }
+
+    /// Names what keeps its report from being current, with the consequence.
+    pub fn problem(&self) -> Option<(&'static str, String)> {
+        let stale = "its last report stays in force";
+        let (state, what) = match (self.contact, &self.refusal) {
+            (SiteContact::Silent, _) if self.sequence.is_some() => ("Silent", format!("is silent; {stale}")),
+            (_, Some(why)) => ("Refused", format!("has sent a report that is refused: {why}")),
+            _ if self.sequence.is_none() => ("No report", "has no report here yet".to_owned()),
+            (SiteContact::Heard, _) => return None,
+            _ => ("Leaderless", format!("has no leader that reports; {stale}")),
+        };
+        Some((state, format!("site {} {what}", self.name)))
+    }
+
+    /// The seconds since its last report.
+    pub(crate) fn report_age(&self, now: Timestamp) -> Option<u64> {
+        self.last_report.map(|at| u64::try_from(now.0.saturating_sub(at.0) / 1000).unwrap_or(0))
+    }
+
+    /// Its row in a table.
+    pub fn cells(&self, now: Timestamp) -> [String; 7] {
+        let list = |items: Vec<String>| {
+            if items.is_empty() { "-".to_owned() } else { crate::console::abridged(items, 4, ", ") }
+        };
+        let age = self.report_age(now).map(|seconds| {
+            let units = [(86_400, "d"), (3600, "h"), (60, "m")];
+            let (size, unit) = units.into_iter().find(|(size, _)| seconds >= 2 * size).unwrap_or((1, "s"));
+            format!("{}{unit} ago", seconds / size)
+        });
+        let settings = self.differences.iter().map(|topic| format!("{topic} settings"));
+        [
+            format!("{}{}", self.name, if self.local { " (local)" } else { "" }),
+            format!("{}{}", self.role, if self.coordinator { ", coordinator" } else { "" }),
+            self.problem().map_or("Ready", |(state, _)| state).to_owned(),
+            list(self.clusters.clone()),
+            list(age.into_iter().collect()),
+            list(self.publishes.iter().map(|one| format!("{} to {}", one.zone, one.publisher)).collect()),
+            list(settings.chain(self.superseded.iter().cloned()).collect()),
+        ]
+    }
+}
+
+fn report_of<'s>(sites: &'s Sites, name: &str) -> Option<&'s SiteReport> {
+    let report = sites.roster.peers().get(name).map_or(sites.roster.own_report(), |peer| peer.report.as_ref());
+    report.map(Arc::as_ref)
+}
+
+impl Topology {
+    /// Copies what a simulation needs.
+    pub fn of(sites: &Sites) -> Self {
+        let locate = |summary: SiteSummary| {
+            let mut clusters = report_of(sites, &summary.name).into_iter().flat_map(SiteReport::clusters);
+            let host = clusters.find(|(_, object)| matches!(&object.resource, Resource::Cluster(fact) if fact.is_host));
+            let publications = sites.operations.publications(&summary.name).to_vec();
+            SiteLocation { host: host.map(|(name, _)| name.clone()), publications, summary }
+        };
+        Self(SiteSummary::all(sites).into_iter().map(locate).collect())
+    }
+
+    /// Runs a simulation, and adds what a failure leaves of the sites.
+    pub fn simulate(
+        &self,
+        simulator: Simulator,
+        scenario: &Scenario,
+        until_unready: Duration,
+    ) -> Result<Simulation, UnknownLocation> {
+        let sites = match scenario {
+            Scenario::Fail { clusters, regions } if !self.0.is_empty() => Some(self.survival(clusters, regions)),
+            _ => None,
+        };
+        let loses_site = sites.as_ref().is_some_and(|sites| !sites.lost.is_empty());
+        let until_unready = if loses_site { until_unready.max(SILENCE) } else { until_unready };
+        Ok(Simulation { sites, ..simulator.simulate(scenario, until_unready)? })
+    }
+
+    fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {
+        let regions: Vec<_> = regions.iter().filter_map(|region| level_label(region)).collect();
+        let (mut survival, mut writers) = (Survival::default(), BTreeMap::<_, Vec<String>>::new());
+        for SiteLocation { summary: site, host, publications } in &self.0 {
+            let region = site.region.as_deref().and_then(level_label);
+            let is_running = site.is_server() && site.contact != SiteContact::Silent && site.sequence.is_some();
+            if region.as_ref().is_some_and(|region| regions.contains(region))
+                || clusters.iter().any(|cluster| Some(cluster.as_str()) == host.as_deref())
+            {
+                survival.lost.push(site.name.clone());
+                survival.coordinator_lost |= site.coordinator;
+            } else if is_running && region.is_none() && !regions.is_empty() {
+                survival.unlocated.push(site.name.clone());
+            } else if is_running {
+                survival.name_servers.push(site.name.clone());
+            }
+            // Publishers of one name that see different holders write to different destinations.
+            for one in publications.iter().filter(|_| site.contact == SiteContact::Heard) {
+                let can_write = survival.name_servers.contains(&site.name) && (one.has_lease || site.coordinator);
+                writers.entry(one).or_default().extend(can_write.then(|| site.name.clone()));
+            }
+        }
+        survival.publishers.extend(writers.into_iter().map(|(one, sites)| PublisherSurvival {
+            publisher: one.publisher.clone(),
+            zone: one.zone.to_string(),
+            sites,
+        }));
+        survival
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn server(name: &str, region: Option<&str>, publishers: &[(&str, &str)]) -> SiteLocation {
+        let publication = |&(publisher, holder): &(&str, &str)| Publication {
+            publisher: publisher.to_owned(),
+            zone: "example.com".parse().unwrap(),
+            holder: Some(holder.into()),
+            has_lease: publisher != "webhook",
+        };
+        let summary = SiteSummary {
+            name: name.to_owned(),
+            role: "server".to_owned(),
+            coordinator: name == "ohio",
+            region: region.map(str::to_owned),
+            sequence: Some(1),
+            ..SiteSummary::default()
+        };
+        SiteLocation { summary, host: Some(name.into()), publications: publishers.iter().map(publication).collect() }
+    }
+
+    #[test]
+    fn a_publisher_survives_only_where_another_site_can_take_over() {
+        let topology = Topology(vec![
+            server("ohio", Some("us"), &[("aws", "ohio"), ("etcd", "ohio"), ("webhook", "ohio")]),
+            server("tokyo", Some("jp"), &[("aws", "ohio"), ("etcd", "tokyo"), ("webhook", "ohio")]),
+        ]);
+        let survival = topology.survival(&[], &["US".to_owned()]);
+        let writers: Vec<_> =
+            survival.publishers.iter().map(|one| format!("{}:{}", one.publisher, one.sites.concat())).collect();
+        assert_eq!(writers, ["aws:tokyo", "etcd:", "etcd:tokyo", "webhook:"]);
+        assert!(survival.coordinator_lost && !survival.is_safe() && survival.name_servers == ["tokyo"]);
+        assert_eq!(topology.survival(&["ohio".to_owned()], &[]), survival);
+        assert!(topology.survival(&[], &["eu".to_owned()]).is_safe());
+    }
+
+    #[test]
+    fn agents_and_silent_or_unlocated_servers_do_not_count_as_survivors() {
+        let mut sites = [("ohio", Some("us")), ("tokyo", Some("jp")), ("factory", Some("eu")), ("lab", None)]
+            .map(|(name, region)| server(name, region, &[]));
+        (sites[1].summary.contact, sites[2].summary.role) = (SiteContact::Silent, "agent".to_owned());
+        let survival = Topology(sites.into()).survival(&[], &["us".to_owned()]);
+        assert_eq!(survival.sentences()[0], ("a name server survives at no site".to_owned(), true));
+        assert!(!survival.is_safe() && survival.unlocated == ["lab"]);
+    }
+
+    #[test]
+    fn a_row_shows_the_state_and_what_differs() {
+        let site = SiteSummary {
+            contact: SiteContact::Leaderless,
+            last_report: Some(Timestamp(0)),
+            differences: vec!["zones".to_owned()],
+            superseded: vec!["TrafficPolicy shop/web".to_owned()],
+            ..server("ohio", None, &[]).summary
+        };
+        assert_eq!(
+            site.cells(Timestamp(200_000)).join("|"),
+            "ohio|server, coordinator|Leaderless|-|3m ago|-|zones settings, TrafficPolicy shop/web"
+        );
+    }
+}

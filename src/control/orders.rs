@@ -1,0 +1,164 @@
+//! Writes an operator's orders for linked sites, and carries out those that concern this host.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use kube::Client;
+use mcdns_engine::CORDON_ANNOTATION;
+use mcdns_model::{
+    check::{OneLine, causes},
+    site::operations::Order,
+};
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, State,
+    internal::{Commit, Subscriber},
+};
+use mcdns_sites::operations::Task;
+use serde::Serialize;
+use serde_json::{Value, json};
+use tokio::{sync::watch, task::JoinSet, time::sleep};
+
+use crate::{
+    ApiError,
+    cordon::NO_REASON,
+    host::{CLUSTERS, DRAINS, Host, Place, Resource},
+    named::Problem,
+};
+
+const SITES: Resource = Resource { plural: mcdns_api::site::PLURAL, ..DRAINS };
+/// The time limit of one request.
+const LIMIT: Duration = Duration::from_secs(15);
+/// The pause before tasks that are still due are repeated.
+const RETRY: Duration = Duration::from_secs(2);
+
+/// The system namespace of a host, where orders are written.
+#[derive(Clone)]
+pub struct OrderStore {
+    host: Host,
+    namespace: String,
+}
+
+/// Whether a host is a linked site.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Linkage {
+    /// It has no Site that the caller may list.
+    Unlinked,
+    /// It is an agent.
+    Agent,
+    /// It is the server of this name.
+    Server(String),
+}
+
+/// Why a request about orders failed.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {action} in the host cluster: {}", causes(.error))]
+pub struct OrderError {
+    action: String,
+    error: ApiError,
+}
+
+/// The subscriber that carries out orders while this replica leads.
+#[derive(Debug)]
+pub struct Executor {
+    tasks: watch::Sender<Vec<Task>>,
+    _worker: JoinSet<()>,
+}
+
+impl OrderStore {
+    /// `namespace` is the system namespace.
+    pub fn new(client: &Client, namespace: &str) -> Self {
+        Self { host: Host::new(client.clone()), namespace: namespace.to_owned() }
+    }
+
+    /// Finds the host's own Site. That of a server is the only one without credentials.
+    pub async fn linkage(&self) -> Result<Linkage, OrderError> {
+        let list = match self.host.read(Place::object(SITES, &self.namespace, ""), LIMIT).await {
+            Ok(list) => list,
+            Err(ApiError::NotFound | ApiError::KindMissing { .. } | ApiError::Forbidden { .. }) => Value::Null,
+            Err(error) => return Err(OrderError { action: "list the Sites".to_owned(), error }),
+        };
+        let is_agent = |site: &&Value| site["spec"]["role"] == "agent";
+        let sites = list["items"].as_array().into_iter().flatten();
+        Ok(match sites.filter(|site| site["spec"]["secretRef"].is_null()).min_by_key(is_agent) {
+            None => Linkage::Unlinked,
+            Some(site) if is_agent(&site) => Linkage::Agent,
+            Some(site) => Linkage::Server(site["metadata"]["name"].as_str().unwrap_or_default().to_owned()),
+        })
+    }
+
+    /// Adds orders to the host's own Site.
+    pub async fn submit(&self, site: &str, orders: &[Order]) -> Result<(), OrderError> {
+        let annotations: BTreeMap<_, _> = orders.iter().map(Order::annotation).collect();
+        if annotations.is_empty() {
+            return Ok(());
+        }
+        self.annotate(SITES, site, annotations).await
+    }
+
+    /// Deletes a Drain, unless it has been replaced.
+    pub async fn delete_drain(&self, name: &str, uid: &str) -> Result<(), OrderError> {
+        let place = Place::object(DRAINS, &self.namespace, name);
+        let attempt = || async move {
+            let object = self.host.read(place, LIMIT).await?;
+            if object["metadata"]["uid"] == uid {
+                let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
+                self.host.delete(place, uid, version, LIMIT).await?;
+            }
+            Ok(())
+        };
+        match crate::drain::retry_conflicts(attempt).await {
+            Ok(()) | Err(ApiError::NotFound) => Ok(()),
+            Err(error) => Err(OrderError { action: format!("delete Drain {}", OneLine(name)), error }),
+        }
+    }
+
+    async fn annotate(&self, resource: Resource, name: &str, annotations: impl Serialize) -> Result<(), OrderError> {
+        let patch = json!({"metadata": {"annotations": annotations}});
+        let patched = self.host.merge(Place::object(resource, &self.namespace, name), &patch, LIMIT).await;
+        let action = format!("patch {}.{}/{}", resource.plural, resource.group, OneLine(name));
+        patched.map(drop).map_err(|error| OrderError { action, error })
+    }
+
+    async fn execute(&self, task: &Task) -> Result<(), OrderError> {
+        match task {
+            Task::Annotate(cluster, reason) => {
+                let value = reason.as_deref().map(|reason| if reason.is_empty() { NO_REASON } else { reason });
+                self.annotate(CLUSTERS, cluster, json!({CORDON_ANNOTATION: value})).await
+            }
+            Task::DeleteDrain(name, uid) => self.delete_drain(name, uid).await,
+            Task::Clear(site, key) => self.annotate(SITES, site, json!({key: null})).await,
+        }
+    }
+}
+
+impl Executor {
+    /// Starts an executor, which is idle until there is an order.
+    pub fn start(store: OrderStore, runtime: RuntimeHandle) -> Self {
+        let ((tasks, mut due), mut worker) = (watch::channel(Vec::<Task>::new()), JoinSet::new());
+        worker.spawn(async move {
+            let mut problem = Problem::new(SourceId("orders"));
+            loop {
+                let (tasks, mut failure) = (due.borrow_and_update().clone(), None);
+                for task in &tasks {
+                    if due.borrow().contains(task) {
+                        failure = store.execute(task).await.err().or(failure);
+                    }
+                }
+                problem.set(&runtime, failure.map(|error| format!("{error}; the order is in force meanwhile")));
+                tokio::select! {
+                    changed = due.changed() => if changed.is_err() { return },
+                    () = sleep(RETRY), if !tasks.is_empty() => {}
+                }
+            }
+        });
+        Self { tasks, _worker: worker }
+    }
+}
+
+impl Subscriber for Executor {
+    fn commit(&mut self, _: &Commit, state: &State) {
+        let due = if state.is_paused() { &[] } else { state.sites().operations.tasks() };
+        if *self.tasks.borrow() != due {
+            self.tasks.send_replace(due.to_vec());
+        }
+    }
+}
