@@ -6,6 +6,7 @@
 
 #[path = "../../core/tests/records/generators.rs"]
 mod generators;
+mod operations;
 mod site;
 
 use std::{collections::BTreeMap, sync::Arc};

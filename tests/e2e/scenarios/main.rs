@@ -34,6 +34,7 @@ mod reports;
 mod restore;
 mod routes;
 mod site_configuration;
+mod site_operations;
 mod site_transport;
 mod sources;
 mod tokens;

@@ -1,0 +1,277 @@
+//! Cordons and drains across linked sites.
+
+mod network;
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    Resource, ResourceKind,
+    site::operations::{Delivery, Order, Publication, Subject},
+    traffic::{DrainPhase, DrainStatus},
+};
+use mcdns_sites::operations::Event;
+use proptest::prelude::*;
+
+use self::network::{NAMES, Network, Site, system};
+
+const OHIO: usize = 0;
+const PARIS: usize = 1;
+const TOKYO: usize = 2;
+
+fn apex() -> OwnerName {
+    OwnerName::parse("example.com").unwrap()
+}
+
+impl Site {
+    fn address_count(&self) -> usize {
+        let name = OwnerName::parse("web.shop.galactic.svc.example.com").unwrap();
+        let entry = self.state.engine().snapshot().zone(&apex()).unwrap().entry(&name);
+        entry.iter().flat_map(|entry| &entry.rrsets).map(|rrset| rrset.data().len()).sum()
+    }
+
+    fn status(&self) -> Option<DrainStatus> {
+        self.state.engine().report_drain("d", Some(self.now))?.status
+    }
+
+    fn phase(&self) -> Option<DrainPhase> {
+        self.status().map(|status| status.phase)
+    }
+
+    fn message(&self) -> String {
+        self.state.engine().report_drain("d", None).unwrap().conditions[1].message.clone()
+    }
+
+    /// Reports the holder of its one publisher, and whether this site has published the drain's current step.
+    fn publish(&mut self, holder: usize, fixed_ttl: Option<u32>) {
+        let (publisher, holder) = ("aws".to_owned(), Some(NAMES[holder].into()));
+        self.handle(Event::Publications(vec![Publication {
+            publisher: publisher.clone(),
+            zone: apex(),
+            holder,
+            has_lease: true,
+        }]));
+        let checkpoint = self.state.engine().drain_checkpoints().next().unwrap();
+        self.handle(Event::Deliveries(checkpoint, vec![Delivery { publisher, zone: apex(), fixed_ttl }]));
+    }
+}
+
+impl Network {
+    fn address_counts(&self) -> [usize; 3] {
+        self.sites.each_ref().map(Site::address_count)
+    }
+
+    fn phases(&self) -> [Option<DrainPhase>; 3] {
+        self.sites.each_ref().map(Site::phase)
+    }
+
+    /// Waits for longer than a move and all TTLs.
+    fn wait(&mut self) {
+        self.pass(1000);
+        self.pass(1000);
+    }
+
+    fn with_ohio_drained() -> Self {
+        let mut network = Self::linked(false);
+        network.sites[OHIO].drain("ohio", 100);
+        network.wait();
+        assert_eq!((network.phases(), network.address_counts()), ([Some(DrainPhase::Drained); 3], [2; 3]));
+        network
+    }
+}
+
+#[test]
+fn a_cordon_from_another_site_becomes_the_annotation_which_then_decides() {
+    let mut network = Network::linked(false);
+    network.sites[TOKYO].cordon("ohio", true);
+    assert_eq!(network.address_counts(), [3, 3, 2]);
+    network.settle();
+    assert_eq!(network.address_counts(), [2; 3]);
+    assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(true));
+    assert!(network.sites[TOKYO].annotations.is_empty());
+    network.sites[OHIO].set_cluster(true, false);
+    network.settle();
+    assert_eq!(network.address_counts(), [3; 3]);
+}
+
+#[test]
+fn a_survivor_with_a_slow_clock_undoes_the_cordon_of_a_lost_site() {
+    let mut network = Network::linked(false);
+    network.sites[OHIO].now.0 += 3_600_000;
+    network.sites[OHIO].cordon("ohio", true);
+    network.settle();
+    network.silence(&[OHIO]);
+    network.sites[TOKYO].cordon("ohio", false);
+    network.settle();
+    let is_cordoned = |site: &Site| site.state.engine().cluster_states().any(|(_, state)| state.cordoned);
+    assert_eq!(network.sites.each_ref().map(is_cordoned), [true, false, false]);
+
+    // The order outlives the site where it was given.
+    network.silence(&[TOKYO]);
+    network.link(&[OHIO, PARIS]);
+    assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(false));
+}
+
+#[test]
+fn a_survivor_finishes_a_drain_once_the_lost_site_is_silent() {
+    let mut network = Network::linked(false);
+    network.sites[OHIO].drain("ohio", 100);
+    network.settle();
+    let start = network.sites[OHIO].status().unwrap().start;
+    network.silence(&[OHIO]);
+    network.wait();
+    assert_eq!(
+        network.sites[TOKYO].status().map(|status| (status.phase, status.start)),
+        Some((DrainPhase::Drained, start))
+    );
+}
+
+#[test]
+fn drained_waits_for_a_server_until_it_is_silent() {
+    let mut network = Network::linked(false);
+    network.sites[TOKYO].drain("tokyo", 100);
+    network.settle();
+    network.cut_off.insert(PARIS);
+    network.wait();
+    assert_eq!(network.sites[TOKYO].message(), "waiting for site paris");
+    network.silence(&[PARIS]);
+    assert_eq!(network.sites[TOKYO].phase(), Some(DrainPhase::Waiting));
+    network.wait();
+    assert_eq!(network.sites[TOKYO].phase(), Some(DrainPhase::Drained));
+}
+
+#[test]
+fn drained_waits_for_whichever_site_publishes() {
+    let mut network = Network::linked(true);
+    network.sites[OHIO].drain("ohio", 100);
+    network.wait();
+    network.sites.iter_mut().for_each(|site| site.publish(PARIS, None));
+    network.silence(&[PARIS]);
+    network.sites[TOKYO].publish(TOKYO, Some(60));
+    network.wait();
+    // For all that ohio knows, tokyo has written to another destination.
+    assert_eq!(network.sites[OHIO].message(), "waiting for publisher aws");
+    network.sites[OHIO].publish(TOKYO, None);
+    network.settle();
+    assert_eq!(network.sites[OHIO].status().unwrap().answer_expiry, Some(network.sites[OHIO].now.plus_seconds(61)));
+}
+
+#[test]
+fn a_removed_drain_stays_removed_when_its_site_returns_or_is_restored() {
+    let (mut network, key) = (Network::with_ohio_drained(), system(ResourceKind::Drain, "d"));
+    let backup = network.sites[OHIO].objects.clone();
+    network.silence(&[OHIO]);
+    network.sites[TOKYO].undrain();
+    network.settle();
+    assert_eq!(network.phases()[1..], [None; 2]);
+    network.silence(&[]);
+    assert!(!network.sites[OHIO].objects.contains_key(&key));
+
+    network.sites[OHIO].objects = backup;
+    network.restart(OHIO);
+    assert_eq!(network.address_counts(), [3; 3]);
+    network.settle();
+    assert!(!network.sites[OHIO].objects.contains_key(&key));
+}
+
+#[test]
+fn a_new_drain_does_not_inherit_the_schedule_of_a_lost_site() {
+    let mut network = Network::with_ohio_drained();
+    network.silence(&[OHIO]);
+    network.sites[TOKYO].undrain();
+    network.sites[TOKYO].drain("ohio", 100);
+    network.settle();
+    network.silence(&[]);
+    assert_eq!(network.phases(), [Some(DrainPhase::LoweringTtl); 3]);
+}
+
+#[test]
+fn an_edit_at_another_site_keeps_the_cluster_out_and_waits_again() {
+    let mut network = Network::with_ohio_drained();
+    network.sites[TOKYO].drain("ohio", 200);
+    assert_eq!(network.sites[TOKYO].phase(), Some(DrainPhase::Waiting));
+    network.settle();
+    assert_eq!((network.phases(), network.address_counts()), ([Some(DrainPhase::Waiting); 3], [2; 3]));
+    assert_eq!(network.sites[TOKYO].status().unwrap().observed_generation, 1);
+    network.sites[TOKYO].drain("paris", 200);
+    network.settle();
+    assert_eq!(network.phases(), [Some(DrainPhase::LoweringTtl); 3]);
+}
+
+#[test]
+fn a_drain_stays_complete_through_restarts_a_partition_and_an_unlink() {
+    let mut network = Network::with_ohio_drained();
+    (0..3).for_each(|site| network.restart(site));
+    assert_eq!(network.phases(), [Some(DrainPhase::Drained); 3]);
+    network.silence(&[OHIO]);
+    network.pass(100_000);
+    assert_eq!(network.sites[OHIO].phase(), Some(DrainPhase::Blocked));
+    network.silence(&[]);
+    assert_eq!(network.address_counts(), [2; 3]);
+    network.wait();
+
+    network.cut_off.insert(OHIO);
+    network.sites[TOKYO].drain("ohio", 100);
+    network.link(&[PARIS, TOKYO]);
+    assert_eq!(network.phases()[1..], [Some(DrainPhase::Drained); 2]);
+}
+
+#[test]
+fn linking_keeps_the_schedule_that_a_host_has() {
+    let status = DrainStatus { observed_generation: 1, ..Network::with_ohio_drained().sites[OHIO].status().unwrap() };
+    let mut network = Network::unlinked(false);
+    network.sites.iter_mut().for_each(|site| site.now.0 += 9_000_000);
+    network.sites.iter_mut().for_each(|site| site.drain("ohio", 100));
+    network.sites[TOKYO].put(&system(ResourceKind::DrainStatus, "d"), Resource::DrainStatus(status.clone().into()));
+    network.link(&[OHIO, PARIS, TOKYO]);
+    assert!(network.sites.iter().all(|site| site.status().unwrap().start == status.start));
+    assert_eq!(network.address_counts(), [2; 3]);
+}
+
+#[test]
+fn old_tombstones_are_dropped_only_when_no_report_needs_them() {
+    let mut network = Network::with_ohio_drained();
+    network.silence(&[OHIO]);
+    let tokyo = &mut network.sites[TOKYO];
+    tokyo.undrain();
+    let removal = |number: i64| Order {
+        subject: Subject::Removal(number.to_string().into()),
+        version: tokyo.now.0 + number,
+        reason: None,
+        is_settled: false,
+    };
+    let orders: Vec<_> = (1..=210).map(removal).collect();
+    tokyo.handle(Event::Orders(orders.into_iter().map(|order| (order.annotation().0, order)).collect()));
+    tokyo.submit(&[]);
+    network.settle();
+    let count = |site: &Site| site.state.sites().operations.keys().count();
+    assert_eq!((count(&network.sites[PARIS]), network.sites[PARIS].phase()), (201, None));
+    network.silence(&[]);
+    assert_eq!((network.sites.each_ref().map(count), network.phases()), ([200; 3], [None; 3]));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn all_sites_agree_after_any_actions_and_partitions(steps in prop::collection::vec((0..8_u8, 0..3_usize), 1..16)) {
+        let (mut network, mut is_cordoned) = (Network::linked(false), false);
+        for (step, site) in steps {
+            match step {
+                0 | 1 => {
+                    is_cordoned = step == 0;
+                    network.sites[site].cordon("paris", is_cordoned);
+                }
+                2 | 3 => network.sites[site].drain("ohio", u64::from(step) * 50),
+                4 => network.sites[site].undrain(),
+                5 => network.silence(&[site]),
+                6 => network.silence(&[]),
+                _ => network.restart(site),
+            }
+            network.pass(70);
+        }
+        network.silence(&[]);
+        network.wait();
+        let phase = network.sites[OHIO].state.engine().drain_names().next().map(|_| DrainPhase::Drained);
+        prop_assert_eq!(network.phases(), [phase; 3]);
+        prop_assert_eq!(network.address_counts(), [3 - usize::from(is_cordoned) - usize::from(phase.is_some()); 3]);
+    }
+}
