@@ -50,6 +50,7 @@ pub mod kinds {
     pub const DNS_ENDPOINT: Kind = kind(DNS, "dnsendpoints");
     pub const TRAFFIC_POLICY: Kind = kind(TRAFFIC, "trafficpolicies");
     pub const DRAIN: Kind = kind(TRAFFIC, "drains");
+    pub const SITE: Kind = kind(TRAFFIC, "sites");
     pub const SITE_REPORT: Kind = kind(TRAFFIC, "sitereports");
     pub const CLUSTER: Kind = kind("apis/core.kubefed.io/v1beta1", "kubefedclusters");
     pub const FEDERATED_SERVICE: Kind = kind("apis/types.kubefed.io/v1beta1", "federatedservices");

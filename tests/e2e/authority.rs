@@ -8,6 +8,7 @@ use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer},
 };
+use serde_json::{Value, json};
 
 /// Signs the certificates of servers on the loopback interface.
 pub struct Authority {
@@ -61,6 +62,22 @@ impl Authority {
     /// The certificate in DER.
     pub fn der(&self) -> Vec<u8> {
         self.certificate.der().to_vec()
+    }
+
+    /// A kubeconfig with a context for each of `(name, server, token)`; the first is the current one.
+    pub fn kubeconfig(&self, contexts: &[(&str, &str, &str)]) -> String {
+        let bundle = self.bundle();
+        let list = |make: &dyn Fn(&str, &str, &str) -> Value| -> Vec<Value> {
+            contexts.iter().map(|(name, server, token)| make(name, server, token)).collect()
+        };
+        let config = json!({"apiVersion": "v1", "kind": "Config", "current-context": contexts[0].0,
+            "clusters": list(&|name, server, _| json!({"name": name,
+                "cluster": {"server": server, "certificate-authority-data": bundle}})),
+            "users": list(&|name, _, token| json!({"name": name, "user": {"token": token}})),
+            "contexts": list(&|name, _, _| json!({"name": name, "context": {"cluster": name, "user": name}})),
+        });
+        // JSON is YAML.
+        config.to_string()
     }
 
     /// What a client needs that trusts nobody else.

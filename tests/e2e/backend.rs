@@ -12,7 +12,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{api::RUNTIME, wait_for};
+use crate::{api::RUNTIME, network, wait_for};
 
 /// A backend. It stops when dropped.
 #[derive(Debug)]
@@ -44,7 +44,8 @@ impl Backend {
     /// Listens again after [`Backend::stop`].
     #[track_caller]
     pub fn revive(&mut self) {
-        let listener = wait_for("the backend listens", || RUNTIME.block_on(TcpListener::bind(self.address)));
+        let bind = || RUNTIME.block_on(TcpListener::bind(self.address));
+        let listener = wait_for("the backend listens", || network::at(self.address.ip(), bind));
         let state = self.state.clone();
         self.listener = Some(RUNTIME.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {

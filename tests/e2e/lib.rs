@@ -18,6 +18,7 @@
 #![allow(clippy::panic, clippy::missing_panics_doc, reason = "a test fails by a panic")]
 #![allow(clippy::print_stderr, reason = "a test that fails says what it saw, where its runner collects it")]
 
+pub mod acme;
 pub mod api;
 pub mod asker;
 pub mod authority;
@@ -25,14 +26,17 @@ pub mod backend;
 pub mod client;
 pub mod collector;
 pub mod controllers;
+pub mod destinations;
 pub mod dns;
 pub mod dnssec;
+pub mod gate;
 pub mod karmada;
 pub mod keeper;
 pub mod kubelet;
 pub mod manifests;
 pub mod mcdns;
 pub mod mcs;
+pub mod network;
 pub mod nsupdate;
 pub mod objects;
 pub mod peers;
@@ -40,6 +44,7 @@ pub mod programs;
 pub mod proxy;
 pub mod recorder;
 pub mod server;
+pub mod sites;
 pub mod traefik;
 pub mod unbound;
 pub mod world;

@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{Read, Write},
-    net::{SocketAddr, TcpStream},
+    net::{Ipv4Addr, SocketAddr, TcpStream},
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::{Arc, Mutex, PoisonError},
@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use support::free_address;
 
 use crate::{
-    PATIENCE, World, dns, keeper::Kept, objects::merge, programs, server::tail, sum_of_metric, until_equal, wait_for,
+    PATIENCE, World, dns, keeper::Kept, network, objects::merge, programs, server::tail, sum_of_metric, until_equal,
+    wait_for,
 };
 
 /// `mcdns run`, on ports that stay its own when it starts again.
@@ -121,8 +122,14 @@ impl Wanted {
     /// Starts it without waiting for more than that it serves.
     #[track_caller]
     pub fn start(self) -> Mcdns {
+        self.start_at(Ipv4Addr::LOCALHOST)
+    }
+
+    /// The same at another loopback address.
+    #[track_caller]
+    pub fn start_at(self, address: Ipv4Addr) -> Mcdns {
         let log = self.folder.join("log");
-        let (server, admin) = (free_address(), free_address());
+        let [server, admin] = [(); 2].map(|()| SocketAddr::from((address, free_address().port())));
         let mut mcdns = Mcdns { server, admin, process: None, log, wanted: self, told: Arc::default() };
         mcdns.revive();
         mcdns
@@ -174,14 +181,18 @@ impl Mcdns {
         let settings = wanted.write_settings();
         let mut command = Command::new(wanted.program.clone().unwrap_or_else(programs::mcdns));
         command.env_clear().envs(wanted.environment.iter().map(|(name, value)| (name, value)));
-        command.args([wanted.subcommand, "--listen", &self.server.to_string(), "--admin", &self.admin.to_string()]);
-        command.arg("--settings").arg(&settings);
+        command.args([wanted.subcommand, "--settings"]).arg(&settings);
+        let listens = wanted.settings["site"]["role"] != "agent";
+        if listens {
+            command.args(["--listen", &self.server.to_string(), "--admin", &self.admin.to_string()]);
+        }
         if let Some(kubeconfig) = &wanted.kubeconfig {
             command.arg("--kubeconfig").arg(kubeconfig);
         }
         command.arg("--state-dir").arg(wanted.folder.join("state")).args(&wanted.arguments);
         let log = fs::File::options().create(true).append(true).open(&self.log).expect("a file that can be written");
-        let mut process = Kept::start(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log));
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log);
+        let mut process = network::at(self.server.ip(), || Kept::start(&mut command));
         let mut stdout = process.child().stdout.take().expect("a pipe");
         let told = self.told.clone();
         thread::spawn(move || {
@@ -192,7 +203,9 @@ impl Mcdns {
             }
         });
         self.process = Some(process);
-        self.until_page("/healthz", |code, _| code == 200);
+        if listens {
+            self.until_page("/healthz", |code, _| code == 200);
+        }
     }
 
     /// Starts another program in its place, over the same state and with the same settings.

@@ -12,7 +12,7 @@ use crate::{keeper::Kept, programs, wait_for};
 
 /// The name of the TSIG key that signs all updates.
 pub const KEY: &str = "updater";
-const SECRET: &str = "8VxHxQF0gwMPcVXK2cJYtO0k3kzYFmTlVAxlSXGBjCo=";
+pub(crate) const SECRET: &str = "8VxHxQF0gwMPcVXK2cJYtO0k3kzYFmTlVAxlSXGBjCo=";
 
 /// A client of one zone at one server. It uses TCP, so it never repeats an update.
 #[derive(Debug)]

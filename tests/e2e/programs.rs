@@ -4,7 +4,11 @@ use std::{
     env,
     path::{Path, PathBuf},
     process::Command,
+    sync::OnceLock,
 };
+
+/// Overrides [`mcdns`], for benchmarks.
+pub static MCDNS: OnceLock<PathBuf> = OnceLock::new();
 
 /// The API server: what `MCDNS_E2E_API_SERVER` names, else the pinned one.
 #[track_caller]
@@ -56,8 +60,8 @@ pub fn faketime() -> PathBuf {
 /// The program under test: what `MCDNS_E2E_PROGRAM` names, else the one beside the program that runs the tests.
 #[track_caller]
 pub fn mcdns() -> PathBuf {
-    if let Some(program) = env::var_os("MCDNS_E2E_PROGRAM") {
-        return program.into();
+    if let Some(program) = MCDNS.get().cloned().or_else(|| env::var_os("MCDNS_E2E_PROGRAM").map(PathBuf::from)) {
+        return program;
     }
     let own = env::current_exe().expect("a program");
     let program = own.parent().and_then(Path::parent).expect("a folder").join("mcdns");
@@ -82,9 +86,15 @@ pub fn repository() -> PathBuf {
 /// Runs a command to its end, and gives what it wrote to standard output; fails with what it wrote elsewhere.
 #[track_caller]
 pub fn output(command: &mut Command) -> String {
-    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let told = |octets: &[u8]| String::from_utf8_lossy(octets).into_owned();
-    let (stdout, stderr) = (told(&output.stdout), told(&output.stderr));
-    assert!(output.status.success(), "{command:?}: {}\n{stdout}{stderr}", output.status);
-    stdout
+    match try_output(command) {
+        Ok(stdout) => stdout,
+        Err(error) => panic!("{command:?}: {error}"),
+    }
+}
+
+/// Like [`output`], but returns a failure, with the exit status and both streams.
+pub fn try_output(command: &mut Command) -> Result<String, String> {
+    let output = command.output().map_err(|error| error.to_string())?;
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|octets| String::from_utf8_lossy(octets));
+    if output.status.success() { Ok(stdout.into_owned()) } else { Err(format!("{}\n{stdout}{stderr}", output.status)) }
 }

@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{Read, Write},
-    net::TcpStream,
+    net::{Ipv4Addr, SocketAddr, TcpStream},
     path::Path,
     process::{Command, Stdio},
 };
@@ -24,6 +24,7 @@ use crate::{
     authority::{Authority, Identity},
     keeper::{Kept, Scratch},
     manifests::MEMBER_ACCOUNT,
+    network,
     objects::SYSTEM,
     programs, wait_for,
 };
@@ -42,22 +43,22 @@ pub const ADMINISTRATOR: &str = "administrator";
 pub struct Etcd {
     process: Kept,
     scratch: Scratch,
-    clients: u16,
-    peers: u16,
+    clients: SocketAddr,
+    peers: SocketAddr,
 }
 
 /// An API server on top of an etcd.
 pub struct ApiServer {
     /// Name of the cluster.
     pub name: String,
-    /// Its port on 127.0.0.1.
+    /// Its port, at the address of its etcd.
     pub port: u16,
     /// Reads and writes as an administrator.
     pub api: Api,
     process: Kept,
     scratch: Scratch,
     signer: KeyPair,
-    etcd: u16,
+    etcd: SocketAddr,
     flags: Vec<String>,
 }
 
@@ -65,15 +66,21 @@ impl Etcd {
     /// Starts it.
     #[track_caller]
     pub fn start() -> Self {
+        Self::start_at(Ipv4Addr::LOCALHOST)
+    }
+
+    /// Starts it at another loopback address.
+    #[track_caller]
+    pub fn start_at(address: Ipv4Addr) -> Self {
         let scratch = Scratch::new("etcd");
-        let (clients, peers) = (free_address().port(), free_address().port());
+        let [clients, peers] = [(); 2].map(|()| SocketAddr::from((address, free_address().port())));
         let process = Self::process(&scratch, clients, peers);
         Self { process, scratch, clients, peers }
     }
 
     /// The port for clients.
     pub fn port(&self) -> u16 {
-        self.clients
+        self.clients.port()
     }
 
     /// Ends it at once.
@@ -114,7 +121,7 @@ impl Etcd {
     fn range(&self, revision: u64) -> Value {
         let body = json!({"key": "AA==", "range_end": "AA==", "revision": revision}).to_string();
         wait_for("etcd answers", || {
-            let (mut stream, mut response) = (TcpStream::connect(("127.0.0.1", self.clients))?, String::new());
+            let (mut stream, mut response) = (TcpStream::connect(self.clients)?, String::new());
             stream.set_read_timeout(Some(crate::PATIENCE))?;
             let request = format!("POST /v3/kv/range HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
             stream.write_all(request.as_bytes())?;
@@ -126,8 +133,8 @@ impl Etcd {
         })
     }
 
-    fn process(scratch: &Scratch, clients: u16, peers: u16) -> Kept {
-        let (clients, peers) = (format!("http://127.0.0.1:{clients}"), format!("http://127.0.0.1:{peers}"));
+    fn process(scratch: &Scratch, clients: SocketAddr, peers: SocketAddr) -> Kept {
+        let (address, clients, peers) = (clients.ip(), format!("http://{clients}"), format!("http://{peers}"));
         let mut command = Command::new(programs::etcd());
         command.env_clear().arg("--data-dir").arg(scratch.file("data"));
         command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
@@ -135,7 +142,7 @@ impl Etcd {
         command.args(["--initial-cluster", &format!("default={peers}"), "--log-level", "warn"]);
         // A machine with other work must not lose its leader for it.
         command.args(["--heartbeat-interval", "500", "--election-timeout", "5000"]);
-        Kept::start(logged(&mut command, &scratch.file("log")))
+        network::at(address, || Kept::start(logged(&mut command, &scratch.file("log"))))
     }
 }
 
@@ -149,6 +156,18 @@ impl ApiServer {
     /// Starts one with additional flags.
     #[track_caller]
     pub fn start_with(name: &str, etcd: u16, authority: &Authority, identity: &Identity, flags: Vec<String>) -> Self {
+        Self::start_at(name, (Ipv4Addr::LOCALHOST, etcd).into(), authority, identity, flags)
+    }
+
+    /// Starts one at the address of this etcd.
+    #[track_caller]
+    pub fn start_beside(name: &str, etcd: &Etcd, authority: &Authority) -> Self {
+        let identity = authority.issue("kube-apiserver", &[&etcd.clients.ip().to_string()]);
+        Self::start_at(name, etcd.clients, authority, &identity, Vec::new())
+    }
+
+    #[track_caller]
+    fn start_at(name: &str, etcd: SocketAddr, authority: &Authority, identity: &Identity, flags: Vec<String>) -> Self {
         let scratch = Scratch::new(name);
         let write = |file: &str, text: &str| fs::write(scratch.file(file), text).expect("a file that can be written");
         write("server.crt", &identity.certificate.pem());
@@ -158,7 +177,7 @@ impl ApiServer {
         write("accounts.pub", &signer.public_key_pem());
         write("tokens.csv", &format!("{ADMINISTRATOR},administrator,administrator,\"system:masters\"\n"));
         let port = free_address().port();
-        let api = Api::new(&format!("https://127.0.0.1:{port}"), authority.der(), ADMINISTRATOR);
+        let api = Api::new(&format!("https://{}:{port}", etcd.ip()), authority.der(), ADMINISTRATOR);
         let process = Self::process(name, &scratch, port, etcd, &flags);
         Self { name: name.to_owned(), port, api, process, scratch, signer, etcd, flags }
     }
@@ -178,7 +197,12 @@ impl ApiServer {
 
     /// Where it is.
     pub fn url(&self) -> String {
-        format!("https://127.0.0.1:{}", self.port)
+        format!("https://{}:{}", self.etcd.ip(), self.port)
+    }
+
+    /// The process ID.
+    pub fn id(&self) -> u32 {
+        self.process.id()
     }
 
     /// A token of the members' account that is signed as its own are, and was good until yesterday.
@@ -246,15 +270,15 @@ impl ApiServer {
         }
     }
 
-    fn process(name: &str, scratch: &Scratch, port: u16, etcd: u16, flags: &[String]) -> Kept {
+    fn process(name: &str, scratch: &Scratch, port: u16, etcd: SocketAddr, flags: &[String]) -> Kept {
         let file = |name: &str| scratch.file(name).to_string_lossy().into_owned();
         let mut command = Command::new(programs::kube_apiserver());
         // Two cores are shared by many servers; what is left of the environment is not ours to know.
         command.env_clear().env("GOGC", "200").args([
-            &format!("--etcd-servers=http://127.0.0.1:{etcd}"),
+            &format!("--etcd-servers=http://{etcd}"),
             &format!("--etcd-prefix=/{name}"),
             &format!("--secure-port={port}"),
-            "--bind-address=127.0.0.1",
+            &format!("--bind-address={}", etcd.ip()),
             "--advertise-address=127.0.0.1",
             &format!("--cert-dir={}", file("made")),
             &format!("--tls-cert-file={}", file("server.crt")),
@@ -274,7 +298,7 @@ impl ApiServer {
             "--shutdown-delay-duration=0s",
         ]);
         command.args(flags);
-        Kept::start(logged(&mut command, &scratch.file("log")))
+        network::at(etcd.ip(), || Kept::start(logged(&mut command, &scratch.file("log"))))
     }
 }
 

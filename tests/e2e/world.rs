@@ -211,19 +211,8 @@ impl World {
     /// A kubeconfig with a context for each of `(name, server, token)`; the first is the current one.
     #[track_caller]
     pub fn kubeconfig_for(&self, contexts: &[(&str, &str, &str)]) -> PathBuf {
-        let bundle = self.authority().bundle();
-        let list = |make: &dyn Fn(&str, &str, &str) -> Value| -> Vec<Value> {
-            contexts.iter().map(|(name, server, token)| make(name, server, token)).collect()
-        };
-        let config = json!({"apiVersion": "v1", "kind": "Config", "current-context": contexts[0].0,
-            "clusters": list(&|name, server, _| json!({"name": name,
-                "cluster": {"server": server, "certificate-authority-data": bundle}})),
-            "users": list(&|name, _, token| json!({"name": name, "user": {"token": token}})),
-            "contexts": list(&|name, _, _| json!({"name": name, "context": {"cluster": name, "user": name}})),
-        });
         let file = self.folder("kubeconfig").join("config");
-        // JSON is YAML.
-        fs::write(&file, config.to_string()).expect("a file that can be written");
+        fs::write(&file, self.authority().kubeconfig(contexts)).expect("a file that can be written");
         file
     }
 
