@@ -15,6 +15,9 @@ use crate::{
     suite::{self, Counts},
 };
 
+/// The tests that need network namespaces. They run only by name.
+const SITE_PROOFS: &str = "site_proofs::";
+
 /// Which tests to run, and against what.
 #[derive(Debug, Clone, Default, Args)]
 #[allow(clippy::struct_excessive_bools, reason = "independent flags")]
@@ -57,6 +60,11 @@ impl Options {
         })
     }
 
+    /// The options of the step `sites`. Each of its tests has four API servers.
+    pub(crate) fn site_proofs() -> Self {
+        Self { names: vec![SITE_PROOFS.to_owned()], at_once: Some(3), ..Self::default() }
+    }
+
     /// The upgrade tests need a build of the last release, so they run only on request.
     fn skips_upgrades(&self) -> bool {
         self.names.is_empty() && self.other_version.is_none()
@@ -76,6 +84,9 @@ impl Options {
         let mut tests =
             suite::cargo_test(top, &["--test", "e2e"], self.at_once.map_or_else(suite::threads, usize::from));
         tests.arg("--").args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
+        if self.names.is_empty() {
+            tests.args(["--skip", SITE_PROOFS]);
+        }
         if self.skips_karmada() {
             tests.args(["--skip", "karmada::"]);
         }
@@ -122,6 +133,9 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
         all.iter().chain(optional.into_iter().flatten()).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
     let counts = suite::count(&mut tests);
+    if options.names.is_empty() {
+        say(format_args!("partitions of linked sites are a separate step: `cargo xtask test --only sites`"));
+    }
     if options.skips_upgrades() {
         say(format_args!("the upgrade from the last release was not tested; run `cargo xtask e2e versions::`"));
     }

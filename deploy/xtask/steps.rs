@@ -51,6 +51,8 @@ pub(crate) enum Step {
     Stress,
     /// Run the end-to-end tests with full-length outages and an upgrade from the last release.
     E2e,
+    /// Lose and partition the regions of linked sites, in network namespaces.
+    Sites,
     /// Compare instructions per query with the recorded count.
     Instructions,
     /// Build the release artifacts, publish them to a registry on loopback, and run the demo from the image.
@@ -128,6 +130,7 @@ impl Step {
             }
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
+            Self::Sites => e2e::run(top, &e2e::Options::site_proofs()).map(add),
             Self::Instructions => instructions::check(top, false),
             Self::Image => dist::build(top, &dist::Options { check: true, binary: None }),
         }

@@ -57,6 +57,7 @@ const PACKAGES: &[Package] = &[
     Package { name: "etcd-server", program: "etcd", purpose: "keeps what API servers of tests are told" },
     Package { name: "faketime", program: "faketime", purpose: "lets the clock of one program jump" },
     Package { name: "iproute2", program: "ip", purpose: "gives the image's program a network of its own" },
+    Package { name: "nftables", program: "nft", purpose: "partitions the network namespaces of linked sites" },
     Package { name: "dnsperf", program: "dnsperf", purpose: "load for name servers, over HTTPS too" },
     Package { name: "prometheus", program: "promtool", purpose: "tests the alert rules" },
     Package { name: "chromium", program: "chromium", purpose: "runs the web console in tests" },

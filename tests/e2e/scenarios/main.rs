@@ -35,6 +35,7 @@ mod restore;
 mod routes;
 mod site_configuration;
 mod site_operations;
+mod site_proofs;
 mod site_transport;
 mod sources;
 mod tokens;

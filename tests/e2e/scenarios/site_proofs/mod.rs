@@ -1,0 +1,8 @@
+//! Three linked servers and an agent, each in a network namespace of its own: `cargo xtask test --only sites`.
+
+mod agent;
+mod lost_region;
+mod monitor;
+mod partition;
+mod paused_writer;
+mod proof;
