@@ -56,6 +56,8 @@ pub(crate) enum Benchmark {
     Discovery,
     /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
     SiteReport,
+    /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
+    Sites,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.

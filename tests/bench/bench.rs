@@ -50,7 +50,7 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic`, `dnssec`, `discovery`, `site-report` and `console` with few records, to check that they work.
+    /// Run `traffic`, `dnssec`, `discovery`, `site-report`, `sites` and `console` with few records, to check that they work.
     #[arg(long)]
     small: bool,
     /// With `scale`: only the shapes whose name contains this text; can be repeated.
@@ -112,6 +112,8 @@ enum Benchmark {
     Discovery,
     /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
     SiteReport,
+    /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
+    Sites,
     /// What publishers need, and how soon other systems answer.
     Publish,
     /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
@@ -192,6 +194,10 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             }
             Benchmark::Discovery => control::discovery::measure(&setup, &mut report),
             Benchmark::SiteReport => control::site_report::measure(&setup, &mut report),
+            Benchmark::Sites => {
+                control::sites::measure(&setup, &mut report);
+                Ok(())
+            }
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {
                 traffic::measure(&setup, &mut report);

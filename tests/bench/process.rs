@@ -109,6 +109,11 @@ impl Server {
         self.memory_field("VmRSS")
     }
 
+    /// Its resident memory in MiB, without the pages of its executable and other files.
+    pub(crate) fn anonymous_memory(&self) -> anyhow::Result<f64> {
+        self.memory_field("RssAnon")
+    }
+
     fn memory_field(&self, name: &str) -> anyhow::Result<f64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
         field(&status, name).and_then(|value| kibibytes(&value)).map(mebibytes).with_context(|| format!("no {name}"))

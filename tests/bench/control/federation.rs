@@ -224,7 +224,7 @@ fn objects(folder: &Path) -> anyhow::Result<Vec<Value>> {
     Ok(objects)
 }
 
-fn secret(cluster: &str, authority: &Authority) -> Value {
+pub(super) fn secret(cluster: &str, authority: &Authority) -> Value {
     json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": cluster, "namespace": "kube-federation-system"},
         "data": {"token": BASE64.encode(b"benchmark"), "ca.crt": authority.bundle()}})
 }
@@ -236,7 +236,7 @@ fn cluster(mut object: Value, address: SocketAddr, authority: &Authority) -> Val
     object
 }
 
-fn config(address: SocketAddr, authority: &Authority) -> Value {
+pub(super) fn config(address: SocketAddr, authority: &Authority) -> Value {
     json!({"apiVersion": "v1", "kind": "Config", "current-context": "host",
         "clusters": [{"name": "host", "cluster": {"server": format!("https://{address}"),
             "certificate-authority-data": authority.bundle()}}],
@@ -245,7 +245,7 @@ fn config(address: SocketAddr, authority: &Authority) -> Value {
 }
 
 /// Serves one API server on a port of its own.
-fn serve(runtime: &Runtime, server: &ApiServer, acceptor: TlsAcceptor) -> anyhow::Result<SocketAddr> {
+pub(super) fn serve(runtime: &Runtime, server: &ApiServer, acceptor: TlsAcceptor) -> anyhow::Result<SocketAddr> {
     let listener = runtime.block_on(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
     let address = listener.local_addr()?;
     let router = server.router();
@@ -279,7 +279,7 @@ impl Listener for Secured {
     }
 }
 
-fn is_ready(admin: SocketAddr) -> std::io::Result<bool> {
+pub(super) fn is_ready(admin: SocketAddr) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect(admin)?;
     stream.set_read_timeout(Some(Duration::from_secs(5)))?;
     stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: mcdns\r\nConnection: close\r\n\r\n")?;

@@ -8,12 +8,14 @@
 //!
 //! mcdns is a process of its own in both, so that its time and memory are its own.
 
+mod agents;
 pub(crate) mod discovery;
 mod federation;
 mod growth;
 mod real;
 mod served;
 pub(crate) mod site_report;
+pub(crate) mod sites;
 pub(crate) mod updates;
 
 use crate::{Setup, report::Report};
