@@ -544,6 +544,7 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition 
     };
     let (cluster, blocked) = (&state.spec.cluster, status.blocked.join(", "));
     let awaited = state.shared.as_ref().map(|shared| shared.awaited.join(", ")).unwrap_or_default();
+    let silent = state.shared.as_ref().map(|shared| shared.silent.join(", ")).unwrap_or_default();
     let message = match status.phase {
         DrainPhase::LoweringTtl => "waiting for answers with the previous TTL to expire".to_owned(),
         DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
@@ -552,6 +553,9 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition 
         DrainPhase::Waiting if !awaited.is_empty() => format!("waiting for {awaited}"),
         DrainPhase::Waiting if status.awaits_confirmation() => "waiting for the publishers".to_owned(),
         DrainPhase::Waiting => format!("waiting for cached answers with {cluster} to expire"),
+        DrainPhase::Drained if !silent.is_empty() => {
+            format!("{cluster} is drained, but these silent sites may answer with it if they still run: {silent}")
+        }
         DrainPhase::Drained => format!("{cluster} receives no more traffic from the drained records"),
     };
     condition("Drained", status.phase == DrainPhase::Drained, status.phase.as_str(), message)

@@ -21,6 +21,8 @@ pub struct SharedDrain {
     pub schedule: Option<(Arc<Drain>, DrainStatus)>,
     /// The sites and publishers that have not confirmed it.
     pub awaited: Vec<String>,
+    /// The servers that it does not wait for. They may be cut off rather than down.
+    pub silent: Vec<Arc<str>>,
 }
 
 /// A drain of linked sites, as this server applies it.
