@@ -11,6 +11,7 @@
 mod admin;
 mod clients;
 mod deletion_guard;
+mod digests;
 mod discovery;
 mod dnssec;
 mod field;

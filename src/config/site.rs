@@ -1,11 +1,9 @@
 //! `site`: the name and role of this installation among linked sites.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::site::{SiteOptions, SiteRole};
 
 use super::{
-    Settings,
+    Settings, digests,
     layers::{Layers, Setting},
     parse::Misfit,
     schema,
@@ -18,7 +16,7 @@ const LONGEST_NAME: usize = 52;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SiteSettings {
-    /// `name`; an installation without one cannot be linked.
+    /// `name`; without one, a server takes the name of its own Site.
     pub name: Setting<Option<String>>,
     /// `role`.
     pub role: Setting<SiteRole>,
@@ -35,45 +33,14 @@ impl Settings {
     /// What this site tells the others about its settings. It is no interface.
     #[doc(hidden)]
     pub fn site_options(&self) -> SiteOptions {
-        let discovery = &self.discovery;
-        let filters = (&discovery.domain.value, &discovery.selector.value, &self.member_selector.value);
-        let sources = discovery.from.value.iter().map(|source| source.as_str().to_owned());
-        let mut topics = vec![("discovery", digest(sources.chain([format!("{filters:?}")])))];
-        if !self.is_agent() {
-            // Paths, secondaries and parent servers may differ between sites without changing an answer.
-            let zones = self.zones.iter().filter(|zone| zone.shapes_records()).flat_map(|zone| {
-                let servers = zone.name_servers.iter().map(move |server| format!("{} {server:?}", zone.apex));
-                servers.chain([format!("{} {} {:?}", zone.apex, zone.file.is_some(), zone.soa)])
-            });
-            let signing =
-                self.signing.iter().map(|(apex, zone)| format!("{apex} {} {}", zone.algorithm.as_str(), zone.max_ttl));
-            let updates =
-                self.updates.iter().flat_map(|(apex, all)| all.iter().map(move |grant| format!("{apex} {grant:?}")));
-            let answers = (&self.empty_levels.value, self.grace.value, self.allow_loopback_targets.value);
-            topics.extend([
-                ("zones", digest(zones)),
-                ("signing", digest(signing)),
-                ("updates", digest(updates)),
-                ("answers", digest([format!("{answers:?}")])),
-            ]);
-        }
         SiteOptions {
             name: self.site.name.value.as_deref().unwrap_or_default().into(),
             role: self.site.role.value,
             join: self.site.join.value,
-            settings: topics.into_iter().map(|(topic, digest)| (topic.to_owned(), digest)).collect(),
+            settings: digests::of(self),
             publishers: self.publish.value.to.iter().map(|destination| destination.name.clone()).collect(),
         }
     }
-}
-
-/// Returns the FNV-1a hash of a set of lines.
-fn digest(lines: impl IntoIterator<Item = String>) -> String {
-    let lines: BTreeSet<String> = lines.into_iter().collect();
-    let bytes = lines.iter().flat_map(|line| line.bytes().chain([0]));
-    let hash =
-        bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
-    format!("{hash:016x}")
 }
 
 pub(super) fn name(text: &str) -> Result<String, Misfit> {
@@ -153,25 +120,6 @@ mod tests {
     fn invalid_sites_are_refused(#[case] text: &str, #[case] expected: &str) {
         let error = refused(&format!("version: 1\n{text}\n"));
         assert!(error.contains(expected), "{error}");
-    }
-
-    #[rstest]
-    #[case("site: {name: a, join: true}\nserve: {advertise: [192.0.2.1]}", None)]
-    #[case("serve: {zones: [{apex: example.com, transfer: {allow: [192.0.2.1]}}]}", None)]
-    #[case("serve: {zones: [{apex: example.com, soa: {negativeTtl: 5}}]}", Some("zones"))]
-    #[case("serve: {zones: [{apex: example.com, dnssec: {enabled: true}}]}", Some("signing"))]
-    #[case("sources: {discovery: {from: [annotations]}}", Some("discovery"))]
-    #[case("emptyLevels: omit", Some("answers"))]
-    fn only_settings_that_change_answers_differ(#[case] text: &str, #[case] expected: Option<&str>) {
-        let (default, changed) = (settings("").site_options().settings, settings(text).site_options().settings);
-        let topics: Vec<_> = default.keys().filter(|topic| default[*topic] != changed[*topic]).collect();
-        assert_eq!(topics, expected.as_slice());
-    }
-
-    #[test]
-    fn the_order_of_sources_is_no_difference() {
-        let options = |from| settings(&format!("sources: {{discovery: {{from: [{from}]}}}}")).site_options();
-        assert_eq!(options("annotations, gatewayRoutes"), options("gatewayRoutes, annotations"));
     }
 
     #[test]

@@ -1,0 +1,150 @@
+//! Digests of the settings that must be equal at all linked sites.
+//!
+//! Sites with different releases compare them, so the hashed lines are a stored format. A further setting needs a new
+//! topic, or a line that is absent at its default.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_engine::EmptyLevels;
+use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector};
+
+use super::{Grant, Settings, ZoneSettings};
+
+type Lines = BTreeSet<String>;
+
+/// Returns the digest of each topic.
+pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
+    topics(settings).iter().map(|(topic, lines)| ((*topic).to_owned(), digest(lines))).collect()
+}
+
+fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
+    if settings.is_agent() {
+        return vec![("discovery", discovery(settings))];
+    }
+    let signing =
+        settings.signing.iter().map(|(apex, zone)| format!("{apex} {} {}", zone.algorithm.as_str(), zone.max_ttl));
+    let updates = settings.updates.iter().flat_map(|(apex, grants)| {
+        grants.iter().map(move |Grant { key, names, types }| format!("{apex} {key} {} {}", set(names), set(types)))
+    });
+    let answers = [
+        format!("climb {}", settings.empty_levels.value == EmptyLevels::Climb),
+        format!("grace {}", settings.grace.value.as_millis()),
+        format!("loopback {}", settings.allow_loopback_targets.value),
+    ];
+    vec![
+        ("discovery", discovery(settings)),
+        ("zones", settings.zones.iter().flat_map(zone).collect()),
+        ("signing", signing.collect()),
+        ("updates", updates.collect()),
+        ("answers", answers.into()),
+    ]
+}
+
+fn discovery(Settings { discovery, member_selector, .. }: &Settings) -> Lines {
+    let mut lines = selector("selector", &discovery.selector.value);
+    lines.extend(selector("memberSelector", &member_selector.value));
+    lines.extend(discovery.domain.value.iter().map(|domain| format!("domain {domain}")));
+    lines.extend(discovery.from.value.iter().map(|source| format!("from {}", source.as_str())));
+    lines
+}
+
+fn selector(name: &str, selector: &LabelSelector) -> Lines {
+    let line = |LabelRequirement { key, operator, values }: &LabelRequirement| match operator {
+        LabelOperator::In => format!("{name} {key} in {}", set(values)),
+        LabelOperator::NotIn => format!("{name} {key} notin {}", set(values)),
+        LabelOperator::Exists => format!("{name} {key}"),
+        LabelOperator::DoesNotExist => format!("{name} !{key}"),
+    };
+    selector.requirements.iter().map(line).collect()
+}
+
+/// Paths and secondaries may differ between sites without changing an answer.
+fn zone(ZoneSettings { apex, file, name_servers, soa, .. }: &ZoneSettings) -> Lines {
+    let timers =
+        [("refresh", soa.refresh), ("retry", soa.retry), ("expire", soa.expire), ("negativeTtl", soa.negative_ttl)];
+    let mut lines: Lines =
+        timers.into_iter().filter_map(|(name, time)| Some(format!("{apex} {name} {}", time?))).collect();
+    lines.extend(soa.contact.iter().map(|contact| format!("{apex} contact {contact}")));
+    lines.extend(file.is_some().then(|| format!("{apex} file")));
+    lines.extend(name_servers.iter().map(|server| format!("{apex} ns {} {}", server.name, set(&server.addresses))));
+    lines
+}
+
+/// Joins the items of a list whose order has no meaning.
+fn set<T: ToString>(items: &[T]) -> String {
+    let sorted: Lines = items.iter().map(ToString::to_string).collect();
+    sorted.into_iter().collect::<Vec<_>>().join(",")
+}
+
+/// Returns the FNV-1a hash of the lines, each followed by a zero octet.
+fn digest(lines: &Lines) -> String {
+    let bytes = lines.iter().flat_map(|line| line.bytes().chain([0]));
+    let hash =
+        bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
+    format!("{hash:016x}")
+}
+
+#[cfg(test)]
+mod tests {
+    use rstest::rstest;
+
+    use super::*;
+    use crate::{Flags, tests::resolve_beside};
+
+    fn settings(text: &str) -> Settings {
+        let files = [("secret", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=")];
+        resolve_beside(&files, &format!("version: 1\n{text}\n"), &[], &Flags::default()).unwrap()
+    }
+
+    #[rstest]
+    #[case("site: {name: a, join: true}\nserve: {advertise: [192.0.2.1]}", None)]
+    #[case("serve: {zones: [{apex: example.com, transfer: {allow: [192.0.2.1]}}]}", None)]
+    #[case("serve: {zones: [{apex: example.com, soa: {negativeTtl: 5}}]}", Some("zones"))]
+    #[case("serve: {zones: [{apex: example.com, dnssec: {enabled: true}}]}", Some("signing"))]
+    #[case("sources: {discovery: {from: [annotations]}}", Some("discovery"))]
+    #[case("emptyLevels: omit", Some("answers"))]
+    fn only_settings_that_change_answers_differ(#[case] text: &str, #[case] expected: Option<&str>) {
+        let (default, changed) = (settings("").site_options().settings, settings(text).site_options().settings);
+        let topics: Vec<_> = default.keys().filter(|topic| default[*topic] != changed[*topic]).collect();
+        assert_eq!(topics, expected.as_slice());
+    }
+
+    #[test]
+    fn the_hashed_lines_are_sorted_and_never_change() {
+        let settings = settings(
+            "
+sources:
+  discovery:
+    domain: galactic
+    from: [labels, annotations]
+    selector: {matchExpressions: [{key: tier, operator: NotIn, values: [b, a]}, {key: old, operator: DoesNotExist}]}
+serve:
+  keys: [{name: acme, algorithm: hmac-sha256, secretFile: DIR/secret}]
+  zones:
+    - apex: Example.com.
+      soa: {contact: dns.example.com, retry: 1m}
+      nameServers: [{name: ns1.example.com, addresses: ['2001:DB8::1', 192.0.2.1]}]
+      dnssec: {enabled: true}
+      update: [{key: acme, names: [b.example.com, 'a.*'], types: [TXT, A]}]",
+        );
+        let lines: Vec<_> = topics(&settings).into_iter().flat_map(|(_, lines)| lines).collect();
+        let expected = [
+            "domain galactic",
+            "from annotations",
+            "from labels",
+            "memberSelector kubefed.io/managed in true",
+            "selector !old",
+            "selector tier notin a,b",
+            "example.com contact dns.example.com",
+            "example.com ns ns1.example.com 192.0.2.1,2001:db8::1",
+            "example.com retry 60",
+            "example.com ecdsa-p256 86400",
+            "example.com acme a.*,b.example.com A,TXT",
+            "climb true",
+            "grace 60000",
+            "loopback false",
+        ];
+        assert_eq!(lines, expected);
+        assert_eq!(of(&settings)["answers"], "45e5154471daef06");
+    }
+}
