@@ -27,7 +27,7 @@ pub fn discovery_options_in(text: &str, name: &str) -> Result<DiscoveryOptions, 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstalledSite {
     /// `site.name`.
-    pub name: String,
+    pub name: Option<String>,
     /// Whether `site.role` is `agent`.
     pub is_agent: bool,
     /// `site.join`.
@@ -38,8 +38,8 @@ pub struct InstalledSite {
     pub lease: String,
 }
 
-/// Returns the site in the text of a settings file, if it has a name. Other settings are not checked.
-pub fn installed_site(text: &str, name: &str) -> Result<Option<InstalledSite>, SettingsError> {
+/// Returns the site in the text of a settings file. Other settings are not checked.
+pub fn installed_site(text: &str, name: &str) -> Result<InstalledSite, SettingsError> {
     let name: Arc<str> = name.into();
     let root = Node::parse(text, &name).map_err(|finding| SettingsError::new(vec![*finding]))?;
     let (document, locations, _) = field::locate(&name, Some(&root));
@@ -48,11 +48,11 @@ pub fn installed_site(text: &str, name: &str) -> Result<Option<InstalledSite>, S
     if !layers.findings.is_empty() {
         return Err(SettingsError::new(layers.findings));
     }
-    Ok(site.name.value.map(|name| InstalledSite {
-        name,
+    Ok(InstalledSite {
+        name: site.name.value,
         is_agent: site.role.value == SiteRole::Agent,
         joins: site.join.value,
         system_namespace: layers.value(&host.system_namespace, SYSTEM_NAMESPACE.to_owned()).value,
         lease: kubernetes::read(&mut layers, host, &Flags::default()).lease_name.value,
-    }))
+    })
 }

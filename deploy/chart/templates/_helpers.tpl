@@ -155,7 +155,9 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 {{- with $probes }}{{ $_ := set $settings "probes" . }}{{ end }}
 {{- $settings = mergeOverwrite $settings $own }}
-{{- with include "mcdns.site" . | fromYaml }}{{ $_ := set $settings "site" . }}{{ end }}
+{{- /* Older images refuse `site`. The first server needs none: it learns its name from the link. */ -}}
+{{- $site := include "mcdns.site" . | fromYaml }}
+{{- if or $site.join $site.role }}{{ $_ := set $settings "site" $site }}{{ end }}
 {{- if not (include "mcdns.serves" .) }}{{ $settings = omit $settings "serve" "admin" "publish" "webhook" "probes" "clients" }}{{ end }}
 {{- include "mcdns.completeSources" (list . $settings.sources) }}
 {{- with $settings.probes }}

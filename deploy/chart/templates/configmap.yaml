@@ -4,10 +4,13 @@ metadata:
   name: {{ include "mcdns.fullname" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "mcdns.labels" . | nindent 4 }}
-  {{- if and .Values.serviceAccount.name (include "mcdns.site" . | fromYaml) }}
+  {{- with (include "mcdns.site" . | fromYaml).name }}
+  # `mcdns link` reads the name of the site, and the account to which it grants rights.
   annotations:
-    # `mcdns link` grants the rights of a linked site to this account.
-    mcdns.io/service-account: {{ .Values.serviceAccount.name | quote }}
+    mcdns.io/site-name: {{ . | quote }}
+    {{- with $.Values.serviceAccount.name }}
+    mcdns.io/service-account: {{ . | quote }}
+    {{- end }}
   {{- end }}
 data:
   settings.yaml: |

@@ -109,8 +109,10 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (&["hostReader.create=true"], "sitereports]", 2),
     (&["hostReader.create=true,report.enabled=false"], "sitereports]", 0),
     (&["hostMember.name=a,site.join=true"], "site:\n      join: true\n      name: a\n", 1),
-    (&["hostMember.name=a,site.name=b"], "site:\n      name: b\n", 1),
-    (&["hostMember.name=us.east"], " site:", 0),
+    (&["hostMember.name=a,site.name=b"], "mcdns.io/site-name: \"b\"", 1),
+    (&["hostMember.name=us.east"], "mcdns.io/site-name", 0),
+    // Older images refuse the section.
+    (&["hostMember.name=a,site.name=b"], " site:", 0),
     (&["site.name=a,serviceAccount.name=custom"], "mcdns.io/service-account: \"custom\"", 1),
     // An agent can share the values of the servers, and gets none of their Secrets.
     (

@@ -20,6 +20,8 @@ use crate::{
 
 /// The field manager of everything that a link writes.
 const MANAGER: &str = "mcdns-link";
+/// Annotation of the `ConfigMap` with the settings: the name of a site whose settings have none.
+const NAME_ANNOTATION: &str = "mcdns.io/site-name";
 
 /// The host cluster of a site, as the operator reaches it.
 #[derive(Clone)]
@@ -62,7 +64,7 @@ impl Host {
     pub async fn installation(&self, endpoint: Option<MemberEndpoint>) -> Result<Installation, LinkError> {
         let Self { context, client, namespace } = self;
         let sites = self.sites().await?;
-        let (site, map) = self.settings().await?;
+        let (name, site, map) = self.settings().await?;
         if site.is_agent == endpoint.is_some() {
             let (role, word) = if site.is_agent { ("an agent", "with") } else { ("a server", "without") };
             let help = format!("name it {word} --agent, or change its site.role");
@@ -72,7 +74,7 @@ impl Host {
         let clusters = clusters.map_err(self.failed("list the KubeFedClusters"))?;
         let account = map.annotations().get(SERVICE_ACCOUNT_ANNOTATION).cloned().unwrap_or_else(|| map.name_any());
         Ok(Installation {
-            name: site.name,
+            name,
             context: context.clone(),
             identity: self.identity().await?,
             endpoint,
@@ -86,19 +88,21 @@ impl Host {
 
     /// Reads `site.name` of the installation.
     pub async fn site_name(&self) -> Result<String, LinkError> {
-        Ok(self.settings().await?.0.name)
+        Ok(self.settings().await?.0)
     }
 
-    /// Reads the settings of the installation, and the `ConfigMap` that holds them.
-    async fn settings(&self) -> Result<(InstalledSite, DynamicObject), LinkError> {
+    /// Reads the name and the settings of the installation, and the `ConfigMap` that holds them.
+    async fn settings(&self) -> Result<(String, InstalledSite, DynamicObject), LinkError> {
         let Self { context, client, namespace } = self;
         let mut found = Vec::new();
         for map in settings_maps(client, namespace).await.map_err(|error| self.in_context(error))? {
             let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
             match mcdns_config::installed_site(text, "settings.yaml") {
-                Ok(site) => {
-                    found.extend(site.filter(|site| site.system_namespace == *namespace).map(|site| (site, map)))
+                Ok(site) if site.system_namespace == *namespace => {
+                    let name = site.name.as_ref().or(map.annotations().get(NAME_ANNOTATION)).cloned();
+                    found.extend(name.map(|name| (name, site, map)));
                 }
+                Ok(_) => {}
                 Err(error) => {
                     let problem = format!("ConfigMap {} in context {context} is invalid:\n{error}", map.name_any());
                     return refuse(problem, "correct the settings of that release");
