@@ -45,7 +45,7 @@ pub(crate) enum Step {
     Deny,
     /// Build the API documentation.
     Documentation,
-    /// Run the simulations of a site and of its keys with many more seeds.
+    /// Run the simulations of a site, of linked sites and of keys with many more seeds.
     Simulation,
     /// Run the load tests, one at a time.
     Stress,
@@ -125,7 +125,15 @@ impl Step {
             }
             Self::Tests => suite::unit_and_integration(top).map(add),
             Self::Simulation => {
-                let targets = ["--lib", "--test", "simulation", "--", "site::no_server", "keeper::simulation"];
+                let targets = [
+                    "--lib",
+                    "--test",
+                    "simulation",
+                    "--",
+                    "site::no_server",
+                    "sites::no_destination",
+                    "keeper::simulation",
+                ];
                 suite::count(suite::cargo_test(top, &targets, 2).env("MCDNS_SEEDS", "1500")).map(add)
             }
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),

@@ -8,6 +8,7 @@
 mod generators;
 mod operations;
 mod site;
+mod sites;
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -8,7 +8,7 @@
 //!
 //! The keys of signed zones have a simulation of their own, in `mcdns-authority`.
 
-mod replica;
+pub(crate) mod replica;
 mod scenarios;
 mod world;
 
@@ -338,7 +338,7 @@ fn set(members: &mut BTreeSet<usize>, member: usize, is_in: bool) {
     members.extend(is_in.then_some(member));
 }
 
-fn seeds() -> u32 {
+pub(crate) fn seeds() -> u32 {
     std::env::var("MCDNS_SEEDS").map_or(300, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"))
 }
 

@@ -63,7 +63,7 @@ pub(super) struct Replica {
     pub(super) now: Timestamp,
 }
 
-fn event(changes: Vec<Change>, is_synced: bool, lost: bool) -> SourceEvent {
+pub(crate) fn event(changes: Vec<Change>, is_synced: bool, lost: bool) -> SourceEvent {
     let sync = Some(InitialSync { zones: is_synced, names: is_synced });
     SourceEvent::new(SourceId("kubernetes"), changes, Some(SourceStatus { sync, lost, ..SourceStatus::default() }))
 }
@@ -167,19 +167,7 @@ impl Replica {
 
     /// Queries the global name of a Service; `None` for SERVFAIL.
     pub(super) fn query(&self, responder: &mut Responder, service: usize) -> Option<Addresses> {
-        let mut request = Message::query();
-        request.add_query(Query::query(Name::from_ascii(name_of(service).fqdn()).unwrap(), RecordType::A));
-        let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
-        let (snapshot, request) = (self.store.load(), request.to_vec().unwrap());
-        let Answer::Message(reply) = responder.respond(&snapshot, &Policy::default(), &request, &client) else {
-            panic!("a query gets one message")
-        };
-        let reply = Message::from_vec(reply.octets).unwrap();
-        let addresses = reply.answers.iter().filter_map(|record| match &record.data {
-            RData::A(address) => Some(address.0),
-            _ => None,
-        });
-        (reply.metadata.response_code != ResponseCode::ServFail).then(|| addresses.collect())
+        query(&self.store, responder, &name_of(service))
     }
 
     /// Writes a version of the report, or only its first `limit` objects.
@@ -218,20 +206,42 @@ impl Replica {
         // The guard would hide deletions from the assertions.
         let (guard, leads) = (GuardOptions { percent: 100, ..GuardOptions::default() }, watch::channel(true));
         let mut zone = PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, Arc::new(leads.1));
-        let names = EngineView(self.state.engine(), EmptyLevels::Omit).all(&apex());
-        let source =
-            Desired(names, self.state.unread().next().map(str::to_owned), self.state.engine().known_targets(None));
+        let source = Desired::of(&self.state);
         let step = zone.converge(&source, mcdns_publish::Scope::Zone, self.now).now_or_never().unwrap();
         assert!(step.error.is_none(), "{step:?}");
     }
 }
 
-pub(super) fn responder() -> Responder {
+/// Queries the addresses of a name; `None` for SERVFAIL.
+pub(crate) fn query(store: &SnapshotStore, responder: &mut Responder, name: &OwnerName) -> Option<Addresses> {
+    let mut request = Message::query();
+    request.add_query(Query::query(Name::from_ascii(name.fqdn()).unwrap(), RecordType::A));
+    let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
+    let (snapshot, request) = (store.load(), request.to_vec().unwrap());
+    let Answer::Message(reply) = responder.respond(&snapshot, &Policy::default(), &request, &client) else {
+        panic!("a query gets one message")
+    };
+    let reply = Message::from_vec(reply.octets).unwrap();
+    let addresses = reply.answers.iter().filter_map(|record| match &record.data {
+        RData::A(address) => Some(address.0),
+        _ => None,
+    });
+    (reply.metadata.response_code != ResponseCode::ServFail).then(|| addresses.collect())
+}
+
+pub(crate) fn responder() -> Responder {
     Responder::new(ListenerOptions::default())
 }
 
 /// The names of the zone, why some may be missing, and their known targets.
-struct Desired(Option<Vec<WantedName>>, Option<String>, BTreeMap<OwnerName, BTreeSet<Target>>);
+pub(crate) struct Desired(Option<Vec<WantedName>>, Option<String>, BTreeMap<OwnerName, BTreeSet<Target>>);
+
+impl Desired {
+    pub(crate) fn of(state: &State) -> Self {
+        let names = EngineView(state.engine(), EmptyLevels::Omit).all(&apex());
+        Self(names, state.unread().next().map(str::to_owned), state.engine().known_targets(None))
+    }
+}
 
 impl WantedSource for Desired {
     fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {

@@ -1,0 +1,317 @@
+//! Three servers, an agent and a provider, under links, unlinks, lost regions, restores, one-way partitions and paused
+//! writers. `MCDNS_SEEDS`, divided by ten, sets the number of runs.
+//!
+//! 1. No ready server denies a name of a linked site, and the provider loses none.
+//! 2. The provider never goes back to an older address.
+//! 3. Some site publishes whenever one can.
+//! 4. Once the faults stop, all servers and the provider are right, one policy is in force, and no report is written.
+
+mod process;
+mod scenarios;
+mod world;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    time::Duration,
+};
+
+use mcdns_dns::RecordType;
+use mcdns_memory::Store;
+use mcdns_model::Resource;
+use mcdns_plan::Content;
+use mcdns_serve::Responder;
+use process::{Process, manager};
+use proptest::{collection::vec, prelude::*, sample::select};
+use tempfile::TempDir;
+use world::{AGENT, Host, SITES, World, apex, name_of, policy, policy_key, services, site_of};
+
+use crate::site::{replica, seeds};
+
+/// The seconds in which every running process reads and writes once.
+const ROUND: u64 = 5;
+/// Enough seconds for a takeover, and for the new holder to trust its reports.
+const SETTLE: u64 = 120;
+
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    /// The Services of a site get a new address.
+    Move(usize),
+    /// The same, and if the site has the lease, its process stops in mid-write.
+    Pause(usize),
+    Continue(usize),
+    EditPolicy(usize),
+    Lose(usize),
+    /// A region returns, or a Pod is replaced.
+    Start {
+        site: usize,
+        has_state: bool,
+    },
+    /// The host returns to the time of the last [`Step::BackUp`], and has a new Pod.
+    Restore(usize),
+    BackUp,
+    /// The first site no longer reaches the API server of the second.
+    Cut(usize, usize),
+    Isolate(usize),
+    Reconnect,
+    /// A site no longer reaches the provider.
+    Block(usize),
+    Link(usize),
+    Unlink(usize),
+    Wait(u64),
+    Heal,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let (site, server) = (|| 0..SITES.len(), || 0..AGENT);
+    prop_oneof![
+        8 => site().prop_map(Step::Move),
+        3 => server().prop_map(Step::Pause),
+        2 => server().prop_map(Step::Continue),
+        2 => server().prop_map(Step::EditPolicy),
+        3 => site().prop_map(Step::Lose),
+        4 => (site(), any::<bool>()).prop_map(|(site, has_state)| Step::Start { site, has_state }),
+        3 => site().prop_map(Step::Restore),
+        1 => Just(Step::BackUp),
+        3 => (site(), server()).prop_map(|(site, server)| Step::Cut(site, server)),
+        3 => site().prop_map(Step::Isolate),
+        1 => Just(Step::Reconnect),
+        2 => server().prop_map(Step::Block),
+        3 => site().prop_map(Step::Link),
+        2 => site().prop_map(Step::Unlink),
+        6 => select(vec![10, 45, SETTLE]).prop_map(Step::Wait),
+        1 => Just(Step::Heal),
+    ]
+}
+
+struct Federation {
+    world: World,
+    backup: [Host; 4],
+    provider: Store,
+    blocked: BTreeSet<usize>,
+    processes: [Option<Process>; 4],
+    directories: [Option<TempDir>; 4],
+    responder: Responder,
+    /// The sites that have been linked since all last agreed.
+    established: BTreeSet<usize>,
+    /// The newest address that the provider has had for each Service and established site.
+    newest: BTreeMap<(&'static str, usize), Ipv4Addr>,
+}
+
+impl Federation {
+    /// The first site publishes alone, and is then linked to the others.
+    fn new() -> Self {
+        let (backup, blocked, processes, directories, established, newest) = Default::default();
+        let (world, provider, responder) = (World::new(), Store::new([apex()]), replica::responder());
+        let mut this =
+            Self { world, backup, provider, blocked, processes, directories, responder, established, newest };
+        (0..4).for_each(|site| this.start(site, false));
+        this.wait(ROUND);
+        assert_eq!((this.published("web"), this.holder()), ([this.world.address(0)].into(), None));
+        this.established.insert(0);
+        (0..4).for_each(|site| this.world.link(site));
+        this.wait(6 * ROUND);
+        this.check_agreement();
+        this.backup = this.world.hosts.clone();
+        this
+    }
+
+    fn run(&mut self, steps: &[Step]) {
+        for step in steps {
+            self.apply(*step);
+            self.wait(ROUND);
+        }
+    }
+
+    fn apply(&mut self, step: Step) {
+        let world = &mut self.world;
+        match step {
+            Step::Move(site) => world.moves[site] += 1,
+            Step::Pause(site) => {
+                world.moves[site] += 1;
+                self.turn(site, true);
+            }
+            Step::Continue(site) => self.resume(site),
+            Step::EditPolicy(site) if !world.lost.contains(&site) => {
+                let version = world.next_number();
+                world.put(site, policy_key(), policy(version));
+            }
+            Step::Lose(site) => {
+                world.lost.insert(site);
+                self.stop(site);
+            }
+            Step::Start { site, has_state } => self.start(site, has_state),
+            Step::Restore(site) => {
+                world.hosts[site] = self.backup[site].clone();
+                self.start(site, false);
+            }
+            Step::BackUp => self.backup = world.hosts.clone(),
+            Step::Cut(site, server) => world.cuts.extend([(site, server)]),
+            Step::Isolate(site) => world.cuts.extend((0..4).flat_map(|other| [(site, other), (other, site)])),
+            Step::Reconnect => world.cuts.clear(),
+            Step::Block(site) => self.blocked.extend([site]),
+            // `link` needs all servers.
+            Step::Link(site) if world.lost.iter().all(|&lost| lost != site && !world.is_linked(lost)) => {
+                world.link(site)
+            }
+            Step::Unlink(site) => self.unlink(site),
+            Step::Wait(SETTLE) => self.check_progress(),
+            Step::Wait(seconds) => self.wait(seconds),
+            Step::Heal => self.heal(),
+            Step::EditPolicy(_) | Step::Link(_) => {}
+        }
+    }
+
+    fn runs(&self, site: usize) -> bool {
+        self.processes[site].as_ref().is_some_and(|one| one.paused.is_none())
+    }
+
+    fn unlink(&mut self, site: usize) {
+        let is_heir = |&one: &usize| {
+            one != site && self.established.contains(&one) && self.world.has_current_links(one) && self.runs(one)
+        };
+        let Some(heir) = (0..AGENT).find(is_heir) else { return };
+        self.world.hand_over(site, heir);
+        self.wait(2 * ROUND);
+        self.world.links.remove(SITES[site]);
+        self.world.write_links();
+        self.established.remove(&site);
+    }
+
+    fn stop(&mut self, site: usize) {
+        if let Some(mut process) = self.processes[site].take() {
+            process.state.release().unwrap();
+        }
+    }
+
+    fn start(&mut self, site: usize, has_state: bool) {
+        self.stop(site);
+        self.world.lost.remove(&site);
+        let directory = &mut self.directories[site];
+        *directory = has_state.then(|| directory.take().unwrap_or_else(|| tempfile::tempdir().unwrap()));
+        let path = directory.as_ref().map(|directory| directory.path().join("state"));
+        self.processes[site] = Some(Process::start(site, path.as_deref(), &self.world, &self.provider));
+    }
+
+    fn resume(&mut self, site: usize) {
+        if let Some(write) = self.processes[site].as_mut().and_then(|process| process.paused.take()) {
+            write();
+            self.check_provider(site);
+        }
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        for _ in 0..seconds / ROUND {
+            self.world.elapsed += Duration::from_secs(ROUND);
+            (0..4).for_each(|site| self.turn(site, false));
+        }
+    }
+
+    /// Publishes before it reports, which is the harder order for a successor.
+    fn turn(&mut self, site: usize, pauses: bool) {
+        let Some(process) = self.processes[site].as_mut().filter(|one| one.paused.is_none()) else { return };
+        process.read(&self.world);
+        if site != AGENT && !self.blocked.contains(&site) {
+            process.publish(&self.world, pauses);
+        }
+        if process.paused.is_none() {
+            process.write_host(&mut self.world);
+            process.deliver(&mut self.world);
+        }
+        if site != AGENT && process.state.unready_reason().is_none() && self.world.has_current_links(site) {
+            for name in self.established.clone().into_iter().map(|other| SITES[other]) {
+                assert_ne!(self.query(site, name), Some([].into()), "{} denies {name}", SITES[site]);
+            }
+        }
+        self.check_provider(site);
+    }
+
+    fn query(&mut self, site: usize, service: &str) -> Option<BTreeSet<Ipv4Addr>> {
+        replica::query(&self.processes[site].as_ref()?.store, &mut self.responder, &name_of(service))
+    }
+
+    fn policy_at(&self, site: usize) -> &Resource {
+        &self.processes[site].as_ref().unwrap().state.engine().existing_object(&policy_key()).unwrap().resource
+    }
+
+    fn holder(&self) -> Option<usize> {
+        let lease = self.provider.lease(&manager(), &apex())?;
+        SITES.iter().position(|name| **name == *lease.holder)
+    }
+
+    fn published(&self, service: &str) -> BTreeSet<Ipv4Addr> {
+        let sets = self.provider.sets(&apex()).remove(&name_of(service)).unwrap_or_default();
+        let Some(set) = sets.into_iter().find(|set| set.record_type == RecordType::A) else { return [].into() };
+        let Content::Data(data) = set.content else { panic!("no name is an alias") };
+        data.iter().map(|data| <[u8; 4]>::try_from(&**data).unwrap().into()).collect()
+    }
+
+    fn check_provider(&mut self, writer: usize) {
+        for service in self.established.iter().map(|site| SITES[*site]).chain(["web"]) {
+            let (addresses, writer) = (self.published(service), SITES[writer]);
+            assert!(!addresses.is_empty() || self.established.is_empty(), "{writer} has deleted {service}");
+            for address in addresses.into_iter().filter(|address| self.established.contains(&site_of(*address))) {
+                let newest = self.newest.insert((service, site_of(address)), address);
+                assert!(newest <= Some(address), "{writer} has set {service} back from {newest:?} to {address}");
+            }
+        }
+    }
+
+    fn check_progress(&mut self) {
+        self.wait(SETTLE);
+        let runs = |site: &usize| !self.blocked.contains(site) && self.runs(*site);
+        let is_able =
+            |site: &usize| runs(site) && self.established.contains(site) && self.world.has_current_links(*site);
+        if (0..AGENT).any(|site| is_able(&site)) {
+            let holder = self.holder().filter(runs).expect("a running site has the lease");
+            let is_published = self.published(SITES[holder]).contains(&self.world.address(holder));
+            // Without the report of another server, a holder lacks its policies and changes no published name.
+            let is_informed = self.processes[holder].as_ref().unwrap().state.unread().next().is_none();
+            assert!(is_published || !is_informed, "{} does not publish", SITES[holder]);
+        }
+    }
+
+    fn heal(&mut self) {
+        self.world.cuts.clear();
+        self.blocked.clear();
+        (0..AGENT).for_each(|site| self.resume(site));
+        for site in self.world.lost.clone() {
+            self.start(site, true);
+        }
+        self.wait(ROUND);
+        self.world.write_links();
+        self.wait(SETTLE);
+        self.check_agreement();
+    }
+
+    fn check_agreement(&mut self) {
+        self.established = (0..4).filter(|site| self.world.is_linked(*site)).collect();
+        let servers: Vec<usize> = self.established.range(..AGENT).copied().collect();
+        for service in services() {
+            let sites = self.established.iter().filter(|site| ["web", SITES[**site]].contains(&service));
+            let right: BTreeSet<_> = sites.map(|site| self.world.address(*site)).collect();
+            for &server in &servers {
+                assert_eq!(self.query(server, service).as_ref(), Some(&right), "{service} at {}", SITES[server]);
+            }
+            assert_eq!(self.published(service), right, "{service} with {:?}", self.provider.lease(&manager(), &apex()));
+        }
+        for &server in &servers {
+            assert_eq!(self.processes[server].as_ref().unwrap().state.unready_reason(), None);
+            assert_eq!(self.policy_at(server), self.policy_at(servers[0]));
+        }
+        let before = self.world.hosts.clone().map(|host| host.reports);
+        self.wait(2 * ROUND);
+        assert!(self.world.hosts.iter().map(|host| &host.reports).eq(&before), "idle sites write reports");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: seeds() / 10, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
+
+    #[test]
+    fn no_destination_goes_back_and_some_site_publishes(steps in vec(step(), 1..25)) {
+        let mut federation = Federation::new();
+        federation.run(&steps);
+        federation.heal();
+    }
+}

@@ -1,0 +1,252 @@
+//! The leader of one simulated site: the real state machine, transport, report and lease, with simulated I/O.
+
+use std::{collections::BTreeMap, net::IpAddr, path::Path, sync::Arc};
+
+use futures::FutureExt as _;
+use mcdns_engine::Options;
+use mcdns_memory::{Memory, Store};
+use mcdns_model::{
+    InventoryReport, Object, ObjectKey, ResourceKind, Scope,
+    discovery::{DiscoveryOptions, SourceKind},
+    report::{ListId, ListState, Lists},
+    site::{Links, SiteOptions},
+    traffic::{AddressVerdict, ProbeResult},
+};
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
+use mcdns_publish::{PublishedZone, lease::ZoneLease};
+use mcdns_report::{COPY_NAME, Encoded, Objects, Planner, Reader};
+use mcdns_runtime::{
+    Role, SourceId, State,
+    internal::{Change, Input, Setup, SourceEvent, saved_report, saved_sites, site_view},
+};
+use mcdns_serve::SnapshotStore;
+use mcdns_sites::{
+    SiteEvent,
+    transport::{Collector, Heartbeat},
+};
+use mcdns_state::{HistoryLimits, StateDirectory};
+use tokio::sync::watch;
+
+use super::world::{AGENT, SITES, World, apex, epoch, role, site_of};
+use crate::site::replica::{Desired, event};
+
+pub(super) struct Process {
+    site: usize,
+    pub(super) state: State,
+    pub(super) store: Arc<SnapshotStore>,
+    collector: Collector,
+    reader: Reader,
+    /// `None` until the report is resumed from the host.
+    planner: Option<Planner>,
+    /// The highest sequence number of the own report at another server.
+    copied: u64,
+    version: Option<Encoded>,
+    /// What the watches have delivered; the copies by server and author.
+    links: Option<Links>,
+    objects: BTreeMap<ObjectKey, Arc<Object>>,
+    copies: BTreeMap<(usize, usize), Objects>,
+    memory: Arc<Memory>,
+    leads: watch::Sender<bool>,
+    lease: ZoneLease,
+    /// While the process is stopped, the rest of its write to the provider.
+    pub(super) paused: Option<Box<dyn FnOnce()>>,
+}
+
+pub(super) fn manager() -> ManagerId {
+    "simulation".parse().unwrap()
+}
+
+impl Process {
+    pub(super) fn start(site: usize, directory: Option<&Path>, world: &World, provider: &Store) -> Self {
+        let state = directory.map(|path| {
+            let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
+            (Arc::new(state), recovered)
+        });
+        let (collector, mut reader) = (Collector::new(saved_sites(state.as_ref()).1), Reader::new(COPY_NAME));
+        let report = reader.read(&saved_report(state.as_ref())).ok().flatten().map(Change::Report);
+        let sources = [SourceKind::Labels].into();
+        let setup = Setup {
+            options: Some(Options::default()),
+            discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
+            site: SiteOptions { name: SITES[site].into(), role: role(site), join: site != 0, ..SiteOptions::default() },
+            events: vec![event(report.into_iter().collect(), false, true)],
+            state,
+            replicated: true,
+            renews_state: true,
+            ..Setup::default()
+        };
+        let (store, leads) = (Arc::<SnapshotStore>::default(), watch::Sender::new(true));
+        let state = State::from_setup(setup, store.clone(), world.now(site)).0;
+        let memory = Arc::new(Memory::new("memory", manager(), provider.clone()));
+        let lease = ZoneLease::new(memory.clone(), apex(), Arc::new(leads.subscribe()));
+        let (planner, copied, version, links, objects, copies, paused) = Default::default();
+        Self {
+            site,
+            state,
+            store,
+            collector,
+            reader,
+            planner,
+            copied,
+            version,
+            links,
+            objects,
+            copies,
+            memory,
+            leads,
+            lease,
+            paused,
+        }
+    }
+
+    /// Gives the planner only what the commit names, as the writer does.
+    fn process(&mut self, input: Input, world: &World) {
+        let now = world.now(self.site);
+        let commit = self.state.process(input, now);
+        assert!(!commit.failed);
+        assert!(self.state.next_deadline(now).is_none_or(|at| at > now), "the loop would spin");
+        let Some(planner) = &mut self.planner else { return };
+        for key in commit.updates.iter().flat_map(|update| &update.exporters) {
+            planner.set(key.clone(), self.state.engine().report_entry(key));
+        }
+        for key in &commit.statements {
+            planner.set_statement(key.clone(), self.state.sites().statement(key));
+        }
+    }
+
+    /// Delivers what the watches and the probes find.
+    pub(super) fn read(&mut self, world: &World) {
+        let (site, is_first) = (self.site, self.links.is_none());
+        let mut changes: Vec<_> = self.read_sites(world).into_iter().map(Change::Site).collect();
+        let mut own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
+        for server in world.servers_of(site).into_iter().filter(|_| is_first && site != AGENT) {
+            let known = own.as_ref().map_or(self.state.report_sequence(), |own| own.report.sequence);
+            if let Ok(Some(mut copy)) = Reader::new(COPY_NAME).read(&world.hosts[server].reports[site])
+                && copy.report.sequence > known
+            {
+                copy.objects = own.map(|own| own.objects).unwrap_or_default();
+                own = Some(copy);
+            }
+        }
+        changes.extend(own.map(Change::Report));
+        let mut objects = world.objects(site);
+        objects.retain(|one| self.objects.insert(one.key.clone(), one.object.clone().unwrap()) != one.object);
+        if !objects.is_empty() {
+            let kinds = [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress];
+            let states =
+                kinds.map(|kind| (ListId { scope: Scope::Member(SITES[site].into()), kind }, ListState::Current));
+            changes.push(Change::Lists(Lists { states: states.into(), ..Lists::default() }));
+            changes.push(Change::Objects(objects, Some(InventoryReport::default())));
+        }
+        self.process(Input::Source(event(changes, true, false)), world);
+        self.probe(world);
+        self.process(Input::Role(Role { leads: true, may_publish: true }), world);
+    }
+
+    fn read_sites(&mut self, world: &World) -> Vec<SiteEvent> {
+        let (links, now, mut events) = (&world.hosts[self.site].links, world.now(self.site), Vec::new());
+        let before = self.links.replace(links.clone());
+        if before.as_ref() != Some(links) {
+            self.collector.set_links(SITES[self.site], links);
+            self.copies.clear();
+            self.planner.take_if(|_| before.is_none_or(|before| before.is_empty() != links.is_empty()));
+            events.push(SiteEvent::Links(links.clone()));
+        }
+        for server in world.servers_of(self.site).into_iter().filter(|_| self.site != AGENT) {
+            let (host, at) = (&world.hosts[server], SITES[server].into());
+            for (author, name) in SITES.into_iter().enumerate() {
+                let copy = &host.reports[author];
+                if self.copies.insert((server, author), copy.clone()).as_ref() != Some(copy) {
+                    self.collector.set_copy(&at, &name.into(), copy, COPY_NAME);
+                }
+                if let Some(heartbeat) = host.heartbeats[author] {
+                    self.collector.set_heartbeat(&at, &name.into(), heartbeat, now, world.elapsed);
+                }
+            }
+        }
+        events.extend(self.collector.poll(now, world.elapsed));
+        events
+    }
+
+    /// Former addresses pass too, so that no probe hides an old report.
+    fn probe(&mut self, world: &World) {
+        let results = self.state.engine().probes().filter_map(|(key, known)| {
+            let is_lost = matches!(key.address, IpAddr::V4(address) if world.lost.contains(&site_of(address)));
+            let result = ProbeResult::new(if is_lost { AddressVerdict::Failing } else { AddressVerdict::Passing });
+            known.is_none_or(|known| known.verdict != result.verdict).then(|| (key.clone(), result))
+        });
+        let changes = vec![Change::Probes(results.collect(), [].into())];
+        self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
+    }
+
+    /// Writes stamps, the status of Sites and the report to the own host.
+    pub(super) fn write_host(&mut self, world: &mut World) {
+        let (now, engine, sites) = (world.now(self.site), self.state.engine(), self.state.sites());
+        let host = &mut world.hosts[self.site];
+        for (key, _, stamp) in sites.config.due_stamps() {
+            host.objects.entry(key.clone()).and_modify(|object| *object = object.with_stamp(stamp.clone()).into());
+        }
+        for (name, peer) in sites.roster.peers() {
+            host.links.entry(name.clone()).and_modify(|link| link.has_reported |= peer.report.is_some());
+        }
+        let report = &mut host.reports[self.site];
+        let planner = self.planner.get_or_insert_with(|| {
+            let mut planner = Planner::resume(COPY_NAME, report, self.state.report_sequence().max(self.copied));
+            for key in engine.exporters() {
+                planner.set(key.clone(), engine.report_entry(&key));
+            }
+            for key in sites.statement_keys() {
+                planner.set_statement(key.clone(), sites.statement(&key));
+            }
+            planner
+        });
+        planner.set_header(sites.header(engine));
+        planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
+        planner.set_clusters(engine.report_clusters());
+        let writes = planner.plan(now, world.elapsed).unwrap();
+        if !writes.is_empty() {
+            report.extend(writes);
+            self.version = Encoded::read(report, COPY_NAME).ok();
+        }
+    }
+
+    /// Writes the report and the heartbeat to every server in reach.
+    pub(super) fn deliver(&mut self, world: &mut World) {
+        let (site, renewed) = (self.site, world.now(self.site));
+        let Some((version, epoch)) = self.version.as_ref().zip(epoch(&world.hosts[site].links, site)) else { return };
+        for server in world.servers_of(site) {
+            let (stored, reported) = (Some(world.now(server)), Some((version.sequence(), renewed)));
+            let host = &mut world.hosts[server];
+            if host.heartbeats[site].and_then(|last| last.reported).is_none_or(|(at, _)| at != version.sequence()) {
+                match version.plan_copy(&host.reports[site]) {
+                    Ok(writes) => host.reports[site].extend(writes),
+                    Err(sequence) => (self.planner, self.copied) = (None, self.copied.max(sequence)),
+                }
+            }
+            host.heartbeats[site] = Some(Heartbeat { epoch, renewed, reported, stored });
+        }
+    }
+
+    /// Follows the lease and publishes. If it `pauses`, the process stops after its last check before the write.
+    pub(super) fn publish(&mut self, world: &World, pauses: bool) {
+        self.lease.set_view(Arc::new(site_view(&self.state)));
+        self.lease.tick(world.elapsed).now_or_never().unwrap();
+        if !self.lease.status().is_held {
+            return;
+        }
+        // The guard would hide deletions from the assertions.
+        let (guard, leads) =
+            (GuardOptions { percent: 100, ..GuardOptions::default() }, Arc::new(self.leads.subscribe()));
+        let zone = PublishedZone::new(self.memory.clone(), manager(), apex(), PlanOptions::default(), guard, leads);
+        let (mut zone, desired, now) =
+            (zone.leased(self.lease.clone()), Desired::of(&self.state), world.now(self.site));
+        let pause = pauses.then(|| self.memory.pause());
+        let mut write = Box::pin(async move { zone.converge(&desired, mcdns_publish::Scope::Zone, now).await });
+        if (&mut write).now_or_never().is_none() {
+            self.paused = Some(Box::new(move || {
+                drop(pause.unwrap());
+                write.now_or_never().unwrap();
+            }));
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Sequences with a known result, which also show that the steps have their effects.
+
+use super::{AGENT, Federation, SETTLE, Step};
+
+const OHIO: usize = 0;
+const PARIS: usize = 1;
+const TOKYO: usize = 2;
+
+#[test]
+fn survivors_withdraw_a_lost_region_and_their_policy_outlasts_its_restore() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Move(OHIO), Step::Lose(OHIO), Step::EditPolicy(TOKYO), Step::Wait(35)]);
+    assert_eq!(sites.published("web"), [PARIS, TOKYO, AGENT].map(|site| sites.world.address(site)).into());
+    let edited = sites.policy_at(PARIS).clone();
+    assert_ne!(edited, super::policy(0));
+    sites.run(&[Step::Restore(OHIO)]);
+    assert_eq!(sites.policy_at(OHIO), &edited);
+    sites.heal();
+}
+
+#[test]
+fn the_write_of_a_deposed_site_fails() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Pause(OHIO), Step::Move(AGENT), Step::Wait(45)]);
+    let published = sites.published("web");
+    assert!(published.contains(&sites.world.address(AGENT)) && !published.contains(&sites.world.address(OHIO)));
+    sites.resume(OHIO);
+    assert_eq!(sites.published("web"), published);
+    sites.heal();
+}
+
+#[test]
+fn a_partition_changes_no_answer_and_moves_the_lease_once() {
+    let mut sites = Federation::new();
+    let (before, mut holders) = (sites.published("web"), vec![sites.holder()]);
+    for step in [Step::Isolate(OHIO), Step::Reconnect] {
+        sites.apply(step);
+        for _ in 0..30 {
+            sites.wait(5);
+            assert!((0..AGENT).all(|site| sites.query(site, "web").as_ref() == Some(&before)));
+            assert_eq!(sites.published("web"), before);
+            holders.push(sites.holder());
+        }
+    }
+    holders.dedup();
+    assert_eq!(holders.len(), 2, "{holders:?}");
+}
+
+#[test]
+fn a_holder_with_an_older_report_publishes_no_older_address() {
+    let mut sites = Federation::new();
+    sites.run(&[
+        Step::Isolate(TOKYO),
+        Step::Move(AGENT),
+        Step::Wait(10),
+        Step::Lose(OHIO),
+        Step::Lose(PARIS),
+        Step::Wait(SETTLE),
+    ]);
+    assert_eq!((sites.holder(), sites.published("factory")), (Some(TOKYO), [sites.world.address(AGENT)].into()));
+    assert!(!sites.published("web").contains(&sites.world.address(OHIO)));
+    sites.heal();
+}
+
+#[test]
+fn an_unlinked_site_that_returns_writes_nothing() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Lose(OHIO), Step::Unlink(OHIO), Step::Wait(SETTLE), Step::Block(PARIS), Step::Block(TOKYO)]);
+    sites.run(&[Step::Start { site: OHIO, has_state: false }, Step::Wait(SETTLE)]);
+    assert!(sites.holder() != Some(OHIO) && sites.published("ohio").is_empty());
+    sites.run(&[Step::Link(OHIO), Step::Heal]);
+}
+
+#[test]
+fn a_restart_has_the_saved_reports_before_it_reads_anything() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Start { site: TOKYO, has_state: true }, Step::Move(AGENT), Step::Wait(10)]);
+    sites.start(TOKYO, true);
+    assert_eq!(sites.query(TOKYO, "web"), Some(sites.published("web")));
+    assert_eq!(sites.query(TOKYO, "unknown"), None);
+}
+
+#[test]
+fn a_server_without_a_counting_report_is_unready_and_denies_nothing() {
+    let mut sites = Federation::new();
+    sites.world.hosts[TOKYO].reports[PARIS].clear();
+    sites.apply(Step::Isolate(TOKYO));
+    sites.run(&[Step::Start { site: TOKYO, has_state: false }, Step::Wait(45)]);
+    assert_eq!(sites.query(TOKYO, "paris"), None);
+    assert!(sites.processes[TOKYO].as_ref().unwrap().state.unready_reason().is_some());
+    sites.heal();
+}

@@ -1,0 +1,211 @@
+//! The API servers, the members and the network of the simulated sites.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, Object, ObjectKey, Observation, RecordId,
+    Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
+    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, targets},
+    site::{Link, Links, SiteRole},
+    traffic::{HealthCheck, Policy, Protocol, TrafficPolicy},
+};
+use mcdns_report::{COPY_NAME, Objects, Reader};
+use mcdns_sites::{config::sole_copies, transport::Heartbeat};
+
+/// Each site has a member of its name, with the Service `web` and a Service of its name.
+pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
+/// The sites before it are servers.
+pub(super) const AGENT: usize = 3;
+
+/// What a backup of an API server has.
+#[derive(Clone, Default)]
+pub(super) struct Host {
+    pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(super) links: Links,
+    /// By author, including the own site.
+    pub(super) reports: [Objects; 4],
+    pub(super) heartbeats: [Option<Heartbeat>; 4],
+}
+
+#[derive(Default)]
+pub(super) struct World {
+    pub(super) hosts: [Host; 4],
+    /// The links that the operator has made. A host that was lost or restored has others.
+    pub(super) links: Links,
+    /// The regions whose API server, process and backends are down.
+    pub(super) lost: BTreeSet<usize>,
+    /// Each site with an API server that it cannot reach.
+    pub(super) cuts: BTreeSet<(usize, usize)>,
+    /// How often the address of each member has changed.
+    pub(super) moves: [u8; 4],
+    pub(super) elapsed: Duration,
+    counter: u64,
+}
+
+pub(super) fn apex() -> OwnerName {
+    OwnerName::parse("example.com").unwrap()
+}
+
+pub(super) fn name_of(service: &str) -> OwnerName {
+    OwnerName::parse(&format!("{service}.shop.galactic.svc.example.com")).unwrap()
+}
+
+pub(super) fn services() -> impl Iterator<Item = &'static str> {
+    SITES.into_iter().chain(["web"])
+}
+
+pub(super) fn site_of(address: Ipv4Addr) -> usize {
+    address.octets()[1].into()
+}
+
+pub(super) fn role(site: usize) -> SiteRole {
+    if site == AGENT { SiteRole::Agent } else { SiteRole::Server }
+}
+
+pub(super) fn epoch(links: &Links, site: usize) -> Option<u64> {
+    links.get(SITES[site]).map(|link| link.epoch)
+}
+
+pub(super) fn policy_key() -> ObjectKey {
+    ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "all")
+}
+
+/// A health check for all Services. Versions differ in a field that changes no answer.
+pub(super) fn policy(version: u64) -> Resource {
+    let workload = |name| WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", name) };
+    let spec = TrafficPolicy {
+        health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, 80))),
+        max_stale: Some(Duration::from_secs(86_400 + version)),
+        ..TrafficPolicy::default()
+    };
+    let records = services().map(|name| RecordId::of_workload(&workload(name), None));
+    Resource::TrafficPolicy(Policy::new(records.collect(), spec).into())
+}
+
+impl World {
+    pub(super) fn new() -> Self {
+        let mut this = Self::default();
+        for (site, name) in SITES.into_iter().enumerate() {
+            let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
+            let fact = ClusterFact { ready, identity: Some(name.into()), ..ClusterFact::default() };
+            this.put(
+                site,
+                ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, name),
+                Resource::Cluster(fact.into()),
+            );
+        }
+        for site in 0..AGENT {
+            let domain = Resource::Domain(DomainFact { domain: apex().to_string(), ..DomainFact::default() }.into());
+            this.put(site, ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic"), domain);
+            this.put(site, policy_key(), policy(0));
+        }
+        this
+    }
+
+    /// The clocks of the sites are a second apart.
+    pub(super) fn now(&self, site: usize) -> Timestamp {
+        Timestamp(1_800_000_000_000 + i64::try_from(self.elapsed.as_millis() + 1000 * site as u128).unwrap())
+    }
+
+    /// Later addresses of a member are higher.
+    pub(super) fn address(&self, site: usize) -> Ipv4Addr {
+        Ipv4Addr::new(10, site.try_into().unwrap(), self.moves[site], 1)
+    }
+
+    pub(super) fn next_number(&mut self) -> u64 {
+        self.counter += 1;
+        self.counter
+    }
+
+    /// Creates or edits an object in a host.
+    pub(super) fn put(&mut self, site: usize, key: ObjectKey, resource: Resource) {
+        let (uid, created) = (Some(self.next_number().to_string().into()), Some(self.now(site)));
+        let object = match self.hosts[site].objects.get(&key) {
+            Some(old) => {
+                Object { object_generation: old.object_generation.map(|n| n + 1), ..old.with_resource(resource) }
+            }
+            None => Object { uid, created, object_generation: Some(1), ..Object::new(resource) },
+        };
+        self.hosts[site].objects.insert(key, object.into());
+    }
+
+    /// The objects in a site's host and member.
+    pub(super) fn objects(&self, site: usize) -> Vec<Observation> {
+        let (member, host) = (SITES[site].into(), self.hosts[site].objects.clone());
+        let mut all: Vec<_> = host.into_iter().map(|(key, object)| Observation { key, object: Some(object) }).collect();
+        all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
+        for name in ["web", SITES[site]] {
+            let load_balancer = targets([self.address(site).to_string()]);
+            let service =
+                ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
+            let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };
+            let key = |kind| ObjectKey::member(&member, kind, "shop", name);
+            all.push(Observation::new(key(ResourceKind::DiscoveredService), Resource::Service(service.into())));
+            all.push(Observation::new(key(ResourceKind::DiscoveredSlice), Resource::Slice(slice.into())));
+        }
+        all
+    }
+
+    /// The servers that a site reaches and has a valid token for.
+    pub(super) fn servers_of(&self, site: usize) -> Vec<usize> {
+        let reaches = |&server: &usize| {
+            let (own, other) = (&self.hosts[site].links, &self.hosts[server].links);
+            [site, server].iter().all(|&one| epoch(own, one).is_some() && epoch(own, one) == epoch(other, one))
+                && (site == server || !self.lost.contains(&server) && !self.cuts.contains(&(site, server)))
+        };
+        (0..AGENT).filter(reaches).collect()
+    }
+
+    /// Does what `unlink` does for a policy that is in force and that only the leaving site has.
+    pub(super) fn hand_over(&mut self, leaving: usize, heir: usize) {
+        let read = |site: usize| {
+            let version = Reader::new(COPY_NAME).read(&self.hosts[heir].reports[site]).ok()??;
+            Some((SITES[site].into(), version.report))
+        };
+        for copy in sole_copies(SITES[leaving], &(0..AGENT).filter_map(read).collect()) {
+            self.put(heir, copy.content.key.clone(), copy.content.object.resource.clone());
+            let object = self.hosts[heir].objects.get_mut(&copy.content.key).unwrap();
+            *object = object.with_stamp(copy.stamp).into();
+        }
+    }
+
+    /// Whether a site is linked, and its host has the links that the operator made.
+    pub(super) fn has_current_links(&self, site: usize) -> bool {
+        self.is_linked(site) && (0..4).all(|one| epoch(&self.links, one) == epoch(&self.hosts[site].links, one))
+    }
+
+    pub(super) fn is_linked(&self, site: usize) -> bool {
+        self.links.contains_key(SITES[site])
+    }
+
+    pub(super) fn link(&mut self, site: usize) {
+        let (epoch, clusters) = (self.next_number(), [SITES[site].into()].into());
+        self.links.entry(SITES[site].into()).or_insert(Link { role: role(site), epoch, clusters, ..Link::default() });
+        self.write_links();
+    }
+
+    /// Does what the commands do: chooses a coordinator if there is none, and writes the Sites of all running hosts.
+    pub(super) fn write_links(&mut self) {
+        if self.links.values().all(|link| link.coordinator_term == 0) {
+            let term = self.next_number();
+            self.links.values_mut().find(|link| link.role == SiteRole::Server).unwrap().coordinator_term = term;
+        }
+        for (site, host) in self.hosts.iter_mut().enumerate().filter(|(site, _)| !self.lost.contains(site)) {
+            let mut links = if self.links.contains_key(SITES[site]) { self.links.clone() } else { Links::new() };
+            for (author, name) in SITES.into_iter().enumerate().filter(|(author, _)| *author != site) {
+                if epoch(&links, author) != epoch(&host.links, author) {
+                    (host.reports[author], host.heartbeats[author]) = Default::default();
+                } else if let Some(link) = links.get_mut(name) {
+                    link.has_reported = host.links[name].has_reported;
+                }
+            }
+            host.links = links;
+        }
+    }
+}
