@@ -152,6 +152,15 @@ pub(super) const ROOMS: &[Room] = &[
         reason: "the format of reports is pure, and shared by their reader and their writer",
     },
     Room {
+        folder: "src/sites",
+        may_use: Rooms::PureAnd(&["src/api", "src/report"]),
+        tests_may_use: NOBODY,
+        tests: Tests::Not,
+        never: &[RUNTIME, NETWORK, SYSTEM, CHANCE, KUBERNETES, VENDORS, PRESENTATION],
+        reaches_never: &[RUNTIME, NETWORK, VENDORS],
+        reason: "decisions about linked sites are pure, so that a simulation can drive them",
+    },
+    Room {
         folder: "src/sources",
         may_use: Rooms::PureAnd(&[
             "src/api",
@@ -164,6 +173,7 @@ pub(super) const ROOMS: &[Room] = &[
             "src/config",
             "src/runtime",
             "src/state",
+            "src/sites",
         ]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
@@ -176,7 +186,15 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/control",
-        may_use: Rooms::PureAnd(&["src/api", "src/backoff", "src/config", "src/publish", "src/report", "src/runtime"]),
+        may_use: Rooms::PureAnd(&[
+            "src/api",
+            "src/backoff",
+            "src/config",
+            "src/publish",
+            "src/report",
+            "src/runtime",
+            "src/sites",
+        ]),
         tests_may_use: SUPPORT,
         tests: Tests::Not,
         never: &[
@@ -280,7 +298,15 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/runtime",
-        may_use: Rooms::PureAnd(&["src/catalog", "src/config", "src/publish", "src/report", "src/serve", "src/state"]),
+        may_use: Rooms::PureAnd(&[
+            "src/catalog",
+            "src/config",
+            "src/publish",
+            "src/report",
+            "src/serve",
+            "src/state",
+            "src/sites",
+        ]),
         tests_may_use: Rooms::These(&["providers/*", "tests/support"]),
         tests: Tests::Not,
         never: &[KUBERNETES, VENDORS, PRESENTATION],
@@ -298,7 +324,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/authority",
-        may_use: Rooms::PureAnd(&["src/config", "src/control", "src/runtime", "src/serve", "src/state"]),
+        may_use: Rooms::PureAnd(&["src/config", "src/control", "src/runtime", "src/serve", "src/state", "src/sites"]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[VENDORS, PRESENTATION],
@@ -317,6 +343,7 @@ pub(super) const ROOMS: &[Room] = &[
             "src/serve",
             "src/sources",
             "src/state",
+            "src/sites",
         ]),
         tests_may_use: Rooms::These(&["src/catalog"]),
         tests: Tests::Not,
