@@ -1,6 +1,9 @@
 //! `site`: the name and role of this installation among linked sites.
 
-use mcdns_model::site::{SiteOptions, SiteRole};
+use mcdns_model::{
+    discovery::NacosFact,
+    site::{SiteOptions, SiteRole, facts::Registry},
+};
 
 use super::{
     Settings, digests,
@@ -33,7 +36,13 @@ impl Settings {
     /// What this site tells the others about its settings. It is no interface.
     #[doc(hidden)]
     pub fn site_options(&self) -> SiteOptions {
+        let registries = discovery.nacos.iter().map(|entry| Registry {
+            namespace: entry.target_namespace.as_str().into(),
+            prefix: NacosFact::new(&entry.namespace, &entry.group, "", Vec::new()).id,
+            servers: digest(entry.servers.iter().map(ToString::to_string)),
+        });
         SiteOptions {
+            registries: registries.collect(),
             name: self.site.name.value.as_deref().unwrap_or_default().into(),
             role: self.site.role.value,
             join: self.site.join.value,

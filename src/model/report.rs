@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use crate::{
     ClusterName, LoadBalancerItem, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     export::{ClientPolicy, EndpointCount, Export},
-    site::{SiteHeader, Statements},
+    site::{SiteHeader, Statements, facts::Losses},
 };
 
 /// The condition of a Domain that tells a server without a report that the site has discovered names.
@@ -127,6 +127,8 @@ pub struct SiteReport {
     pub site: Option<SiteHeader>,
     /// When a linked site wrote this version, by its own clock.
     pub written: Option<Timestamp>,
+    /// How entries have left the report of a linked site.
+    pub losses: Losses,
     /// The statements in each shard.
     pub statements: Vec<Arc<Statements>>,
 }

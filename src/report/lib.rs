@@ -12,6 +12,7 @@
 
 mod copy;
 pub mod gzip;
+mod losses;
 mod planner;
 mod reader;
 #[cfg(test)]
@@ -24,6 +25,7 @@ use mcdns_api::report::SiteReportSpec;
 use thiserror::Error;
 
 pub use copy::{COPY_NAME, Encoded};
+pub use losses::take_large_loss;
 pub use planner::{Planner, TooLarge};
 pub use reader::{Reader, Version};
 pub use wire::{decode_entry, encode_entry};

@@ -11,12 +11,12 @@ use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ObjectKey, ResourceKind, Scope, Timestamp,
     report::{Entry, ListId, ListState, ScopeReport, Shard},
-    site::{SiteHeader, Statement, StatementKey},
+    site::{SiteHeader, Statement, StatementKey, facts::Losses},
 };
 use thiserror::Error;
 
 use crate::{
-    Objects,
+    Objects, take_large_loss,
     wire::{Contents, Index, MAX_DATA, MAX_SHARDS, Slot, decode_shard, encode, encode_shard},
 };
 
@@ -45,6 +45,8 @@ pub struct Planner {
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
     header: Option<SiteHeader>,
+    /// The losses up to the written version, and its [`SiteHeader::releases`].
+    losses: Option<(Losses, u64)>,
     lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
     /// The report in the host is missing, or older than one that this replica has seen.
     is_outdated: bool,
@@ -87,6 +89,7 @@ impl Planner {
             sequence: shards.chain(index.iter().map(|(sequence, _)| *sequence)).fold(seen, u64::max),
             origin: index.as_ref().map(|(_, index)| index.origin),
             is_outdated: index.as_ref().is_none_or(|(sequence, _)| *sequence < seen),
+            losses: index.as_ref().and_then(|(_, index)| Some((index.losses?, index.site.as_ref()?.releases))),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
             parts,
             entries: 0,
@@ -178,6 +181,7 @@ impl Planner {
                 None => return Err(TooLarge),
             }
         };
+        self.losses = self.next_losses(shards.iter().map(|(number, _)| *number), sequence);
         let (mut objects, mut changed) = (Vec::new(), BTreeSet::new());
         for (number, spec) in shards {
             let part = &mut self.parts[number];
@@ -201,10 +205,29 @@ impl Planner {
         let mut index =
             Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
         (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
+        index.losses = self.losses.map(|(losses, _)| losses);
         let summary = format!("index of {} entries in {} shards", self.entries, self.parts.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
         (self.sequence, self.written, self.is_outdated, self.has_written) = (sequence, Some(wanted), false, true);
         Ok(objects)
+    }
+
+    /// Adds what the version that writes these shards removes.
+    fn next_losses(&self, shards: impl Iterator<Item = usize>, sequence: u64) -> Option<(Losses, u64)> {
+        let header = self.header.as_ref()?;
+        let (mut losses, releases) = self.losses.unwrap_or((Losses { sudden_at: sequence, gradual: 0 }, 0));
+        let mut lost = BTreeSet::new();
+        for part in shards.map(|number| &self.parts[number]) {
+            lost.extend(part.written_keys().filter(|key| !part.wanted.entries.contains_key(key)).cloned());
+        }
+        // A split only moves entries.
+        lost.retain(|key| !self.parts[shard_of(key, self.parts.len())].wanted.entries.contains_key(key));
+        let before = self.parts.iter().flat_map(Part::written_keys);
+        if header.releases <= releases && !take_large_loss(&mut lost, before, header.deletion_guard).is_empty() {
+            losses.sudden_at = sequence;
+        }
+        losses.gradual = losses.gradual.saturating_add(lost.len() as u64);
+        Some((losses, header.releases))
     }
 
     /// Returns the shards that are due and differ from the written ones.
@@ -247,6 +270,10 @@ impl Planner {
 }
 
 impl Part {
+    fn written_keys(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.written.iter().flat_map(|written| written.entries.keys())
+    }
+
     /// The clusters whose entries differ from the written ones; `None` if those are unknown.
     fn changed_scopes(&self) -> Option<BTreeSet<Scope>> {
         let (written, wanted) = (&self.written.as_ref()?.entries, &self.wanted.entries);

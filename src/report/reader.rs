@@ -99,6 +99,7 @@ impl Reader {
             shards,
             site: index.site.clone(),
             written: index.written,
+            losses: index.losses.unwrap_or_default(),
             statements,
         };
         // The kept entries are no longer in the host, so a stored copy has them as a report of their own.

@@ -15,7 +15,7 @@ use mcdns_model::{
     discovery::SourceKind,
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
-    site::{SiteHeader, Statement, StatementKey, Statements},
+    site::{SiteHeader, Statement, StatementKey, Statements, facts::Losses},
     traffic::TrafficPolicy,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -57,6 +57,8 @@ pub(crate) struct Index {
     pub(crate) site: Option<SiteHeader>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) written: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) losses: Option<Losses>,
 }
 
 /// The contents of a shard.
@@ -221,7 +223,7 @@ impl Index {
             changed: report.changed,
             lists: report.lists.iter().filter_map(list).collect(),
         });
-        Self { origin, domain, scopes: scopes.collect(), shards, site: None, written: None }
+        Self { origin, domain, scopes: scopes.collect(), shards, site: None, written: None, losses: None }
     }
 
     /// Reads the index of a report, with its sequence number.

@@ -205,7 +205,7 @@ impl Sites {
     /// The header of the own report; `None` without a link.
     pub fn header(&self, engine: &Engine) -> Option<SiteHeader> {
         let epoch = self.roster.own_link()?.epoch;
-        let SiteOptions { name, settings, publishers, .. } = self.roster.options().clone();
+        let SiteOptions { name, settings, publishers, registries, .. } = self.roster.options().clone();
         let region = engine.own_readings().values().find_map(|reading| match &reading.object.resource {
             Resource::Cluster(fact) if fact.is_host => fact.region.clone(),
             _ => None,
@@ -215,11 +215,13 @@ impl Sites {
             epoch,
             settings,
             publishers,
+            registries,
             region,
             name_servers: facts::name_servers(&self.roster, engine),
             coordinator: self.roster.highest_term().map(|(term, site)| (term, site.clone())),
             is_complete: self.is_complete,
             releases: engine.release_count(),
+            deletion_guard: (engine.deletion_guard().min_objects, engine.deletion_guard().percent),
         })
     }
 
@@ -254,7 +256,7 @@ impl Sites {
     /// All findings about sites.
     pub fn findings(&self) -> Vec<Diagnostic> {
         let roster = &self.roster;
-        [findings::of(roster), self.facts.findings(roster), self.config.findings(), self.records.findings()].concat()
+        [findings::of(roster), self.facts.findings(), self.config.findings(), self.records.findings()].concat()
     }
 
     /// Gives the parts the changed statements of a site. Those of a relinked peer stay until its next report.

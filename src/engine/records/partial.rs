@@ -94,7 +94,8 @@ impl Engine {
         self.targets_after_loss(self.known_targets.0.values().flatten(), owners)
     }
 
-    /// Whether the DNSEndpoint of a workload must be [amended](Engine::amend_endpoint).
+    /// Whether a DNSEndpoint must be [amended](Engine::amend_endpoint). `endpoint` is the name of that of a workload, or
+    /// the ID of a record object as text.
     pub fn amends_endpoint(&self, endpoint: &str) -> bool {
         self.unknown_lists().next().is_some() && self.known_in(endpoint).values().any(|record| record.has_lost)
     }
@@ -107,10 +108,12 @@ impl Engine {
         own().cloned().chain(owners).filter_map(|key| Some((key.clone(), self.known_targets.of(&key)?))).collect()
     }
 
-    /// Replaces the known targets in the DNSEndpoint of a workload with the wanted ones. A name that would be empty stays
+    /// Replaces the known targets in a DNSEndpoint with the wanted ones. A name that would be empty stays
     /// as it is. The result is empty only if the workload has gone, and had no other addresses.
     pub fn amend_endpoint(&self, endpoint: &str, published: &[EndpointRrset]) -> Vec<EndpointRrset> {
-        let records = self.records_written_to(endpoint);
+        let mut records = self.records_written_to(endpoint);
+        let own = self.known_targets.0.get(endpoint).into_iter().flat_map(BTreeMap::keys);
+        records.extend(own.filter(|key| key.workload().is_none()).cloned());
         let mut known = self.known_in(endpoint);
         known.retain(|key, _| {
             records.contains(key) || key.host().is_none_or(|host| published.iter().any(|one| *one.owner == **host))

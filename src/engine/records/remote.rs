@@ -52,6 +52,9 @@ impl Engine {
         if moved.iter().any(|name| self.is_own_cluster(name) || self.model.members.contains_key(name)) {
             self.review_own_entries(|key| matches!(&key.scope, Scope::Member(name) if moved.contains(name)));
         }
+        if before.displaced_registries != remote.displaced_registries {
+            self.review_own_entries(|key| key.kind == ResourceKind::NacosService);
+        }
         if before.servers != remote.servers {
             // Zones are built again whichever Domain is touched.
             self.staged.insert(Touched::Domain(NamespacedName::new("", "")));

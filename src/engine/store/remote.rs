@@ -9,7 +9,7 @@ use std::{
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
     report::{Entry, ListId},
-    site::SiteName,
+    site::{SiteName, facts::Registry},
 };
 
 /// Everything that other sites contribute, apart from their entries.
@@ -19,6 +19,8 @@ pub struct Remote {
     pub clusters: BTreeMap<ClusterName, RemoteCluster>,
     /// The own clusters whose reading does not count. They are still reported.
     pub displaced: BTreeSet<ClusterName>,
+    /// The own registries whose stale reading gives way to that of another server.
+    pub displaced_registries: Vec<Registry>,
     /// The clusters that any of their readers has cordoned.
     pub cordoned: BTreeSet<ClusterName>,
     /// The clusters that a Remedy at any of their readers takes traffic away from.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, ConditionStatus, NamespacedName, Object, Resource, ResourceKind, Scope,
+    ClusterName, ConditionStatus, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
     report::{ListId, ListState, Networks},
     site::{Link, SiteRole},
 };
@@ -40,6 +40,11 @@ impl Reported {
     /// Whether what this site reads in a scope does not count.
     pub(crate) fn is_elsewhere(&self, scope: &Scope) -> bool {
         matches!(scope, Scope::Member(cluster) if self.elsewhere.contains(cluster))
+    }
+
+    /// Whether what this site has read of an object does not count.
+    pub(crate) fn is_displaced(&self, key: &ObjectKey) -> bool {
+        self.is_elsewhere(&key.scope) || self.remote.displaced_registries.iter().any(|one| one.contains(key))
     }
 
     /// Whether a report of any site replaces the objects of a kind in a member.

@@ -65,6 +65,8 @@ pub struct SiteOptions {
     pub settings: BTreeMap<String, String>,
     /// The names of its publishers.
     pub publishers: BTreeSet<String>,
+    /// The Nacos groups that it reads.
+    pub registries: Vec<facts::Registry>,
 }
 
 /// What the report of a linked site says about the site itself.
@@ -79,6 +81,8 @@ pub struct SiteHeader {
     pub settings: BTreeMap<String, String>,
     /// The names of its publishers.
     pub publishers: BTreeSet<String>,
+    /// The Nacos groups that it reads.
+    pub registries: Vec<facts::Registry>,
     /// The region of its host.
     pub region: Option<Arc<str>>,
     /// The addresses of its name server.
@@ -89,6 +93,8 @@ pub struct SiteHeader {
     pub is_complete: bool,
     /// How many holds were released there. A loss that comes with a release is not held again.
     pub releases: u64,
+    /// The thresholds of its deletion guard: the number of objects, and their share in percent.
+    pub deletion_guard: (u32, u32),
 }
 
 /// Whether the heartbeats and reports of a site arrive.

@@ -9,6 +9,8 @@ use mcdns_model::{
 
 /// The most exports of an agent. Every server states the age of each in its own report.
 const MAX_EXPORTS: usize = 50_000;
+/// The longest digest of a registry, which servers repeat too.
+const MAX_DIGEST: usize = 64;
 
 /// Checks a report against the link of its site, and says why it is refused.
 pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
@@ -17,6 +19,9 @@ pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
     }
     if report.statements.iter().any(|statements| !statements.is_empty()) {
         return Err("it has configuration, operations or records, which only a server may state".to_owned());
+    }
+    if report.site.iter().flat_map(|header| &header.registries).any(|one| one.servers.len() > MAX_DIGEST) {
+        return Err("it has an invalid digest of Nacos servers".to_owned());
     }
     for scope in report.scopes.keys() {
         if let Scope::Member(cluster) = scope

@@ -1,7 +1,9 @@
 //! The entries of one other site that are in effect: those of its report, and those whose loss is held.
 //!
 //! A rebuilt site has forgotten its objects, so its own deletion guard holds nothing. The same thresholds therefore
-//! apply here to each version of a report, for one kind in a cluster that remains, and for one kind in the whole site.
+//! apply here to each version of a report. A server that has missed versions holds nothing if the report's own count of
+//! gradual removals explains the loss. Such a server may hold other entries than the rest, so the checksum of a hold
+//! depends on the version that lost them, and not on the entries.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +16,7 @@ use mcdns_model::{
     report::{Entry, ListId, ListState, Shard, SiteReport},
     site::{Link, SiteRole, facts::Statement},
 };
-use mcdns_report::{decode_entry, encode_entry};
+use mcdns_report::{decode_entry, encode_entry, take_large_loss};
 
 use crate::Peer;
 
@@ -148,36 +150,43 @@ impl Entries {
             return changes;
         };
         let is_released = |checksum: &str| released.contains(checksum) || engine.is_released(checksum);
-        if self.hold.until.is_some_and(|until| until <= now) || self.checksum().is_some_and(is_released) {
+        let checksums = || Engine::report_checksums(site, report.losses.sudden_at);
+        let current = || checksums().find(|one| !is_released(one)).unwrap_or_default();
+        let is_loss_released = || checksums().take(1).any(|one| is_released(&one));
+        // A release also covers the earlier losses.
+        let is_over = |checksum: &str| is_released(checksum) || is_loss_released() && checksum != current();
+        if self.hold.until.is_some_and(|until| until <= now) || self.checksum().is_some_and(is_over) {
             for key in std::mem::take(&mut self.hold).keys.iter() {
                 self.set(key, None, &mut changes);
             }
         }
         if *link != self.link || !self.report.as_ref().is_some_and(|known| Arc::ptr_eq(known, report)) {
-            let held = self.apply(link, report, engine.deletion_guard(), now, &mut changes);
+            let is_new_loss =
+                self.report.as_ref().is_some_and(|known| known.losses.sudden_at < report.losses.sudden_at);
+            let guard = Some(engine.deletion_guard()).filter(|_| !(is_new_loss && is_loss_released()));
+            let held = self.apply(link, report, guard, now, &mut changes);
             if !held.is_empty() {
                 Arc::make_mut(&mut self.hold.keys).extend(held);
-                (self.hold.checksum, self.hold.until) = (engine.report_checksum(site, &self.hold.keys, released), None);
+                self.hold.until = None;
             }
         }
         for (key, statement) in std::mem::take(&mut self.stored) {
             if let Statement::Held { checksum, entry } = statement
-                && !is_released(&checksum)
+                && !is_over(&checksum)
                 && find(report, &key).is_none()
                 && let Some(entry) = decode_entry(&key, &entry).filter(|entry| entry.violation(&key, link).is_none())
             {
                 self.set(&key, Some(&entry), &mut changes);
-                // The leader reads its own statements too, perhaps after the hold has grown.
-                if Arc::make_mut(&mut self.hold.keys).insert(key.clone()) {
-                    self.hold.checksum = checksum;
-                }
+                Arc::make_mut(&mut self.hold.keys).insert(key.clone());
             }
             changes.held.push(key);
         }
         if self.hold.keys.is_empty() {
             self.hold.until = None;
+        } else {
+            self.hold.checksum = current();
         }
-        if !Arc::ptr_eq(&before.keys, &self.hold.keys) {
+        if !Arc::ptr_eq(&before.keys, &self.hold.keys) || before.checksum != self.hold.checksum {
             changes.held.extend(before.keys.union(&self.hold.keys).cloned());
         }
         changes
@@ -188,7 +197,7 @@ impl Entries {
         &mut self,
         link: &Link,
         report: &Arc<SiteReport>,
-        guard: DeletionGuard,
+        guard: Option<DeletionGuard>,
         now: Timestamp,
         changes: &mut Changes,
     ) -> Vec<ObjectKey> {
@@ -209,13 +218,13 @@ impl Entries {
             keys.extend(self.in_effect.keys().chain(report.shards.iter().flat_map(|shard| shard.keys())).cloned());
             self.link = link.clone();
         }
-        let mut lost = Vec::new();
+        let mut lost = BTreeSet::new();
         for key in keys {
             let is_permitted = |entry: &&Arc<Entry>| entry.violation(&key, link).is_none();
             match (find(report, &key), self.get(&key).filter(is_permitted)) {
                 (None, Some(known))
                     if self.hold.keys.contains(&key) || unread.contains(&ListId::of_entry(&key, known)) => {}
-                (None, Some(_)) => lost.push(key),
+                (None, Some(_)) => lost.extend([key]),
                 (entry, _) => {
                     self.set(&key, entry.filter(is_permitted), changes);
                     // A rebuilt cluster returns before its objects do.
@@ -228,32 +237,16 @@ impl Entries {
                 }
             }
         }
-        let releases = |report: &SiteReport| report.site.as_ref().map_or(0, |header| header.releases);
-        let held =
-            if releases(report) > releases(&previous) { Vec::new() } else { self.take_held(&mut lost, report, guard) };
+        // The count of a restored site goes back, so it explains nothing.
+        let is_explained = report.losses.sudden_at == previous.losses.sudden_at
+            && report.losses.gradual.saturating_sub(previous.losses.gradual) >= lost.len() as u64;
+        let before = self.in_effect.keys().filter(|key| !self.hold.keys.contains(key));
+        let thresholds = guard.filter(|_| !is_explained).map(|guard| (guard.min_objects, guard.percent));
+        let held = thresholds.map(|thresholds| take_large_loss(&mut lost, before, thresholds)).unwrap_or_default();
         for key in &lost {
             self.set(key, None, changes);
         }
         held
-    }
-
-    /// Takes those of the `lost` entries that reach the thresholds.
-    fn take_held(&self, lost: &mut Vec<ObjectKey>, report: &SiteReport, guard: DeletionGuard) -> Vec<ObjectKey> {
-        if !guard.is_many(lost.len()) {
-            return Vec::new();
-        }
-        let total = count(self.in_effect.keys().filter(|key| !self.hold.keys.contains(key)));
-        let mut groups = count(lost.iter());
-        groups
-            .retain(|group, part| guard.is_many(*part) && guard.is_most(*part, total.get(group).copied().unwrap_or(0)));
-        let is_all = groups.keys().any(|(scope, _)| scope.is_none());
-        let remaining: BTreeSet<Scope> = report.clusters().map(|(name, _)| Scope::Member(name.clone())).collect();
-        let is_held = |key: &mut ObjectKey| {
-            is_all
-                || remaining.contains(&key.scope)
-                    && groups.contains_key(&(Some(key.scope.clone()), ListId::of(key).kind))
-        };
-        lost.extract_if(.., is_held).collect()
     }
 
     fn set(&mut self, key: &ObjectKey, entry: Option<&Arc<Entry>>, changes: &mut Changes) {
@@ -267,15 +260,6 @@ impl Entries {
 
 fn is_object(key: &ObjectKey) -> bool {
     !matches!(key.kind, ResourceKind::Cluster | ResourceKind::Member)
-}
-
-/// Counts the keys of each kind, by scope and in all.
-fn count<'a>(keys: impl Iterator<Item = &'a ObjectKey>) -> BTreeMap<(Option<Scope>, ResourceKind), usize> {
-    let mut counts = BTreeMap::new();
-    for group in keys.flat_map(|key| [(None, key.kind), (Some(key.scope.clone()), key.kind)]) {
-        *counts.entry(group).or_default() += 1;
-    }
-    counts
 }
 
 fn find<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {

@@ -5,6 +5,7 @@
 //! | `admission.rs` | what an agent may report |
 //! | `entries.rs` | the entries of one site that are in effect, and the deletion guard |
 //! | `readers.rs` | whose reading of a cluster counts |
+//! | `registries.rs` | which sites read the same Nacos |
 //! | `claims.rs` | the age of the claims of agents |
 //! | `servers.rs` | the name servers of all sites |
 
@@ -12,6 +13,7 @@ mod admission;
 mod claims;
 mod entries;
 mod readers;
+mod registries;
 mod servers;
 
 use std::{
@@ -27,12 +29,12 @@ use mcdns_model::{
     report::{Entry, ListId, ListState},
     site::{
         SiteName, SiteRole,
-        facts::{Key, Statement},
+        facts::{Key, Registry, Statement},
     },
 };
 
 pub use self::{admission::admit, servers::name_servers};
-use self::{claims::Claims, entries::Entries};
+use self::{claims::Claims, entries::Entries, registries::Registries};
 use crate::Roster;
 
 /// What this server has taken from the reports of other sites.
@@ -40,6 +42,7 @@ use crate::Roster;
 pub struct Facts {
     sites: BTreeMap<SiteName, Entries>,
     claims: Claims,
+    registries: Registries,
     /// The checksums that were released at any server.
     released: BTreeSet<String>,
     /// Changed statements about held entries, by author, until [`Facts::resolve`] picks this site's.
@@ -62,6 +65,10 @@ struct HostLists {
     sites: BTreeSet<(ResourceKind, SiteName)>,
     /// The clusters of the servers among those sites. A stale list has no say in them.
     clusters: BTreeSet<(ResourceKind, ClusterName)>,
+    /// The registries of those sites. After a change, all services are compared again.
+    registries: Vec<Registry>,
+    /// The stale registries of each site that give way to them.
+    displaced: BTreeMap<SiteName, Vec<Registry>>,
 }
 
 impl Facts {
@@ -75,6 +82,11 @@ impl Facts {
             }
             Key::Held(of, entry) => self.incoming.push((site.clone(), of.clone(), entry.clone(), statement.cloned())),
             Key::Released(checksum) => self.release(checksum),
+            Key::Registries(pair) => {
+                if statement.is_some() && self.registries.pairs.insert(Arc::clone(pair)) {
+                    self.changed.insert(key.clone());
+                }
+            }
         }
     }
 
@@ -95,12 +107,14 @@ impl Facts {
                 keys.extend(entries.keys_in(Scope::Member(cluster.clone())).cloned());
             }
         }
+        self.changed.extend(self.registries.prune(roster));
         let host_lists = self.current_host_lists(roster, engine);
         if host_lists != self.host_lists {
             keys.extend(self.sites.values().flat_map(|entries| entries.keys_in(Scope::Host)).cloned());
         }
         (self.readers, self.host_lists, self.findings) = (readers, host_lists, findings);
         if is_server {
+            self.compare_registries(roster, engine, &keys);
             self.complete(roster, engine, &mut remote);
         }
         let entries = keys.into_iter().filter(|key| key.kind != ResourceKind::Cluster);
@@ -108,7 +122,8 @@ impl Facts {
     }
 
     /// Notes whether a step of the engine makes [`Facts::resolve`] due.
-    pub fn review(&mut self, _roster: &Roster, engine: &Engine, update: &Update, _now: Timestamp) {
+    pub fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update, _now: Timestamp) {
+        self.compare_registries(roster, engine, &update.exporters);
         let checksums = self.sites.values().filter_map(Entries::checksum);
         let released: Vec<String> = checksums.filter(|one| engine.is_released(one)).map(str::to_owned).collect();
         for checksum in &released {
@@ -140,7 +155,8 @@ impl Facts {
             .sites
             .iter()
             .flat_map(|(site, entries)| entries.held_keys().map(move |key| Key::Held(site.clone(), key.clone())));
-        held.chain(self.claims.keys()).chain(self.released.iter().cloned().map(Key::Released))
+        let registries = self.registries.pairs.iter().cloned().map(Key::Registries);
+        held.chain(registries).chain(self.claims.keys()).chain(self.released.iter().cloned().map(Key::Released))
     }
 
     /// Returns an own statement.
@@ -152,11 +168,12 @@ impl Facts {
             }
             Key::Held(site, key) => self.sites.get(site)?.statement(key),
             Key::Released(checksum) => self.released.contains(checksum).then_some(Statement::Released),
+            Key::Registries(pair) => self.registries.pairs.contains(pair).then_some(Statement::Same),
         }
     }
 
     /// Returns the findings about clusters that sites name inconsistently, and about holds.
-    pub fn findings(&self, _roster: &Roster) -> Vec<Diagnostic> {
+    pub fn findings(&self) -> Vec<Diagnostic> {
         let holds = self.sites.iter().filter_map(|(site, entries)| {
             let hold = entries.hold(site)?;
             let help = format!("if that is intended, at any server site: mcdns release {}", hold.checksum);
@@ -177,7 +194,7 @@ impl Facts {
         for (site, peer) in roster.peers() {
             self.sites.entry(site.clone()).or_insert_with(|| Entries::new(&peer.link));
         }
-        // A server that returns after a long time may hold what the others saw being deleted one by one.
+        // A server that was away may hold more than the others, so they do not take over its hold.
         for (_, site, key, statement) in self.incoming.drain(..).filter(|(author, ..)| author == roster.name()) {
             if let Some(entries) = self.sites.get_mut(&site) {
                 entries.receive(key, statement, now);
@@ -202,6 +219,17 @@ impl Facts {
         keys
     }
 
+    fn compare_registries(&mut self, roster: &Roster, engine: &Engine, keys: &BTreeSet<ObjectKey>) {
+        for key in keys.iter().filter(|key| key.kind == ResourceKind::NacosService) {
+            let sites = self.host_lists.sites.iter().filter(|(kind, _)| *kind == key.kind);
+            let entries = sites.filter_map(|(_, site)| match self.sites.get(site) {
+                Some(entries) => Some((site, Arc::clone(entries.get(key)?))),
+                None => Some((site, engine.report_entry(key)?)),
+            });
+            self.changed.extend(self.registries.compare(roster, key, &entries.collect::<Vec<_>>()));
+        }
+    }
+
     /// Adds the unknown lists, the name servers and the holds.
     fn complete(&self, roster: &Roster, engine: &Engine, remote: &mut Remote) {
         remote.unknown.extend(roster.unreported().next().map(|_| ListId::OTHER_SITES));
@@ -214,6 +242,7 @@ impl Facts {
             remote.unknown.extend(entries.unknown_lists().filter(counts).cloned());
             remote.holds.extend(entries.hold(site));
         }
+        remote.displaced_registries = self.host_lists.displaced.get(roster.name()).cloned().unwrap_or_default();
         remote.servers = servers::of_all_sites(roster, engine);
     }
 
@@ -233,12 +262,19 @@ impl Facts {
                 lists.clusters.extend(clusters.map(|(cluster, _)| (list.kind, cluster.clone())));
             }
         }
+        let registries = lists.sites.iter().filter_map(|(_, site)| registries::of_site(roster, site));
+        lists.registries = registries.flatten().cloned().collect();
+        lists.displaced =
+            self.registries.displaced(|site| lists.sites.contains(&(ResourceKind::NacosService, site.clone())));
         lists
     }
 
     /// Returns the entries that count for a key: that of its cluster's reader, or for an object in a host, all.
     fn entries_of(&self, key: &ObjectKey) -> Vec<RemoteEntry> {
         let of_site = |(site, entries): (&SiteName, &Entries)| {
+            if self.host_lists.displaced.get(site).is_some_and(|all| all.iter().any(|one| one.contains(key))) {
+                return None;
+            }
             let mut entry = Arc::clone(entries.get(key)?);
             let is_stale = key.scope == Scope::Host && !self.host_lists.sites.contains(&(key.kind, site.clone()));
             if is_stale && let Entry::Exporter(exporter) = Arc::make_mut(&mut entry) {

@@ -51,8 +51,7 @@ impl Discovery {
     pub(crate) fn refresh_backends(&mut self, model: &mut Model) -> BTreeSet<ObjectKey> {
         for key in &self.stale_backends {
             let remote = self.remote.get(key).and_then(|entries| entries.first()).map(|one| &one.entry);
-            let entry =
-                remote.or_else(|| self.substitutes.get(key).filter(|_| !model.reported.is_elsewhere(&key.scope)));
+            let entry = remote.or_else(|| self.substitutes.get(key).filter(|_| !model.reported.is_displaced(key)));
             model.set_reported(key, entry.map(|entry| &**entry));
             self.changed_exporters.insert(key.clone());
         }
@@ -61,7 +60,7 @@ impl Discovery {
 
     /// Whether the exports of an object in the model are not just this site's.
     pub(super) fn is_merged(&self, key: &ObjectKey, model: &Model) -> bool {
-        self.is_remote(key) || model.reported.is_elsewhere(&key.scope)
+        self.is_remote(key) || model.reported.is_displaced(key)
     }
 
     /// Combines the own result for an object with the entries of other sites. Each pool comes from one site: current
@@ -86,7 +85,7 @@ impl Discovery {
         };
         let is_empty = own.exports.is_empty() && own.client_policies.is_empty();
         let mut layers: Vec<(bool, &Exporter, Option<&RemoteEntry>)> = Vec::new();
-        if !is_empty && !model.reported.is_elsewhere(&key.scope) {
+        if !is_empty && !model.reported.is_displaced(key) {
             let state = model.reported.states.get(&ListId::of(key));
             layers.push((state.is_some_and(|state| *state != ListState::Current), &own, None));
         }
@@ -96,13 +95,10 @@ impl Discovery {
             }
         }
         layers.sort_by_key(|(is_stale, ..)| *is_stale);
-        let has_current = layers.iter().any(|(is_stale, ..)| !is_stale);
         let mut taken = BTreeSet::new();
-        for (is_stale, exporter, remote) in layers {
+        for (_, exporter, remote) in layers {
             for (index, (record, export)) in exporter.exports.iter().enumerate() {
-                // No grace period withdraws a pool outside the clusters.
-                let is_superseded = is_stale && has_current && export.outside.is_some();
-                if !taken.contains(&export.cluster) && !is_superseded {
+                if !taken.contains(&export.cluster) {
                     let created = remote.map(|remote| remote.ages.get(index).copied().or(exporter.created));
                     output.objects.push(created.map_or_else(|| Arc::clone(&object), reported));
                     output.exports.push((record.clone(), export.clone()));

@@ -173,11 +173,9 @@ impl Engine {
         self.holds.released.len() as u64
     }
 
-    /// Returns a checksum for entries in the report of a site. It is released neither here nor in `released`.
-    pub fn report_checksum(&self, site: &str, keys: &BTreeSet<ObjectKey>, released: &BTreeSet<String>) -> String {
-        let mut checksums =
-            (0..u32::MAX).map(|round| hash(stored::checksum_lines(keys).chain([site.to_owned()]), round));
-        checksums.find(|checksum| !self.is_released(checksum) && !released.contains(checksum)).unwrap_or_default()
+    /// Returns the checksums for the successive holds of a report that last lost much in the version `sudden_at`.
+    pub fn report_checksums(site: &str, sudden_at: u64) -> impl Iterator<Item = String> {
+        (0..u32::MAX).map(move |round| hash([site.to_owned(), sudden_at.to_string()].into_iter(), round))
     }
 
     /// A number that changes whenever a hold begins, changes or ends.
