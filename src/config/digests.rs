@@ -119,7 +119,7 @@ sources:
     from: [labels, annotations]
     selector: {matchExpressions: [{key: tier, operator: NotIn, values: [b, a]}, {key: old, operator: DoesNotExist}]}
 serve:
-  keys: [{name: acme, algorithm: hmac-sha256, secretFile: DIR/secret}]
+  keys: [{name: acme, algorithm: hmac-sha256, secretFile: @/secret}]
   zones:
     - apex: Example.com.
       soa: {contact: dns.example.com, retry: 1m}

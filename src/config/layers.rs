@@ -22,6 +22,8 @@ use super::{
 const VARIABLE: &str = "MCDNS_";
 /// Read by the arguments: where the file is.
 const SETTINGS_VARIABLE: &str = "MCDNS_SETTINGS";
+/// The default of `site.name`. It lacks the prefix, so that releases without that setting ignore it.
+pub(super) const SITE_VARIABLE: &str = "DEFAULT_MCDNS_SITE_NAME";
 
 /// Where a value comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,7 +102,7 @@ impl<'a> Layers<'a> {
         let mut layers =
             Self { file, locations, environment: BTreeMap::new(), used, findings: Vec::new(), rows: Vec::new() };
         for (name, value) in environment {
-            let Some(name) = name.to_str().filter(|name| name.starts_with(VARIABLE)) else { continue };
+            let Some(name) = name.to_str().filter(|_| is_ours(&name)) else { continue };
             match value.into_string() {
                 // Scripts and manifests set a variable to nothing to leave it out.
                 Ok(value) if value.is_empty() => {}
@@ -139,6 +141,17 @@ impl<'a> Layers<'a> {
         self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
     }
 
+    /// Resolves a scalar whose default is in the variable `name`, if that is set.
+    pub(super) fn optional_or_variable<F: Format>(
+        &mut self,
+        field: &Field<F>,
+        name: &str,
+    ) -> Setting<Option<F::Value>> {
+        let default = self.environment.remove(name).and_then(|text| self.parse_variable::<F>(name.to_owned(), &text));
+        let found = self.variable_or_file(field).or(default).map(|setting| setting.map(Some));
+        self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
+    }
+
     /// Resolves a list of scalars.
     pub(super) fn values<F: Format>(
         &mut self,
@@ -151,11 +164,13 @@ impl<'a> Layers<'a> {
         self.finish(field, found, default, |items| join(items, F::show))
     }
 
+    fn parse_variable<F: Format>(&mut self, name: String, text: &str) -> Option<Setting<F::Value>> {
+        let value = F::parse(text).map_err(|misfit| self.refuse_variable(&name, misfit)).ok()?;
+        Some(Setting { value, origin: Origin::Environment(name) })
+    }
+
     fn variable_or_file<F: Format>(&mut self, field: &Field<F>) -> Option<Setting<F::Value>> {
-        let variable = self.variable(field).and_then(|(name, text)| {
-            let value = F::parse(&text).map_err(|misfit| self.refuse_variable(&name, misfit)).ok()?;
-            Some(Setting { value, origin: Origin::Environment(name) })
-        });
+        let variable = self.variable(field).and_then(|(name, text)| self.parse_variable::<F>(name, &text));
         variable.or(self.parse(field).map(|value| Setting { value, origin: self.origin(field) }))
     }
 
@@ -365,7 +380,7 @@ pub(super) fn variable_name(path: &str) -> String {
 
 /// True for variables that may be settings.
 pub(super) fn is_ours(name: &OsStr) -> bool {
-    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes())
+    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes()) || name == SITE_VARIABLE
 }
 
 /// True for what Kubernetes sets in every pod beside a Service whose name starts with `mcdns` (`MCDNS_SERVICE_HOST`,

@@ -259,9 +259,14 @@ impl Site {
 
         let settings = chart.objects().iter().find_map(|object| object["data"]["settings.yaml"].as_str());
         let (kubeconfig, token) = (folder.join("kubeconfig"), server.api.token(&chart.account(), 3600));
+        let variable =
+            chart.objects().iter().find_map(|object| object.pointer("/spec/template/spec/containers/0/env/0"));
+        let [key, value] =
+            ["name", "value"].map(|field| variable.and_then(|one| one[field].as_str()).expect("a site name"));
         let wanted = Wanted::without_kubernetes(folder.to_owned())
             .settings(&parse(settings.expect("a settings file"))[0])
             .kubeconfig(&kubeconfig)
+            .variable(key, value)
             .variable("AWS_EC2_METADATA_DISABLED", "true")
             .variable("AWS_ACCESS_KEY_ID", name)
             .variable("AWS_SECRET_ACCESS_KEY", "test");

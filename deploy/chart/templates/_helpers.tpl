@@ -155,7 +155,7 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 {{- with $probes }}{{ $_ := set $settings "probes" . }}{{ end }}
 {{- $settings = mergeOverwrite $settings $own }}
-{{- /* Older images refuse `site`. The first server needs none: it learns its name from the link. */ -}}
+{{- /* Older images refuse `site`, so a name alone goes into a variable that they ignore. */ -}}
 {{- $site := include "mcdns.site" . | fromYaml }}
 {{- if or $site.join $site.role }}{{ $_ := set $settings "site" $site }}{{ end }}
 {{- if not (include "mcdns.serves" .) }}{{ $settings = omit $settings "serve" "admin" "publish" "webhook" "probes" "clients" }}{{ end }}

@@ -56,7 +56,11 @@ spec:
         {{- range .Values.extraArgs }}
         - {{ . | quote }}
         {{- end }}
-      {{- with .Values.extraEnv }}
+      {{- $env := .Values.extraEnv | default (list) }}
+      {{- with (include "mcdns.site" . | fromYaml).name }}
+      {{- $env = append $env (dict "name" "DEFAULT_MCDNS_SITE_NAME" "value" (toString .)) }}
+      {{- end }}
+      {{- with $env }}
       env: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- if $serves }}

@@ -111,6 +111,7 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (&["hostMember.name=a,site.join=true"], "site:\n      join: true\n      name: a\n", 1),
     (&["hostMember.name=a,site.name=b"], "mcdns.io/site-name: \"b\"", 1),
     (&["hostMember.name=us.east"], "mcdns.io/site-name", 0),
+    (&["hostMember.name=a"], "DEFAULT_MCDNS_SITE_NAME", 1),
     // Older images refuse the section.
     (&["hostMember.name=a,site.name=b"], " site:", 0),
     (&["site.name=a,serviceAccount.name=custom"], "mcdns.io/service-account: \"custom\"", 1),
