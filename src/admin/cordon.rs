@@ -89,6 +89,7 @@ pub(crate) async fn set(
         at_host(host.cordon(&cluster, reason.as_deref())).await?;
     }
     if let Some((site, order)) = order {
+        at_host(host.check_orders(std::slice::from_ref(&order))).await?;
         at_host(host.orders().submit(&site, &[order])).await?;
     }
     // A local override would outlast a write that changes nothing in the host.

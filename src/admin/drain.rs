@@ -397,6 +397,7 @@ pub(crate) async fn remove(
             )
         });
         let ((selected, orders), site) = selected.await?;
+        at_host(host.check_orders(&orders)).await?;
         at_host(host.orders().submit(&site, &orders)).await?;
         in_host = selected;
         for drain in &in_host.removed {

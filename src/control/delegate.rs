@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_model::traffic::Drain;
+use mcdns_model::{
+    site::operations::{Order, Subject},
+    traffic::Drain,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -19,6 +22,7 @@ const LIMIT: Duration = Duration::from_secs(4);
 const TOKEN_REVIEWS: Resource = Resource { group: "authentication.k8s.io", version: "v1", plural: "tokenreviews" };
 const ACCESS_REVIEWS: Resource =
     Resource { group: "authorization.k8s.io", version: "v1", plural: "subjectaccessreviews" };
+const OWN_REVIEWS: Resource = Resource { plural: "selfsubjectaccessreviews", ..ACCESS_REVIEWS };
 
 /// The host cluster, used with the credentials of this replica on behalf of a caller.
 #[derive(Clone)]
@@ -126,6 +130,25 @@ impl Delegate {
     #[doc(hidden)]
     pub fn orders(&self) -> OrderStore {
         OrderStore::new(&self.client, &self.namespace)
+    }
+
+    /// Fails unless this replica may do to its own objects what the orders do to those of any site.
+    ///
+    /// Every linked server can write orders, which would otherwise bypass `admin.hostActions: false`.
+    #[doc(hidden)]
+    pub async fn check_orders(&self, orders: &[Order]) -> Result<(), ApiError> {
+        for (is_cordon, verb, Resource { group, plural, .. }) in [(true, "patch", CLUSTERS), (false, "delete", DRAINS)]
+        {
+            let attributes = json!({"verb": verb, "group": group, "resource": plural, "namespace": self.namespace});
+            let spec = json!({"resourceAttributes": attributes});
+            if orders.iter().any(|order| matches!(order.subject, Subject::Cordon(_)) == is_cordon)
+                && self.create(OWN_REVIEWS, "SelfSubjectAccessReview", spec).await?["allowed"] != true
+            {
+                let rule = format!("{{apiGroups: [{group}], resources: [{plural}], verbs: [{verb}]}}");
+                return Err(ApiError::Forbidden { rule, namespace: self.namespace.clone() });
+            }
+        }
+        Ok(())
     }
 
     /// Creates a review, and returns its status.

@@ -95,10 +95,9 @@ impl Objects<'_> {
         if role == Role::Server {
             rules.extend([
                 renew_heartbeat(),
-                // Cordons and undrains from any site are carried out where the object is.
+                // The leader removes the orders that it has reported. To carry them out, it needs `admin.hostActions`.
                 only(self.name, rule("mcdns.io", &["sites"], &["patch"])),
-                rule("core.kubefed.io", &["kubefedclusters"], &["patch"]),
-                rule("mcdns.io", &["drains"], &["patch", "delete"]),
+                rule("mcdns.io", &["drains"], &["patch"]),
             ]);
             // Configuration objects carry their version in an annotation.
             let stamps = [

@@ -7,6 +7,7 @@ use e2e::{
     backend::Backend,
     dnssec::assert_delv_validates,
     manifests::parse,
+    mcdns::request,
     objects::{SYSTEM, merge},
     programs,
     recorder::Recorder,
@@ -101,7 +102,7 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
 #[test]
 fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
     const LINK: &str = "link ohio --agent factory";
-    let sites = Sites::install(&["ohio"], &["factory"], &json!({}));
+    let sites = Sites::install(&["ohio"], &["factory"], &json!({"admin": {"hostActions": false}}));
     let (ohio, factory) = (&sites["ohio"], &sites["factory"]);
     factory.deploy("shop/web", &factory.address(1));
     assert_refused(&sites, "link ohio factory", "installed as an agent");
@@ -124,6 +125,11 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
     sites.run(&format!("{LINK} --all-namespaces"));
     ohio.mcdns.until_data(NAME, &[&factory.address(1)]);
     assert_refused(&sites, "coordinator factory", "not a linked server");
+    for cluster in ["ohio", "factory"] {
+        let path = format!("/api/v1/clusters/{cluster}/cordon");
+        let (code, body) = request(ohio.mcdns.admin, "PUT", &path, None).expect("a response");
+        assert!(code == 502 && body.contains("kubefedclusters"), "{code} {body}");
+    }
 
     sites.run("unlink factory");
     ohio.mcdns.until_code(NAME, "NXDOMAIN");
