@@ -73,6 +73,9 @@ pub(crate) struct Unlink {
     /// Continue even if configuration cannot be copied, and is lost
     #[arg(long)]
     pub(crate) force: bool,
+    /// Copy no configuration, for example because an earlier run has copied it
+    #[arg(long)]
+    pub(crate) no_copy: bool,
     /// Read the clusters and print what would be copied and deleted
     #[arg(long)]
     pub(crate) dry_run: bool,

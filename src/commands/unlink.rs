@@ -1,17 +1,18 @@
 //! `mcdns unlink`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::future::join_all;
 use mcdns_control::{
     copies,
     join::{MemberEndpoint, Planned},
-    link::{Host, Site, SiteObjects, removal},
+    link::{Host, Site, SiteObjects, has_unlinked, removal},
 };
 use mcdns_model::{
     ResourceKind,
-    site::{SiteRole, config::SiteCopy},
+    report::SiteReport,
+    site::{SiteName, config::SiteCopy},
 };
 use mcdns_sites::{Sites, config::sole_copies};
 use tokio::time::{Instant, sleep, timeout};
@@ -35,6 +36,13 @@ struct Reached {
     name: String,
     host: Host,
     objects: SiteObjects,
+}
+
+impl Reached {
+    /// Its own Site, if it is a linked server.
+    fn as_server(&self) -> Option<&Site> {
+        self.objects.get(&self.name).filter(|site| site.is_server())
+    }
 }
 
 /// One run of the command.
@@ -67,6 +75,11 @@ impl Unlinking<'_> {
             self.hand_over(&remaining).await?;
         }
 
+        for site in remaining.iter().filter(|_| !self.arguments.dry_run) {
+            if let Some((own, link)) = site.as_server().zip(site.objects.get(name)) {
+                site.host.note_unlink(own, name, link.spec.epoch).await?;
+            }
+        }
         let objects = removal(system, name);
         let mut has_deleted = false;
         if let Some(leaving) = &leaving {
@@ -86,7 +99,7 @@ impl Unlinking<'_> {
             let cause = error.root_cause();
             self.warn(&format!(
                 "{site} was not reached, and keeps its side of the link: {cause}\n  help: when it is reachable, run \
-                 `mcdns unlink {name} --context CONTEXT` with its context"
+                 `mcdns unlink {name} --no-copy --context CONTEXT` with its context"
             ));
         }
         if !has_deleted {
@@ -155,14 +168,20 @@ impl Unlinking<'_> {
     /// Moves the configuration and the coordinator role of the leaving server to a remaining one.
     async fn hand_over(&self, remaining: &[Reached]) -> Result<()> {
         let name = &self.arguments.site;
-        let is_server = |site: &&Reached| site.objects.get(&site.name).is_some_and(Site::is_server);
-        let servers: Vec<_> = remaining.iter().filter(is_server).collect();
-        if servers.is_empty() {
+        let servers: Vec<_> = remaining.iter().filter(|site| site.as_server().is_some()).collect();
+        if servers.is_empty() && !self.arguments.no_copy {
             return self.unless_forced("no other server is reachable; name one with --context");
         }
-        let Some(heir) = servers.iter().find(|server| server.objects.contains_key(name)) else { return Ok(()) };
-        let sites = self.read(heir).await?;
-        self.copy_configuration(heir, &sites).await?;
+        // A server that missed an earlier run still has the site's last report. Copying that again would undo deletions.
+        let has_ended = |link: &Site| servers.iter().any(|one| has_unlinked(&one.objects, name, link.spec.epoch));
+        let mut linked = servers.clone();
+        linked.retain(|server| server.objects.get(name).is_some_and(|link| !has_ended(link)));
+        let Some(heir) = linked.first() else { return Ok(()) };
+        let views = self.read(&linked).await?;
+        if !self.arguments.no_copy {
+            self.copy_configuration(&linked, &views).await?;
+        }
+        let sites = &views[0];
 
         // The term is also renewed for a coordinator that stays, because only the leaving site may have stored it.
         let staying = sites.roster.coordinator().map(|site| &**site).filter(|site| *site != name.as_str());
@@ -179,14 +198,19 @@ impl Unlinking<'_> {
         Ok(())
     }
 
-    async fn copy_configuration(&self, heir: &Reached, sites: &Sites) -> Result<()> {
-        let (name, target) = (self.arguments.site.as_str(), &heir.name);
-        let has_report = sites.roster.peers().get(name).is_some_and(|peer| peer.report.is_some());
-        if !has_report && heir.objects[name].has_reported() {
-            return self.unless_forced(&format!("{target} cannot read the report of {name}; see `mcdns sites`"));
+    /// Copies to the first of the servers. `views` has what each of them knows.
+    async fn copy_configuration(&self, servers: &[&Reached], views: &[Sites]) -> Result<()> {
+        let (name, heir) = (self.arguments.site.as_str(), servers[0]);
+        let target = &heir.name;
+        let is_known = match newest_reports(views).get(name) {
+            Some(report) => report.site.as_ref().is_some_and(|header| header.is_complete),
+            None => !servers.iter().any(|server| server.objects[name].has_reported()),
+        };
+        if !is_known {
+            self.unless_forced(&format!("no server has a complete report of {name}; see `mcdns sites`"))?;
         }
         let mut copied = Vec::new();
-        for copy in only_at(name, sites) {
+        for copy in only_at(name, views) {
             let key = &copy.content.key;
             let result = if self.arguments.dry_run {
                 copies::manifest(&copy).map(drop)
@@ -194,7 +218,7 @@ impl Unlinking<'_> {
                 copies::store(heir.host.client.clone(), &copy).await
             };
             match result {
-                Err(reason) => self.unless_forced(&format!("{key} cannot be copied to {target}: {reason}"))?,
+                Err(reason) => self.unless_forced(&format!("at {target}, {reason}"))?,
                 Ok(()) if self.arguments.dry_run => self.output.print(&format!("{target}\tcopy\t{key}\n"))?,
                 Ok(()) => {
                     self.output.say(&format!("copied {key} to {target}"));
@@ -205,7 +229,7 @@ impl Unlinking<'_> {
         let deadline = Instant::now() + self.arguments.timeout;
         while !copied.is_empty() {
             sleep(PAUSE).await;
-            let pending = only_at(name, &self.read(heir).await?);
+            let pending = only_at(name, &self.read(servers).await?);
             copied.retain(|key| pending.iter().any(|copy| copy.content.key == *key));
             if let Some(key) = copied.first().filter(|_| Instant::now() >= deadline) {
                 return self.unless_forced(&format!("{target} has not reported {key}; check that its Pods run"));
@@ -214,8 +238,12 @@ impl Unlinking<'_> {
         Ok(())
     }
 
-    async fn read(&self, server: &Reached) -> Result<Sites> {
-        Ok(Box::pin(live::sites_at(&server.host.client, &server.host.namespace, self.settings)).await?.1)
+    async fn read(&self, servers: &[&Reached]) -> Result<Vec<Sites>> {
+        let mut views = Vec::new();
+        for Reached { host, .. } in servers {
+            views.push(Box::pin(live::sites_at(&host.client, &host.namespace, self.settings)).await?.1);
+        }
+        Ok(views)
     }
 
     /// Deletes those of the objects that a site has, and returns whether it had any.
@@ -247,16 +275,25 @@ impl Unlinking<'_> {
     }
 }
 
+/// Returns the newest report of each server that any of the hosts has, as a replica would use it.
+fn newest_reports(views: &[Sites]) -> BTreeMap<SiteName, Arc<SiteReport>> {
+    let mut reports = Vec::new();
+    for Sites { roster, .. } in views {
+        reports.extend(roster.servers().filter_map(|(site, peer)| Some((site.clone(), peer.report.clone()?))));
+        reports.extend(roster.own_report().map(|report| (roster.name().clone(), report.clone())));
+    }
+    reports.sort_by_key(|(_, report)| (report.site.as_ref().map(|header| header.epoch), report.sequence));
+    let mut newest = BTreeMap::new();
+    newest.extend(reports);
+    newest
+}
+
 /// Returns the configuration in force that no other server has.
-fn only_at(name: &str, sites: &Sites) -> Vec<SiteCopy> {
-    let roster = &sites.roster;
-    let servers = roster.peers().iter().filter(|(_, peer)| peer.link.role == SiteRole::Server);
-    let reports =
-        servers.map(|(site, peer)| (site, peer.report.as_ref())).chain([(roster.name(), roster.own_report())]);
-    let reports = reports.filter_map(|(site, report)| Some((site.clone(), report?.clone()))).collect();
-    let mut copies = sole_copies(name, &reports);
+fn only_at(name: &str, views: &[Sites]) -> Vec<SiteCopy> {
+    let mut copies = sole_copies(name, &newest_reports(views));
     copies.retain(|copy| {
-        copy.content.key.kind != ResourceKind::Drain || !sites.operations.is_removed(&copy.content.key.name)
+        let key = &copy.content.key;
+        key.kind != ResourceKind::Drain || !views.iter().any(|sites| sites.operations.is_removed(&key.name))
     });
     copies
 }

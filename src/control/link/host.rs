@@ -6,9 +6,11 @@ use kube::{
 };
 use mcdns_api::{site, token::SERVICE_ACCOUNT_ANNOTATION};
 use mcdns_config::InstalledSite;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{Installation, LinkError, SiteObjects, objects::OWNER_ANNOTATION, refuse};
+use super::{
+    Installation, LinkError, Site, SiteObjects, objects::OWNER_ANNOTATION, refuse, unlink::UNLINKED_ANNOTATION,
+};
 use crate::{
     cordon,
     join::{
@@ -123,7 +125,17 @@ impl Host {
 
     /// Sets `spec.coordinatorTerm` of a Site.
     pub async fn set_coordinator(&self, name: &str, term: u64) -> Result<(), LinkError> {
-        let patch = Patch::Merge(json!({"spec": {"coordinatorTerm": term}}));
+        self.patch_site(name, json!({"spec": {"coordinatorTerm": term}})).await
+    }
+
+    /// Notes on this server's own Site that a link ends.
+    pub async fn note_unlink(&self, own: &Site, name: &str, epoch: u64) -> Result<(), LinkError> {
+        let annotations = json!({UNLINKED_ANNOTATION: own.unlinked_with(name, epoch)});
+        self.patch_site(&own.metadata.name, json!({"metadata": {"annotations": annotations}})).await
+    }
+
+    async fn patch_site(&self, name: &str, patch: Value) -> Result<(), LinkError> {
+        let patch = Patch::Merge(patch);
         let patched = self.site_api().patch(name, &PatchParams::default(), &patch).await;
         patched.map(drop).map_err(self.failed(format!("update Site {name}")))
     }

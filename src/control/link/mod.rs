@@ -28,7 +28,7 @@ use thiserror::Error;
 pub use apply::{apply, missing_reports};
 pub use host::Host;
 pub use plan::{Installation, LinkOptions, Plan, Step, plan};
-pub use unlink::removal;
+pub use unlink::{has_unlinked, removal};
 
 use crate::join::{Failure, objects::JOINED_SERVER_ANNOTATION};
 

@@ -3,7 +3,7 @@
 use mcdns_api::site::{ReportReference, Role, SecretReference, SiteSpec, inbox};
 
 use super::{
-    CONTEXT_ANNOTATION, IDENTITY_ANNOTATION, LinkError, Site, SiteObjects,
+    CONTEXT_ANNOTATION, IDENTITY_ANNOTATION, LinkError, Site, SiteObjects, has_unlinked,
     objects::{Account, Objects},
     refuse, removal,
 };
@@ -141,7 +141,8 @@ fn known_sites(all: &[Installation]) -> SiteObjects {
     let mut known = SiteObjects::new();
     for server in all.iter().filter(|site| site.is_server() && !site.missed_its_unlink(all)) {
         for (name, site) in &server.sites {
-            if known.get(name).is_none_or(|other| rank(site) > rank(other)) {
+            let has_ended = all.iter().any(|one| one.is_server() && has_unlinked(&one.sites, name, site.spec.epoch));
+            if !has_ended && known.get(name).is_none_or(|other| rank(site) > rank(other)) {
                 known.insert(name.clone(), site.clone());
             }
         }
@@ -206,7 +207,8 @@ fn wanted_sites(
 ) -> Result<SiteObjects, LinkError> {
     // Publishing leases rely on epochs that rise across all sites.
     let earlier = all.iter().filter(|site| site.is_server()).flat_map(|server| server.sites.values());
-    let mut next_epoch = earlier.map(|site| site.spec.epoch.saturating_add(1)).fold(now, u64::max);
+    let earlier = earlier.flat_map(|site| site.unlinked().map(|(_, epoch)| epoch).chain([site.spec.epoch]));
+    let mut next_epoch = earlier.map(|epoch| epoch.saturating_add(1)).fold(now, u64::max);
     let has_coordinator = known.values().any(|site| site.spec.coordinator_term > 0);
     if !has_coordinator && all.iter().all(|site| !site.is_server() || site.joins) {
         let help = "also name the server that they join, or upgrade one of them with --set site.join=false";
@@ -216,7 +218,10 @@ fn wanted_sites(
     for site in sites.values_mut() {
         site.metadata.annotations.retain(|key, _| key == IDENTITY_ANNOTATION || key == CONTEXT_ANNOTATION);
     }
-    for installation in all {
+    // A joining server waits for the sites with lower epochs, which must include the one that it joins.
+    let mut ordered: Vec<_> = all.iter().collect();
+    ordered.sort_by_key(|site| (!site.is_server(), site.joins));
+    for installation in ordered {
         let name = &installation.name;
         let site = sites.entry(name.clone()).or_default();
         if site.context().is_none() || is_replaced(site, installation) {

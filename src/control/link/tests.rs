@@ -101,8 +101,40 @@ fn a_site_that_missed_its_unlink_gets_a_new_epoch_and_brings_back_no_other_site(
     all[1].sites.retain(|name, _| name == "ohio");
     check_interruptions(&all, |sites| {
         assert!(sites["tokyo"].spec.epoch > 101);
-        assert_eq!(sites["ohio"].spec.epoch, 101);
+        assert_eq!(sites["ohio"].spec.epoch, 100);
     });
+}
+
+fn note_unlink(server: &mut Installation, name: &str) {
+    let epoch = server.sites[name].spec.epoch;
+    let own = server.sites.get_mut(&server.name).unwrap();
+    let text = own.unlinked_with(name, epoch);
+    own.metadata.annotations.insert(unlink::UNLINKED_ANNOTATION.to_owned(), text);
+}
+
+#[test]
+fn a_server_that_missed_an_unlink_does_not_bring_the_site_back() {
+    for (is_noted, is_deleted) in [(true, true), (true, false), (false, true)] {
+        let mut all = linked();
+        all.pop();
+        if is_noted {
+            note_unlink(&mut all[1], "factory");
+        }
+        all[1].sites.retain(|name, _| !is_deleted || name != "factory");
+        link(&mut all, &LinkOptions::default());
+        assert!(all.iter().all(|host| host.sites.contains_key("factory") != (is_noted && is_deleted)));
+    }
+}
+
+#[test]
+fn the_epoch_of_an_unlinked_site_is_not_used_again() {
+    let mut all = linked();
+    for server in &mut all[..2] {
+        note_unlink(server, "factory");
+        server.sites.remove("factory");
+    }
+    all[2] = agent("depot");
+    assert_eq!(link(&mut all, &LinkOptions::default()).sites["depot"].spec.epoch, 103);
 }
 
 #[test]
@@ -145,7 +177,7 @@ fn a_rebuilt_site_needs_a_flag_keeps_its_epoch_and_revokes_the_old_token() {
     all[0] = Installation { identity: "new".to_owned(), ..server("tokyo") };
     assert_refused(&all, "--replace");
     let plan = link(&mut all, &LinkOptions { replace: true, ..LinkOptions::default() });
-    assert_eq!(plan.sites["tokyo"].spec.epoch, 100);
+    assert_eq!(plan.sites["tokyo"].spec.epoch, 101);
     assert!(plan.steps.contains(&(1, Step::Delete(objects::Objects { system: SYSTEM, name: "tokyo" }.account()))));
 }
 

@@ -1,12 +1,38 @@
-//! Decides which objects an unlink deletes.
+//! Decides which objects an unlink deletes, and remembers which links have ended.
 
 use mcdns_api::site::Role;
 
 use super::{
-    Site,
+    Site, SiteObjects,
     objects::{Account, Objects},
 };
 use crate::join::{Planned, Token};
+
+/// Annotation of a server's own Site: the links that were ended there, as `name=epoch` with commas, newest first.
+pub(super) const UNLINKED_ANNOTATION: &str = "mcdns.io/unlinked";
+/// The most entries in that annotation.
+const REMEMBERED: usize = 200;
+
+impl Site {
+    /// The names and epochs of the links that were ended at this server.
+    pub(super) fn unlinked(&self) -> impl Iterator<Item = (&str, u64)> {
+        let entries = self.metadata.annotations.get(UNLINKED_ANNOTATION).into_iter().flat_map(|text| text.split(','));
+        entries.filter_map(|entry| entry.split_once('=').and_then(|(name, epoch)| Some((name, epoch.parse().ok()?))))
+    }
+
+    /// Returns the annotation with one more link.
+    pub(super) fn unlinked_with(&self, name: &str, epoch: u64) -> String {
+        let entries = [(name, epoch)].into_iter().chain(self.unlinked().filter(|(other, _)| *other != name));
+        entries.take(REMEMBERED).map(|(name, epoch)| format!("{name}={epoch}")).collect::<Vec<_>>().join(",")
+    }
+}
+
+/// Whether the server with these Sites has ended a link. A missing Site alone may be due to a restore, and the annotation
+/// alone to an interrupted command.
+pub fn has_unlinked(sites: &SiteObjects, name: &str, epoch: u64) -> bool {
+    sites.get(name).is_none_or(|site| site.spec.epoch != epoch)
+        && sites.values().flat_map(Site::unlinked).any(|(other, last)| other == name && epoch <= last)
+}
 
 /// Returns all objects that any host may have for a site, in the order of their deletion. The Site comes first.
 ///

@@ -138,6 +138,26 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
     assert_eq!(sites.run("unlink factory --dry-run"), "");
 }
 
+#[test]
+fn repeating_an_unlink_for_a_missed_server_does_not_restore_a_deleted_policy() {
+    const UNLINK: &str = "unlink tokyo --context paris";
+    let mut sites = Sites::linked(&["ohio", "tokyo", "paris"], &[], &json!({}));
+    sites["tokyo"].api().apply(kinds::TRAFFIC_POLICY, &e2e::objects::traffic_policy("shop/web", &json!({"ttl": 5})));
+    until_equal("the policy is reported", &true, || sites.run(&format!("{UNLINK} --dry-run")).contains("shop/web"));
+    assert!(!sites.run(&format!("{UNLINK} --dry-run --no-copy")).contains("shop/web"));
+    sites["paris"].kill();
+    assert_refused(&sites, "unlink tokyo --context ohio", "paris was not reached");
+    sites["ohio"].api().read(kinds::TRAFFIC_POLICY, "shop/web").expect("a copy");
+    sites["ohio"].api().delete(kinds::TRAFFIC_POLICY, "shop/web");
+
+    sites["paris"].revive_cluster();
+    sites.run(UNLINK);
+    for name in ["ohio", "paris"] {
+        assert_eq!(sites[name].api().list(kinds::TRAFFIC_POLICY).expect("policies").len(), 0, "{name}");
+        assert_eq!(sites[name].api().list(kinds::SITE).expect("Sites").len(), 2, "{name}");
+    }
+}
+
 /// Returns the context and the values of a `helm install` command.
 fn release<'a>(command: &'a str, file: &Value) -> (&'a str, Value) {
     let flag = |name: &str| command.split(' ').skip_while(|word| *word != name).nth(1).expect("the flag");
