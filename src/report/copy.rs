@@ -3,11 +3,17 @@
 //! A copy may skip versions, so the slots of the original are not safe for it. Each copy therefore chooses its own, and
 //! has the same shards and sequence number under an index of its own.
 
+use std::sync::Arc;
+
 use mcdns_api::report::SiteReportSpec;
-use mcdns_model::site::SiteHeader;
+use mcdns_model::{
+    report::{ListState, SiteReport},
+    site::SiteHeader,
+};
 
 use crate::{
-    Objects, Unusable,
+    Objects, Reader, Unusable,
+    reader::is_set_back,
     wire::{Index, MAX_DATA, Slot, encode},
 };
 
@@ -58,6 +64,27 @@ impl Encoded {
     /// The number of its shards.
     pub fn shard_count(&self) -> usize {
         self.shards.len()
+    }
+
+    /// Returns this version with the entries that the copy in `target` knows better, if there are any. A restored site must
+    /// take them over before it replaces that copy.
+    pub fn completed_from(&self, target: &Objects) -> Option<Arc<SiteReport>> {
+        let (_, found) = Index::read(target, COPY_NAME).ok()?;
+        let before = found.scopes();
+        let is_behind = self.index.scopes().iter().any(|(scope, now)| {
+            let Some(before) = before.get(scope) else { return false };
+            let is_lost = |(kind, state): (_, &ListState)| {
+                *state != ListState::Unread && now.lists.get(kind) == Some(&ListState::Unread)
+            };
+            is_set_back(now, before) || before.lists.iter().any(is_lost)
+        });
+        if !is_behind || found.site?.epoch != self.header()?.epoch {
+            return None;
+        }
+        let (mut reader, mut objects) = (Reader::new(COPY_NAME), target.clone());
+        reader.read(&objects).ok()?;
+        objects.extend(self.plan_copy(target).ok()?);
+        Some(reader.read(&objects).ok()??.report)
     }
 
     /// Returns the writes, in order, that bring the copy in `target` to this version. A writer may stop after any of them.

@@ -48,6 +48,7 @@ pub struct Planner {
     /// The losses up to the written version, and its [`SiteHeader::releases`].
     losses: Option<(Losses, u64)>,
     lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
+    dates: BTreeMap<Scope, u64>,
     /// The report in the host is missing, or older than one that this replica has seen.
     is_outdated: bool,
     /// False until the first version with this header. That is written in any case, because other servers may have seen
@@ -97,6 +98,7 @@ impl Planner {
             domain: "".into(),
             header: None,
             lists: BTreeMap::new(),
+            dates: BTreeMap::new(),
         }
     }
 
@@ -106,6 +108,11 @@ impl Planner {
         for (ListId { scope, kind }, state) in lists {
             self.lists.entry(scope).or_default().insert(kind, state);
         }
+    }
+
+    /// Sets [`ScopeReport::sequence`] for the clusters whose entries are only repeated from an earlier version.
+    pub fn set_dates(&mut self, dates: BTreeMap<Scope, u64>) {
+        self.dates = dates;
     }
 
     /// Replaces the entries of all clusters.
@@ -195,7 +202,9 @@ impl Planner {
             let before =
                 before.filter(|before| before.lists == *lists && !changed.contains(scope) && !self.is_outdated);
             let new = || ScopeReport { sequence, changed: Some(now), lists: lists.clone() };
-            (scope.clone(), before.cloned().unwrap_or_else(new))
+            let mut report = before.cloned().unwrap_or_else(new);
+            report.sequence = self.dates.get(scope).copied().unwrap_or(report.sequence);
+            (scope.clone(), report)
         };
         let wanted = (self.domain.clone(), self.lists.iter().map(report).collect());
         if objects.is_empty() && self.has_written && self.written.as_ref() == Some(&wanted) {

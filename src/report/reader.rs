@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     Timestamp,
-    report::{ListId, ListState, Shard, SiteReport},
+    report::{ListId, ListState, ScopeReport, Shard, SiteReport},
 };
 
 use crate::{
@@ -22,6 +22,8 @@ pub struct Reader {
     origins: BTreeSet<u64>,
     /// The lists of `latest` that come from an earlier version.
     kept: Vec<ListId>,
+    /// Those lists have displaced entries, so the shards of `latest` differ from their objects.
+    has_displaced: bool,
     /// The objects of `latest`: the index, and the shards in order.
     index: Option<SiteReportSpec>,
     shards: Vec<(String, SiteReportSpec)>,
@@ -43,6 +45,7 @@ impl Reader {
             name: name.to_owned(),
             latest: None,
             kept: Vec::new(),
+            has_displaced: false,
             origins: BTreeSet::new(),
             index: None,
             shards: Vec::new(),
@@ -75,7 +78,9 @@ impl Reader {
             let is_named = |known: &&(String, SiteReportSpec)| {
                 known.0 == name && known.1.sequence.try_into() == Ok(slot.sequence) && is_unchanged(known)
             };
-            if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref()) {
+            if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref())
+                && !self.has_displaced
+            {
                 shards.push(Arc::clone(&latest.shards[number]));
                 statements.push(Arc::clone(&latest.statements[number]));
             } else {
@@ -106,10 +111,12 @@ impl Reader {
         let name_of_kept = format!("{}.kept", self.name);
         let previous = self.latest.clone().or_else(|| Some(Self::new(&name_of_kept).read(objects).ok()??.report));
         let kept = previous.map(|previous| keep_unread(&mut report, &previous)).unwrap_or_default();
+        self.has_displaced = report.site.is_some() && remove_lists(&mut report.shards[..index.shards.len()], &kept);
         let mut objects = Vec::new();
         if kept != self.kept {
             let mut copy = Planner::resume(&name_of_kept, &Objects::new(), 0);
             copy.set_lists(report.domain.clone(), kept.iter().map(|list| (list.clone(), ListState::Stale)));
+            copy.set_dates(report.scopes.iter().map(|(scope, one)| (scope.clone(), one.sequence)).collect());
             for (key, entry) in report.shards[index.shards.len()..].iter().flat_map(|shard| shard.iter()) {
                 copy.set(key.clone(), Some(Arc::clone(entry)));
             }
@@ -124,9 +131,40 @@ impl Reader {
     }
 }
 
-/// Keeps the previous entries of the lists that a new leader has not read, in an extra shard. Returns those lists.
+/// Whether a site that cannot read a cluster knows less of it than it has reported before, as after a restore.
+pub(crate) fn is_set_back(scope: &ScopeReport, before: &ScopeReport) -> bool {
+    let has = |scope: &ScopeReport, state| scope.lists.values().any(|one| *one == state);
+    scope.sequence < before.sequence
+        && !has(scope, ListState::Current)
+        && (has(before, ListState::Current) || has(before, ListState::Stale))
+}
+
+/// Removes the entries of these sorted lists, and returns whether there were any.
+fn remove_lists(shards: &mut [Arc<Shard>], lists: &[ListId]) -> bool {
+    let is_listed = |key: &_, entry: &Arc<_>| lists.binary_search(&ListId::of_entry(key, entry)).is_ok();
+    let mut has_removed = false;
+    for shard in shards {
+        if !lists.is_empty() && shard.iter().any(|(key, entry)| is_listed(key, entry)) {
+            Arc::make_mut(shard).retain(|key, entry| !is_listed(key, entry));
+            has_removed = true;
+        }
+    }
+    has_removed
+}
+
+/// Keeps the previous entries of the lists that a new leader has not read, or has only in an older version, in an extra
+/// shard. Returns those lists.
 fn keep_unread(report: &mut SiteReport, previous: &SiteReport) -> Vec<ListId> {
-    let unread = report.lists().filter(|(list, state)| *state == ListState::Unread && previous.knows(list));
+    let mut set_back = BTreeSet::new();
+    for (scope, now) in report.scopes.iter_mut().filter(|_| report.site.is_some()) {
+        if let Some(before) = previous.scopes.get(scope).filter(|before| is_set_back(now, before)) {
+            now.sequence = before.sequence;
+            set_back.insert(scope.clone());
+        }
+    }
+    let unread = report.lists().filter(|(list, state)| {
+        (*state == ListState::Unread || set_back.contains(&list.scope)) && previous.knows(list)
+    });
     let kept: Vec<ListId> = unread.map(|(list, _)| list).collect();
     if kept.is_empty() {
         return kept;
