@@ -84,6 +84,25 @@ impl Reports {
         &self.states
     }
 
+    pub(crate) fn is_host_only(&self) -> bool {
+        self.sources.values().any(|lists| lists.is_host_only)
+    }
+
+    /// Dates what a linked site knows of each cluster that it has not read since the start.
+    pub(crate) fn dates(&self) -> BTreeMap<Scope, u64> {
+        let mut dates = BTreeMap::new();
+        for (list, saved_at) in &self.behind {
+            let report = self.report.as_ref().filter(|report| report.knows(list));
+            let reported_at = report.and_then(|report| Some(report.scopes.get(&list.scope)?.sequence));
+            // Saved state may have a change that was never reported.
+            let date = saved_at.map(|at| at.saturating_add(1)).max(reported_at).max(dates.get(&list.scope).copied());
+            if self.link.is_some() && !self.changed_at.contains_key(&list.scope) {
+                dates.extend(date.map(|date| (list.scope.clone(), date)));
+            }
+        }
+        dates
+    }
+
     /// Sets the site's own link, once the Sites are known.
     pub(crate) fn set_link(&mut self, link: Option<&Link>) {
         if !self.knows_link || self.link.as_ref() != link {
@@ -137,7 +156,10 @@ impl Reports {
             one.key.kind.is_discovered() || self.link.is_some() && matches!(one.key.scope, Scope::Member(_))
         };
         for Observation { key, .. } in observations.iter().filter(is_reported) {
-            self.changed_at.insert(key.scope.clone(), sequence);
+            // The first batch repeats saved objects, which are no news.
+            if self.link.is_none() || self.changed_at.contains_key(&key.scope) {
+                self.changed_at.insert(key.scope.clone(), sequence);
+            }
         }
     }
 
@@ -153,7 +175,7 @@ impl Reports {
             return None;
         }
         let report = self.report.clone().unwrap_or_default();
-        let is_host_only = self.sources.values().any(|lists| lists.is_host_only);
+        let is_host_only = self.is_host_only();
         let mut own: BTreeMap<ListId, ListState> =
             self.sources.values().flat_map(|lists| lists.states.clone()).collect();
         own.retain(|list, _| self.counts(list));
@@ -209,6 +231,8 @@ impl Reports {
         let changed_at = || self.changed_at.get(&list.scope).copied().unwrap_or(self.recovered_at);
         let known_at = match state {
             ListState::Current => {
+                let sequence = self.sequence();
+                self.changed_at.entry(list.scope.clone()).or_insert(sequence);
                 self.states.insert(list, state);
                 return;
             }

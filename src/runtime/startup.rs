@@ -3,6 +3,7 @@
 //! A state directory, and a host that has just returned, hold verdicts and objects of any age. The server answers from
 //! them at once, because that is better than no answer. Until it has renewed them, it is not ready, does not publish and
 //! denies no name. The waits of readiness and publishing have limits, because a source or a target may never answer.
+//! Only a server that is linked with other servers waits for its host without a limit: they have newer answers.
 
 use mcdns_model::Timestamp;
 
@@ -10,7 +11,7 @@ use crate::InitialSync;
 
 /// Milliseconds that readiness waits for the sources, if there is a state directory to answer from.
 const SOURCES_LIMIT: i64 = 5000;
-/// The same at a linked site, which must read the other servers too. They answer meanwhile.
+/// The same at a linked site, which must read the other sites too.
 const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
@@ -29,6 +30,10 @@ pub(crate) struct Startup {
     /// The sources have not named their zones yet. The probes that come with those get a wait of their own.
     awaits_zones: bool,
     awaits_probes: bool,
+    /// The links are only those of the state directory.
+    pub(crate) awaits_links: bool,
+    /// Other server sites can answer instead.
+    pub(crate) has_other_servers: bool,
     is_starting: bool,
 }
 
@@ -43,12 +48,14 @@ impl Startup {
             awaits_zones: true,
             awaits_probes: true,
             is_starting: true,
+            ..Self::default()
         }
     }
 
     /// Prolongs the wait for the sources, because the saved state is that of a linked site.
     pub(crate) fn await_sites(&mut self, now: Timestamp) {
         self.sources = self.sources.map(|_| Timestamp(now.0 + SITES_LIMIT));
+        self.awaits_links = true;
     }
 
     /// Ends the waits that are over. `has_zones` says whether there is anything to answer from.
@@ -72,7 +79,8 @@ impl Startup {
             self.awaits_names = false;
             self.probes.take_if(|_| !self.awaits_probes);
         }
-        self.is_starting &= self.awaits_probes || self.sources.is_some() || !(has_zones || sync.zones);
+        let awaits_host = self.has_other_servers && (self.awaits_links || self.awaits_zones);
+        self.is_starting &= awaits_host || self.awaits_probes || self.sources.is_some() || !(has_zones || sync.zones);
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
@@ -128,6 +136,19 @@ mod tests {
         assert_eq!(at(&mut startup, 5, UNREAD, false), [true, true, false]);
         assert_eq!(at(&mut startup, 90, UNREAD, false), [true, true, false]);
         assert_eq!(at(&mut startup, 100, READ, true), [true, false, true]);
+    }
+
+    #[test]
+    fn saved_state_makes_a_linked_site_ready_only_if_it_is_the_only_server() {
+        for has_other_servers in [false, true] {
+            let mut startup = Startup { has_other_servers, ..Startup::new(Timestamp(0)) };
+            startup.await_sites(Timestamp(0));
+            assert!(!at(&mut startup, 19, UNREAD, false)[0]);
+            assert_eq!(at(&mut startup, 3600, UNREAD, false)[0], !has_other_servers);
+            assert_eq!(at(&mut startup, 3601, READ, false)[0], !has_other_servers);
+            startup.awaits_links = false;
+            assert!(at(&mut startup, 3602, READ, false)[0]);
+        }
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! The part of the state machine that follows linked sites.
 
-use mcdns_model::{Timestamp, site::SiteRole};
+use std::collections::BTreeMap;
+
+use mcdns_model::{Scope, Timestamp, site::SiteRole};
 use mcdns_sites::{SiteEvent, Sites};
 
 use super::{Commit, State};
@@ -10,6 +12,18 @@ impl State {
     #[doc(hidden)]
     pub fn sites(&self) -> &Sites {
         &self.sites
+    }
+
+    /// Whether the links have been read since the start. Until then, a report would present saved state as current.
+    #[doc(hidden)]
+    pub fn has_read_links(&self) -> bool {
+        self.sites.roster.is_known() && !self.startup.awaits_links
+    }
+
+    /// The argument for [`mcdns_report::Planner::set_dates`].
+    #[doc(hidden)]
+    pub fn report_dates(&self) -> BTreeMap<Scope, u64> {
+        self.reports.dates()
     }
 
     pub(super) fn handle_site_event(&mut self, event: SiteEvent, now: Timestamp, commit: &mut Commit) {
@@ -23,6 +37,7 @@ impl State {
         }
         self.sites.handle(event);
         if changes_links {
+            self.startup.awaits_links = false;
             self.reports.set_link(self.sites.roster.own_link());
             self.journal.forget_site_reports(&self.sites.roster);
         }
