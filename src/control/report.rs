@@ -113,7 +113,9 @@ impl Subscriber for ReportWriter {
         // An installation without discovery and links has no report.
         if !*self.is_needed.borrow() {
             let roster = &state.sites().roster;
-            if !roster.is_known() || state.lists().is_empty() && state.report_sequence() == 0 && !roster.is_linked() {
+            if !state.has_read_links()
+                || state.lists().is_empty() && state.report_sequence() == 0 && !roster.is_linked()
+            {
                 return;
             }
             self.is_needed.send_replace(true);
@@ -246,6 +248,7 @@ fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
     let engine = state.engine();
     let lists = state.lists().iter().map(|(list, state)| (list.clone(), *state));
     planner.set_lists(Arc::clone(engine.discovery_domain()), lists);
+    planner.set_dates(state.report_dates());
     if all || pending.clusters {
         planner.set_clusters(engine.report_clusters());
     }

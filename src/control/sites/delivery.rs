@@ -5,8 +5,12 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use kube::Client;
 use mcdns_api::{heartbeat, site::HEARTBEAT_LEASE};
 use mcdns_publish::Leadership;
-use mcdns_report::COPY_NAME;
-use mcdns_runtime::{RuntimeHandle, error_chain, now};
+use mcdns_report::{COPY_NAME, Version};
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, error_chain,
+    internal::{Change, Input, SourceEvent},
+    now,
+};
 use mcdns_sites::transport::HEARTBEAT_PERIOD;
 use serde_json::json;
 use tokio::{
@@ -33,6 +37,8 @@ const LEASE_LIMIT: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_secs(2);
 /// The pause after the first failure, which may only mean that the Secret or a new permission is not in use yet.
 const FIRST_RETRY: Duration = Duration::from_millis(250);
+/// The longest delay of a report while the runtime takes over the later entries of a copy.
+const ADOPTION_LIMIT: Duration = Duration::from_secs(5);
 /// The time between checks of the token: a tenth of the shortest lifetime.
 const TOKEN_PERIOD: Duration = Duration::from_mins(1);
 
@@ -124,6 +130,7 @@ impl Delivery {
             let _ = versions.wait_for(Option::is_some).await;
         }
         let (mut objects, mut verify_at) = (store.list().await?, Instant::now() + HEARTBEAT_PERIOD);
+        let mut adopt_until = Some(Instant::now() + ADOPTION_LIMIT);
         loop {
             let version = versions.borrow_and_update().clone().ok_or(WriteError::Changed)?;
             let writes = match version.plan_copy(&objects) {
@@ -134,6 +141,16 @@ impl Delivery {
                     return Err(WriteError::Changed);
                 }
             };
+            // After a restore, this copy may have the only current entries of an unreachable member.
+            if adopt_until.is_some_and(|end| Instant::now() < end)
+                && let Some(report) = version.completed_from(&objects)
+            {
+                let changes = vec![Change::Report(Version { report, objects: Vec::new() })];
+                self.context.runtime.submit(Input::Source(SourceEvent::new(SourceId("site-writer"), changes, None)));
+                let _ = timeout(FIRST_RETRY, versions.changed()).await;
+                continue;
+            }
+            adopt_until = None;
             for (name, spec) in writes {
                 if !self.context.leadership.holds() {
                     return Err(WriteError::Changed);
