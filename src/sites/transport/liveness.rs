@@ -15,6 +15,8 @@ use super::{Heartbeat, SILENCE};
 
 /// Renewals that arrive within this many milliseconds may be the backlog of a watch, and say nothing about each other.
 const BACKLOG: i64 = 1000;
+/// The milliseconds in which a running site renews its Lease at least once after such a backlog.
+const PROBATION: i64 = 12_000;
 
 /// Both clocks, in milliseconds.
 #[derive(Debug, Clone, Copy)]
@@ -34,6 +36,8 @@ pub(super) struct Liveness {
     reported: Option<i64>,
     /// Stands in for either of them until it is known.
     first_update: Option<i64>,
+    /// The site was last known to report, so the age of its Lease alone proves nothing.
+    pub(super) is_vouched_for: bool,
     contact: Option<Contact>,
 }
 
@@ -95,7 +99,19 @@ impl Liveness {
         } else {
             self.reported.map(|_| Contact::Heard)?
         };
+        if contact != Contact::Heard && self.is_on_probation(now.monotonic) {
+            return None;
+        }
         (self.contact.replace(contact) != Some(contact)).then_some(contact)
+    }
+
+    /// Whether only the next renewal, or its absence, can tell the contact.
+    pub(super) fn is_in_doubt(&self, elapsed: Duration) -> bool {
+        self.contact.is_none() && self.renewed.is_some() && self.is_on_probation(millis(elapsed))
+    }
+
+    fn is_on_probation(&self, now: i64) -> bool {
+        self.is_vouched_for && self.first_update.is_some_and(|first| now - first < PROBATION)
     }
 }
 

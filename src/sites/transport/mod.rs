@@ -113,6 +113,19 @@ impl Collector {
         events
     }
 
+    /// Notes that the status of a Site calls it ready. Its Lease may then look old only because of a wrong clock or an
+    /// outage of the API server, so a new replica waits for one renewal before it disagrees.
+    pub fn vouch_for(&mut self, author: &str) {
+        if let Some((_, liveness)) = self.authors.get_mut(author) {
+            liveness.is_vouched_for = true;
+        }
+    }
+
+    /// Whether such a wait goes on after the last poll.
+    pub fn is_in_doubt(&self, elapsed: Duration) -> bool {
+        self.authors.values().any(|(_, liveness)| liveness.is_in_doubt(elapsed))
+    }
+
     fn is_isolated(&self, elapsed: Duration) -> bool {
         self.changed_at.is_none_or(|at| elapsed > at + ISOLATION)
     }

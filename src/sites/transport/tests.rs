@@ -243,3 +243,22 @@ fn a_replica_that_hears_nobody_calls_nobody_silent() {
     assert!(replica.poll().is_empty());
     assert_eq!(replica.run(40, |_| heartbeat(at(1000))), ["silent 1530"]);
 }
+
+#[test]
+fn a_new_replica_waits_for_one_renewal_before_it_contradicts_the_status() {
+    let start = || {
+        let mut replica = Replica::start(report(1, 5, "c1"));
+        replica.collector.vouch_for("factory");
+        replica
+    };
+    for skew in [0, 25_000, 3_600_000] {
+        assert_eq!(start().run(60, |now| heartbeat(Timestamp(now.0 - skew))), ["heard"]);
+    }
+    for (last, contact) in [(1010, "heard"), (400, "silent 430")] {
+        let mut replica = start();
+        assert!(replica.run(10, |_| heartbeat(at(400))).is_empty());
+        assert!(replica.collector.is_in_doubt(replica.clocks().1));
+        assert_eq!(replica.run(3, |_| heartbeat(at(last))), [contact]);
+        assert!(!replica.collector.is_in_doubt(replica.clocks().1));
+    }
+}

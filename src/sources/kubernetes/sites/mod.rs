@@ -40,7 +40,7 @@ use connection::Connection;
 use mirror::{Mirror, Origin};
 use objects::{Directory, Site};
 
-/// The longest delay of a host's first objects.
+/// The longest wait for the Sites, and then for the servers.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
 /// The same for the Sites of a host whose other kinds could not be read.
 const UNREAD_HOST_LIMIT: Duration = Duration::from_millis(500);
@@ -69,6 +69,8 @@ pub struct SiteReader {
     events: Vec<SiteEvent>,
     started: Instant,
     next_tick: Instant,
+    /// When the Sites were first listed, while their events wait for the first reports and contacts.
+    listed_at: Option<Instant>,
     /// The runtime has links from the state directory.
     has_saved_links: bool,
     /// The newest version of this site's own report, and whether it is from another server.
@@ -124,6 +126,7 @@ impl SiteReader {
             events: Vec::new(),
             started: Instant::now(),
             next_tick: Instant::now(),
+            listed_at: None,
             has_saved_links: !saved.0.is_empty(),
             own_report: None,
             findings: Vec::new(),
@@ -153,7 +156,7 @@ impl SiteReader {
         loop {
             self.update();
             let is_over = if self.directory.is_some() {
-                self.connections.values().all(Connection::is_tried) || wait.since.elapsed() >= CATCH_UP_LIMIT
+                self.listed_at.is_none()
             } else {
                 self.sites.failures() > wait.failures || wait.since.elapsed() >= wait.sites_limit
             };
@@ -188,6 +191,9 @@ impl SiteReader {
 
     /// Returns what has changed, and whether the status has.
     pub(crate) fn poll(&mut self) -> (Vec<SiteEvent>, bool) {
+        if self.listed_at.is_some() {
+            return (Vec::new(), false);
+        }
         self.events.extend(self.collector.poll(now(), self.started.elapsed()));
         let unreadable = self.sites.problem().filter(|_| match &self.directory {
             Some(directory) => directory.own_site().is_some(),
@@ -206,7 +212,7 @@ impl SiteReader {
     /// Adds what cannot be read to the status of the host.
     pub(crate) fn amend(&self, status: &mut SourceStatus) {
         status.findings.extend(self.findings.iter().cloned());
-        if self.directory.is_none() && self.was_linked() && !self.has_saved_links {
+        if self.listed_at.is_some() || self.directory.is_none() && self.was_linked() {
             status.unknown.push(LINKED_SITES.to_owned());
         }
     }
@@ -220,8 +226,17 @@ impl SiteReader {
     fn update(&mut self) {
         let added = self.update_directory();
         let Some(directory) = &self.directory else { return };
+        // Decided first, because a list may complete at any time.
+        let is_tried = self
+            .listed_at
+            .is_some_and(|at| at.elapsed() >= CATCH_UP_LIMIT || self.connections.values().all(Connection::is_tried));
         for (server, connection) in &mut self.connections {
             connection.collect(server, directory, &added, &mut self.collector, self.started.elapsed());
+        }
+        if is_tried {
+            let elapsed = self.started.elapsed();
+            self.events.extend(self.collector.poll(now(), elapsed));
+            self.listed_at.take_if(|_| !self.collector.is_in_doubt(elapsed));
         }
     }
 
@@ -236,6 +251,14 @@ impl SiteReader {
         drop(table);
         self.events.extend(directory.events_since(before.as_ref()));
         self.collector.set_links(&directory.own, &directory.links());
+        if before.is_none() {
+            self.listed_at = Some(Instant::now());
+            for (name, site) in &directory.sites {
+                if site.status.conditions.iter().any(|one| one.kind == "Ready" && one.status == "True") {
+                    self.collector.vouch_for(name);
+                }
+            }
+        }
         let before = before.unwrap_or_else(|| self.unlinked.clone());
         self.update_connections(&directory, &before);
         let others = self.connections.keys().filter(|site| **site != directory.own);
