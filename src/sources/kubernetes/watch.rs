@@ -262,8 +262,11 @@ impl<S: Sink> Reader<'_, S> {
 
     /// Whether the server has reached this version. Versions that are not numbers cannot be compared and count as reached.
     async fn has_reached(&self, client: &Client, place: &Position, version: &str) -> Result<bool, Fault> {
-        // Without selectors: the server might have to scan all objects to find one that matches.
-        let path = format!("{}?limit=1", self.resource.choices[place.choice]);
+        // Without selectors: the server might have to scan all objects to find one that matches. A name stays,
+        // because the rights may be limited to it.
+        let mut query = if self.resource.fields.starts_with("metadata.name=") { self.selection() } else { Vec::new() };
+        query.push("limit=1".to_owned());
+        let path = format!("{}?{}", self.resource.choices[place.choice], query.join("&"));
         let text = ask::whole(client, &path, Form::ListMetadata, START_TIME, MAX_PAGE).await?;
         let now = wire::page(&text)?.version;
         Ok(!matches!((now.parse::<u64>(), version.parse::<u64>()), (Ok(now), Ok(version)) if now < version))
