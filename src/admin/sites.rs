@@ -95,7 +95,11 @@ impl SiteSummary {
         let Some(own) = roster.own_link() else { return Vec::new() };
         let mut all = vec![Self::of(sites, roster.name(), own, Contact::Heard)];
         for (name, peer) in roster.peers() {
-            all.push(Self { refusal: peer.refusal.clone(), ..Self::of(sites, name, &peer.link, peer.contact) });
+            all.push(Self {
+                refusal: peer.refusal.clone(),
+                differences: roster.differences(peer).map(str::to_owned).collect(),
+                ..Self::of(sites, name, &peer.link, peer.contact)
+            });
         }
         all.sort_by_cached_key(|site| (!site.is_server(), site.name.clone()));
         for (key, conflict) in sites.config.conflicts() {
@@ -109,13 +113,6 @@ impl SiteSummary {
     fn of(sites: &Sites, name: &SiteName, link: &Link, contact: Contact) -> Self {
         let (roster, report, is_server) = (&sites.roster, report_of(sites, name), link.role == SiteRole::Server);
         let header = report.and_then(|report| report.site.as_ref());
-        // A command has not the settings of the servers, so reports are compared.
-        let own = roster.own_report().and_then(|report| report.site.as_ref()).filter(|_| is_server);
-        let differences = header.zip(own).into_iter().flat_map(|(theirs, own)| {
-            own.settings
-                .iter()
-                .filter(|(topic, digest)| theirs.settings.get(*topic).is_some_and(|other| other != *digest))
-        });
         let (contact, since) = match contact {
             Contact::Heard => (SiteContact::Heard, None),
             Contact::Leaderless(since) => (SiteContact::Leaderless, Some(since)),
@@ -144,7 +141,6 @@ impl SiteSummary {
             sequence: report.map(|report| report.sequence),
             last_report: report.and_then(|report| report.written),
             clusters,
-            differences: differences.map(|(topic, _)| topic.clone()).collect(),
             publishes,
             standby,
             ..Self::default()

@@ -12,7 +12,7 @@ use mcdns_runtime::{
     RuntimeHandle, SourceId, State,
     internal::{Commit, Subscriber},
 };
-use mcdns_sites::operations::Task;
+use mcdns_sites::operations::{CORDON_LABEL, Task};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::{sync::watch, task::JoinSet, time::sleep};
@@ -40,7 +40,9 @@ pub struct OrderStore {
 /// Whether a host is a linked site.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Linkage {
-    /// It has no Site that the caller may list.
+    /// The caller may not list its Sites.
+    Unknown,
+    /// It has no Site.
     Unlinked,
     /// It is an agent.
     Agent,
@@ -73,7 +75,8 @@ impl OrderStore {
     pub async fn linkage(&self) -> Result<Linkage, OrderError> {
         let list = match self.host.read(Place::object(SITES, &self.namespace, ""), LIMIT).await {
             Ok(list) => list,
-            Err(ApiError::NotFound | ApiError::KindMissing { .. } | ApiError::Forbidden { .. }) => Value::Null,
+            Err(ApiError::NotFound | ApiError::KindMissing { .. }) => Value::Null,
+            Err(ApiError::Forbidden { .. }) => return Ok(Linkage::Unknown),
             Err(error) => return Err(OrderError { action: "list the Sites".to_owned(), error }),
         };
         let is_agent = |site: &&Value| site["spec"]["role"] == "agent";
@@ -112,7 +115,11 @@ impl OrderStore {
     }
 
     async fn annotate(&self, resource: Resource, name: &str, annotations: impl Serialize) -> Result<(), OrderError> {
-        let patch = json!({"metadata": {"annotations": annotations}});
+        self.patch(resource, name, json!({"annotations": annotations})).await
+    }
+
+    async fn patch(&self, resource: Resource, name: &str, metadata: Value) -> Result<(), OrderError> {
+        let patch = json!({"metadata": metadata});
         let patched = self.host.merge(Place::object(resource, &self.namespace, name), &patch, LIMIT).await;
         let action = format!("patch {}.{}/{}", resource.plural, resource.group, OneLine(name));
         patched.map(drop).map_err(|error| OrderError { action, error })
@@ -123,6 +130,9 @@ impl OrderStore {
             Task::Annotate(cluster, reason) => {
                 let value = reason.as_deref().map(|reason| if reason.is_empty() { NO_REASON } else { reason });
                 self.annotate(CLUSTERS, cluster, json!({CORDON_ANNOTATION: value})).await
+            }
+            Task::Label(cluster, version, cordoned) => {
+                self.patch(CLUSTERS, cluster, json!({"labels": {CORDON_LABEL: format!("{version}-{cordoned}")}})).await
             }
             Task::DeleteDrain(name, uid) => self.delete_drain(name, uid).await,
             Task::Clear(site, key) => self.annotate(SITES, site, json!({key: null})).await,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
-    Observation, Resource, Timestamp,
+    Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
     report::SiteReport,
     site::{Contact, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey},
@@ -181,6 +181,9 @@ impl Sites {
             if is_dirty || self.facts.is_due(now) {
                 self.facts.resolve(roster, engine, now);
                 is_needed = true;
+            }
+            if is_dirty || observations.iter().any(|one| one.key.kind == ResourceKind::Cluster) {
+                self.operations.observe_clusters(roster, engine, observations);
             }
             is_needed |= self.operations.resolve(roster, &self.config, engine);
         }

@@ -1,6 +1,9 @@
 //! What linked servers tell each other about cordons, drains and publishers.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use data_encoding::HEXLOWER;
 use mcdns_dns::{OwnerName, Ttl};
@@ -9,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::SiteName;
 use crate::{
-    ClusterName,
+    ClusterName, Timestamp,
     traffic::{Drain, DrainStatus},
 };
 
@@ -27,6 +30,8 @@ pub enum Key {
     Order(Subject),
     /// The drain of this name.
     Drain(Arc<str>),
+    /// The cordon annotation of a cluster at a server.
+    Annotation(SiteName, ClusterName),
     /// The site's publishers.
     Publications,
 }
@@ -39,6 +44,8 @@ pub enum Statement {
     Order(Order, bool),
     /// The schedule that the site follows.
     Drain(Arc<Progress>),
+    /// The newest state that any server has seen.
+    Annotation(AnnotationState),
     /// Each zone of each publisher.
     Publications(Vec<Publication>),
 }
@@ -51,6 +58,19 @@ pub enum Subject {
     Cordon(ClusterName),
     /// The removal of the Drain with this UID.
     Removal(Arc<str>),
+    /// The removal of the Drain with this name and stamp version, which a restore keeps although it changes the UID.
+    Revision(Arc<str>, i64),
+}
+
+/// One state of the cordon annotation of a KubeFedCluster. The greater is the newer.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct AnnotationState {
+    /// Its time in milliseconds, raised above that of the previous state.
+    pub version: i64,
+    /// Whether the annotation cordons.
+    pub cordoned: bool,
+    /// When the object was created.
+    pub created: Option<Timestamp>,
 }
 
 /// An operator's change to an object that may be at another site. Of two orders on one subject, the greater wins.
@@ -79,6 +99,8 @@ pub struct Schedule {
     pub author: SiteName,
     /// The UID of the Drain at each site. A later drain of the same name has none of them.
     pub copies: BTreeMap<SiteName, Arc<str>>,
+    /// The stamp versions that those copies have had. They identify a restored copy.
+    pub revisions: BTreeSet<i64>,
     /// The spec that the status follows from.
     pub spec: Arc<Drain>,
     /// Its generation counts the specs, whichever copy had them.

@@ -212,13 +212,14 @@ impl SharedConfig {
         Some((self.entries.get(key)?.local.as_ref()?.uid.as_ref()?, self.due.get(key)?))
     }
 
-    /// Returns the name, the site and the UID of every copy of every Drain.
-    pub fn drain_copies(&self, own: &SiteName) -> impl Iterator<Item = (Arc<str>, SiteName, Arc<str>)> {
+    /// Returns the name, the site, the UID and the version of every copy of every Drain.
+    pub fn drain_copies(&self, own: &SiteName) -> impl Iterator<Item = (Arc<str>, SiteName, Arc<str>, i64)> {
         let entries = self.entries.range(ObjectKey::host(ResourceKind::Drain, "", "")..);
         entries.take_while(|(key, _)| key.kind == ResourceKind::Drain).flat_map(move |(key, entry)| {
             let others = entry.reported.iter().filter(move |(site, _)| *site != own);
             others.chain([(own, &entry.statement)]).filter_map(move |(site, statement)| {
-                Some((key.name.clone(), site.clone(), statement.copy.as_ref()?.content.object.uid.clone()?))
+                let copy = statement.copy.as_ref()?;
+                Some((key.name.clone(), site.clone(), copy.content.object.uid.clone()?, copy.stamp.version))
             })
         })
     }

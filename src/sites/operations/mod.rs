@@ -9,6 +9,7 @@
 //!
 //! Every server repeats what it has learnt, so nothing depends on the site where it began.
 
+mod annotations;
 mod orders;
 mod schedules;
 
@@ -21,11 +22,13 @@ use mcdns_engine::{DrainCheckpoint, Engine};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Timestamp,
     site::{
-        Contact, SiteName, SiteRole,
-        operations::{Delivery, Key, Order, Orders, Progress, Publication, Statement, Subject},
+        Contact, SiteName,
+        operations::{AnnotationState, Delivery, Key, Order, Orders, Progress, Publication, Statement, Subject},
     },
 };
 
+pub use self::annotations::CORDON_LABEL;
+use self::annotations::ClusterCopy;
 use crate::{Roster, config::SharedConfig};
 
 /// An input from this site.
@@ -44,6 +47,8 @@ pub enum Event {
 pub enum Task {
     /// Sets the cordon annotation of a KubeFedCluster to a reason, or removes it.
     Annotate(ClusterName, Option<String>),
+    /// Sets [`CORDON_LABEL`] of a KubeFedCluster to a version, and whether the annotation cordons.
+    Label(ClusterName, i64, bool),
     /// Deletes the Drain with this name and UID.
     DeleteDrain(Arc<str>, Arc<str>),
     /// Removes the annotation of a reported order from the Site of this name.
@@ -62,6 +67,8 @@ pub struct Operations {
     orders: BTreeMap<Subject, Order>,
     /// The unsettled orders that the annotations agree with.
     met: BTreeMap<Subject, Order>,
+    clusters: BTreeMap<(SiteName, ClusterName), ClusterCopy>,
+    annotations: BTreeMap<(SiteName, ClusterName), AnnotationState>,
     progress: BTreeMap<Arc<str>, Arc<Progress>>,
     tasks: Vec<Task>,
     changed: BTreeSet<Key>,
@@ -76,36 +83,45 @@ struct Context {
     own: SiteName,
     /// All servers, including this one.
     servers: BTreeMap<SiteName, Contact>,
+    /// Those whose newest report is refused.
+    refused: BTreeSet<SiteName>,
     /// The site that advances drains.
     advancer: Option<SiteName>,
     /// The UID of each Drain at each site.
     copies: BTreeMap<Arc<str>, BTreeMap<SiteName, Arc<str>>>,
+    /// The stamp version of each copy, by UID.
+    revisions: BTreeMap<Arc<str>, i64>,
     /// The Drains whose copy at this site is not the one in force.
     superseded: BTreeSet<Arc<str>>,
 }
 
 impl Context {
     fn of(roster: &Roster, config: &SharedConfig, namespace: &str) -> Self {
-        let Some(link) = roster.own_link() else { return Self::default() };
+        if !roster.is_linked() {
+            return Self::default();
+        }
         let mut this = Self { own: roster.name().clone(), ..Self::default() };
-        if link.role != SiteRole::Server {
+        if !roster.is_server() {
             return this;
         }
         let mut candidates = vec![roster.name()];
         this.servers.insert(this.own.clone(), Contact::Heard);
-        for (name, peer) in roster.peers().iter().filter(|(_, peer)| peer.link.role == SiteRole::Server) {
+        for (name, peer) in roster.servers() {
             this.servers.insert(name.clone(), peer.contact);
-            if peer.contact == Contact::Heard && peer.report.is_some() && peer.refusal.is_none() {
+            if peer.refusal.is_some() {
+                this.refused.insert(name.clone());
+            } else if peer.contact == Contact::Heard && peer.report.is_some() {
                 candidates.push(name);
             }
         }
         let coordinator = roster.coordinator();
         this.advancer = candidates.into_iter().min_by_key(|name| (Some(*name) != coordinator, *name)).cloned();
-        for (name, site, uid) in config.drain_copies(roster.name()) {
+        for (name, site, uid, revision) in config.drain_copies(roster.name()) {
             let key = ObjectKey::host(ResourceKind::Drain, namespace, &name);
             if site == this.own && config.superseded(&key).is_some() {
                 this.superseded.insert(name.clone());
             }
+            this.revisions.insert(uid.clone(), revision);
             this.copies.entry(name).or_default().insert(site, uid);
         }
         this
@@ -144,6 +160,7 @@ impl Operations {
         let mut is_changed = false;
         if std::mem::take(&mut self.is_dirty) || context != self.context {
             (self.context, self.reviewed) = (context, None);
+            self.merge_annotations();
             if roster.is_linked() {
                 self.merge_orders();
             } else {
@@ -162,7 +179,7 @@ impl Operations {
     /// resolve again.
     pub fn review(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) -> bool {
         if !self.is_dirty {
-            self.review_orders(roster, engine, leads);
+            self.review_orders(roster, engine, leads, now);
             let state = (engine.drains_revision(), leads);
             if self.reviewed.replace(state) != Some(state) {
                 self.review_drains(engine, leads, now);
@@ -192,7 +209,9 @@ impl Operations {
     /// The keys of this site's statements.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let (orders, drains) = (self.orders.keys().cloned(), self.progress.keys().cloned());
-        orders.map(Key::Order).chain(drains.map(Key::Drain)).chain(self.publications.iter().map(|_| Key::Publications))
+        let annotations = self.annotations.keys().cloned().map(|(site, cluster)| Key::Annotation(site, cluster));
+        let publications = self.publications.iter().map(|_| Key::Publications);
+        orders.map(Key::Order).chain(drains.map(Key::Drain)).chain(annotations).chain(publications)
     }
 
     /// One of this site's statements.
@@ -203,6 +222,9 @@ impl Operations {
                 Some(Statement::Order(order.clone(), self.met.get(subject) == Some(order)))
             }
             Key::Drain(name) => self.progress.get(name).cloned().map(Statement::Drain),
+            Key::Annotation(site, cluster) => {
+                self.annotations.get(&(site.clone(), cluster.clone())).cloned().map(Statement::Annotation)
+            }
             Key::Publications => self.publications.clone().map(Statement::Publications),
         }
     }

@@ -1,7 +1,8 @@
 //! Orders: cordons, uncordons and removals of drains.
 //!
 //! An order on a cordon overrides the cluster's annotations until the servers have seen them agree with it. It is then
-//! *settled*, and remains only as a tombstone for older orders. A removal names UIDs, so it never hits a later drain.
+//! *settled*, and remains only as a tombstone for older orders. A removal names UIDs and stamp versions, so it hits a
+//! restored drain but no later one.
 
 use std::{
     cmp::Reverse,
@@ -42,8 +43,10 @@ impl Operations {
 
     /// Returns the orders that remove all known copies of a drain.
     pub fn removal_orders(&self, drain: &str, now: Timestamp) -> Vec<Order> {
-        let order = |uid| Order { subject: Subject::Removal(uid), version: now.0, reason: None, is_settled: false };
-        self.live_copies(drain).into_values().map(order).collect()
+        let (drain, copies) = (Arc::from(drain), self.live_copies(drain));
+        let revisions = self.revisions(&drain).into_iter().map(|revision| Subject::Revision(drain.clone(), revision));
+        let subjects = copies.into_values().map(Subject::Removal).chain(revisions);
+        subjects.map(|subject| Order { subject, version: now.0, reason: None, is_settled: false }).collect()
     }
 
     /// Whether a drain has copies, and all of them are removed.
@@ -81,6 +84,16 @@ impl Operations {
             merged.insert(order.subject.clone(), order.clone());
             needed.extend(pending_cluster(order).cloned().map(Subject::Cordon));
         }
+        // A restored copy has a new UID. It must stay removed if its stamp changes.
+        for (name, copies) in &self.context.copies {
+            for uid in copies.values() {
+                if let Some(order) = merged.get(&Subject::Revision(name.clone(), self.context.revisions[uid])).cloned()
+                {
+                    let subject = Subject::Removal(uid.clone());
+                    merged.entry(subject.clone()).or_insert(Order { subject, ..order });
+                }
+            }
+        }
         let spare = merged.values().filter(|order| !needed.contains(&order.subject));
         let spare: BTreeSet<_> = spare.map(|order| (Reverse(order.version), order.subject.clone())).collect();
         for (_, subject) in spare.iter().skip(SPARE_TOMBSTONES) {
@@ -90,20 +103,21 @@ impl Operations {
     }
 
     pub(super) fn ordered_cordons(&self) -> BTreeMap<ClusterName, bool> {
-        self.orders
-            .values()
-            .filter_map(|order| Some((pending_cluster(order)?.clone(), order.reason.is_some())))
-            .collect()
+        let ordered =
+            self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.reason.is_some())));
+        self.cordons_before_restore().chain(ordered).collect()
     }
 
     /// Lets the leader compare the orders with the objects, and settle them.
-    pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool) {
-        let (mut met, mut tasks) = (BTreeMap::new(), Vec::new());
+    pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) {
+        let mut met = BTreeMap::new();
+        let mut tasks = if leads { self.annotation_tasks(now) } else { BTreeMap::new() };
         let pending = self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.clone())));
-        for (cluster, order) in pending.filter(|_| leads).collect::<Vec<_>>() {
+        for (cluster, order) in pending.filter(|(cluster, _)| leads && !tasks.contains_key(cluster)).collect::<Vec<_>>()
+        {
             let is_cordon = order.reason.is_some();
             if engine.own_cordon_annotation(&cluster) == Some(!is_cordon) {
-                tasks.push(Task::Annotate(cluster, order.reason));
+                tasks.insert(cluster.clone(), Task::Annotate(cluster, order.reason));
             } else if engine.has_cordon_annotation(&cluster) == is_cordon {
                 if self.is_met_everywhere(roster, &cluster, &order) {
                     self.changed.insert(Key::Order(order.subject.clone()));
@@ -115,8 +129,7 @@ impl Operations {
             }
         }
         self.changed.extend(replace(&mut self.met, met).into_iter().map(Key::Order));
-        tasks.extend(self.cleanups().filter(|_| leads));
-        self.tasks = tasks;
+        self.tasks = tasks.into_values().chain(self.cleanups().filter(|_| leads)).collect();
     }
 
     /// A server that does not report counts only if it may have the cluster, whose annotation it must still change.

@@ -18,6 +18,9 @@ use mcdns_model::{
 
 use super::{Operations, replace};
 
+/// The number of stamp versions that a schedule remembers.
+const MAX_REVISIONS: usize = 20;
+
 impl Operations {
     pub(super) fn shared_drains(&self) -> BTreeMap<Arc<str>, SharedDrain> {
         let stated = self.received.values().flat_map(BTreeMap::keys).filter_map(|key| match key {
@@ -25,6 +28,7 @@ impl Operations {
             _ => None,
         });
         let names: BTreeSet<_> = stated.chain(self.progress.keys()).chain(self.context.copies.keys()).collect();
+        let silent = self.context.servers.iter().filter(|(_, contact)| matches!(contact, Contact::Silent(_)));
         let shared = |name: &Arc<str>| {
             let schedule = self.schedule(name);
             let waiting = schedule.filter(|schedule| schedule.status.awaits_confirmation());
@@ -33,6 +37,7 @@ impl Operations {
                 has_stale_copy: self.stale_copy(name).is_some(),
                 schedule: schedule.map(|schedule| (schedule.spec.clone(), schedule.status.clone())),
                 awaited: waiting.and_then(|schedule| self.confirmation(name, schedule).err()).unwrap_or_default(),
+                silent: silent.clone().map(|(site, _)| site.clone()).collect(),
             }
         };
         names.into_iter().map(|name| (name.clone(), shared(name))).collect()
@@ -56,6 +61,18 @@ impl Operations {
         self.changed.extend(replace(&mut self.progress, progress).into_iter().map(Key::Drain));
     }
 
+    /// The newest stamp versions that the copies of a drain have had.
+    pub(super) fn revisions(&self, name: &Arc<str>) -> BTreeSet<i64> {
+        let earlier = self.schedule(name).into_iter().flat_map(|schedule| &schedule.revisions);
+        let mut all: BTreeSet<_> = self.live_copies(name).values().map(|uid| self.context.revisions[uid]).collect();
+        for revision in earlier.rev() {
+            if all.len() < MAX_REVISIONS {
+                all.insert(*revision);
+            }
+        }
+        all
+    }
+
     fn progress_at(&self, site: &str, name: &Arc<str>) -> Option<&Progress> {
         let Statement::Drain(progress) = self.stated(site, &Key::Drain(name.clone()))? else { return None };
         Some(progress)
@@ -69,8 +86,9 @@ impl Operations {
             let copies = &schedule.copies;
             // `unlink` replaces the copy of the site that leaves.
             let has_moved = live.is_empty() || copies.keys().any(|site| !self.context.servers.contains_key(site));
+            let is_restored = live.values().any(|uid| schedule.revisions.contains(&self.context.revisions[uid]));
             copies.iter().any(|(site, uid)| live.get(site) == Some(uid))
-                || has_moved && !copies.values().any(|uid| self.has_removal(uid))
+                || (has_moved || is_restored) && !copies.values().any(|uid| self.has_removal(uid))
         };
         let stated = self.received.keys().filter_map(|site| self.progress_at(site, name));
         let all = stated.chain(self.progress.get(name).map(|own| &**own)).map(|progress| &progress.schedule);
@@ -80,7 +98,7 @@ impl Operations {
     /// Returns the schedule that this site's leader issues now, if any.
     fn next_schedule(&self, engine: &Engine, drain: &AppliedDrain<'_>, now: Timestamp) -> Option<Schedule> {
         let copies = Some(self.live_copies(drain.name)).filter(|copies| !copies.is_empty())?;
-        let last = self.schedule(drain.name);
+        let (last, revisions) = (self.schedule(drain.name), self.revisions(drain.name));
         let current = last.filter(|last| last.status.cluster == drain.spec.cluster);
         let status = match drain.status {
             // Only this host has the status, so the drain began before the link.
@@ -90,7 +108,9 @@ impl Operations {
                 let current = current.filter(|current| current.spec == *drain.spec);
                 let confirmation = current.and_then(|current| self.confirmation(drain.name, current).ok());
                 let next = engine.advance_drain(drain.name, confirmation, now)?;
-                let is_known = |current: &Schedule| current.copies == copies && !self.has_rival(drain.name, current);
+                let is_known = |current: &Schedule| {
+                    current.copies == copies && current.revisions == revisions && !self.has_rival(drain.name, current)
+                };
                 if Some(&next) == drain.status && current.is_some_and(is_known) {
                     return None;
                 }
@@ -102,6 +122,7 @@ impl Operations {
             version: last.map_or(0, |last| last.version + 1),
             author: self.context.own.clone(),
             copies,
+            revisions,
             spec: drain.spec.clone(),
             status,
         })
@@ -118,12 +139,17 @@ impl Operations {
     fn confirmation(&self, name: &Arc<str>, schedule: &Schedule) -> Result<Confirmation, Vec<String>> {
         let servers = self.context.servers.iter().filter(|(_, contact)| !matches!(contact, Contact::Silent(_)));
         let (mut confirmed, mut awaited, mut fixed_ttl) = (BTreeMap::new(), BTreeSet::new(), 0);
-        for (site, _) in servers {
+        for (site, contact) in servers {
             let progress = self.progress_at(site, name).filter(|progress| progress.schedule == *schedule);
             if let Some(deliveries) = progress.and_then(|progress| progress.deliveries.as_ref()) {
                 confirmed.insert(site.clone(), deliveries);
             } else {
-                awaited.insert(format!("site {site}"));
+                let cause = match contact {
+                    _ if self.context.refused.contains(site) => " (its report is refused; see `mcdns sites`)",
+                    Contact::Leaderless(_) => " (it answers but has no leader; restore that, or stop its Pods)",
+                    _ => "",
+                };
+                awaited.insert(format!("site {site}{cause}"));
             }
         }
         for (site, deliveries) in &confirmed {

@@ -5,10 +5,14 @@ mod network;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Resource, ResourceKind,
-    site::operations::{Delivery, Order, Publication, Subject},
+    site::{
+        Contact,
+        operations::{Delivery, Order, Publication, Subject},
+    },
     traffic::{DrainPhase, DrainStatus},
 };
-use mcdns_sites::operations::Event;
+use mcdns_runtime::internal::Change;
+use mcdns_sites::{SiteEvent, operations::Event};
 use proptest::prelude::*;
 
 use self::network::{NAMES, Network, Site, system};
@@ -87,7 +91,7 @@ fn a_cordon_from_another_site_becomes_the_annotation_which_then_decides() {
     assert_eq!(network.address_counts(), [2; 3]);
     assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(true));
     assert!(network.sites[TOKYO].annotations.is_empty());
-    network.sites[OHIO].set_cluster(true, false);
+    network.sites[OHIO].annotate(false);
     network.settle();
     assert_eq!(network.address_counts(), [3; 3]);
 }
@@ -132,10 +136,97 @@ fn drained_waits_for_a_server_until_it_is_silent() {
     network.cut_off.insert(PARIS);
     network.wait();
     assert_eq!(network.sites[TOKYO].message(), "waiting for site paris");
+    let tokyo = &mut network.sites[TOKYO];
+    tokyo.change(Change::Site(SiteEvent::Contact("paris".into(), Contact::Leaderless(tokyo.now))));
+    assert!(tokyo.message().starts_with("waiting for site paris (it answers but has no leader"));
     network.silence(&[PARIS]);
     assert_eq!(network.sites[TOKYO].phase(), Some(DrainPhase::Waiting));
     network.wait();
     assert_eq!(network.sites[TOKYO].phase(), Some(DrainPhase::Drained));
+    assert!(network.sites[TOKYO].message().ends_with("may answer with it if they still run: paris"));
+}
+
+#[test]
+fn a_restore_neither_revives_nor_ends_a_cordon() {
+    let key = system(ResourceKind::Cluster, "ohio");
+    for case in 0..8 {
+        let [cordoned, by_command, has_new_uid] = [1, 2, 4].map(|bit| case & bit != 0);
+        let (mut network, counts) = (Network::linked(false), [3 - usize::from(cordoned); 3]);
+        let [backup, _] = [!cordoned, cordoned].map(|cordoned| {
+            if by_command {
+                network.sites[TOKYO].cordon("ohio", cordoned);
+            } else {
+                network.sites[OHIO].annotate(cordoned);
+            }
+            network.pass(10);
+            network.sites[OHIO].objects[&key].clone()
+        });
+        if has_new_uid {
+            network.sites[OHIO].recreate(&key, &backup);
+        } else {
+            network.sites[OHIO].store(&key, Some(backup));
+        }
+        assert_eq!(network.address_counts(), counts, "{case}");
+        network.restart(OHIO);
+        network.settle();
+        assert_eq!(network.address_counts(), counts, "{case}");
+        assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(cordoned), "{case}");
+        network.sites[OHIO].annotate(!cordoned);
+        network.settle();
+        assert_eq!(network.address_counts(), [2 + usize::from(cordoned); 3], "{case}");
+    }
+}
+
+#[test]
+fn the_others_ignore_the_cordon_of_a_restored_site_that_does_not_hear_them() {
+    let mut network = Network::linked(false);
+    network.sites[OHIO].annotate(true);
+    network.pass(10);
+    let backup = network.sites[OHIO].objects.clone();
+    network.sites[OHIO].annotate(false);
+    network.pass(10);
+    network.restore_deaf(OHIO, backup);
+    let tokyo = &network.sites[TOKYO];
+    assert_eq!((tokyo.state.engine().has_cordon_annotation("ohio"), tokyo.address_count()), (true, 3));
+    network.settle();
+    assert_eq!(network.address_counts(), [3; 3]);
+}
+
+#[test]
+fn a_cluster_that_joins_again_is_not_cordoned() {
+    let mut network = Network::linked(false);
+    network.sites[OHIO].annotate(true);
+    network.pass(10);
+    network.sites[OHIO].store(&system(ResourceKind::Cluster, "ohio"), None);
+    network.sites[OHIO].annotate(false);
+    network.settle();
+    assert!(network.sites[TOKYO].state.engine().cluster_states().all(|(_, state)| !state.cordoned));
+}
+
+#[test]
+fn a_removed_drain_stays_removed_if_an_earlier_spec_returns_with_a_new_uid() {
+    let (mut network, key) = (Network::with_ohio_drained(), system(ResourceKind::Drain, "d"));
+    let backup = network.sites[OHIO].objects[&key].clone();
+    network.sites[OHIO].drain("ohio", 200);
+    network.pass(10);
+    network.sites[TOKYO].undrain();
+    network.pass(10);
+    network.sites[OHIO].recreate(&key, &backup);
+    assert_eq!(network.phases(), [None; 3]);
+    network.settle();
+    assert!(!network.sites[OHIO].objects.contains_key(&key));
+    network.sites[OHIO].drain("ohio", 100);
+    network.settle();
+    assert_eq!(network.phases(), [Some(DrainPhase::LoweringTtl); 3]);
+}
+
+#[test]
+fn a_drain_that_is_restored_without_status_stays_complete() {
+    let (mut network, key) = (Network::with_ohio_drained(), system(ResourceKind::Drain, "d"));
+    let backup = network.sites[OHIO].objects[&key].clone();
+    network.sites[OHIO].recreate(&key, &backup);
+    network.settle();
+    assert_eq!(network.phases(), [Some(DrainPhase::Drained); 3]);
 }
 
 #[test]

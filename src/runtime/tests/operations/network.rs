@@ -25,7 +25,7 @@ use mcdns_runtime::{
 };
 use mcdns_sites::{
     SiteEvent,
-    operations::{Event, Task},
+    operations::{CORDON_LABEL, Event, Task},
 };
 
 pub(super) const NAMES: [&str; 3] = ["ohio", "paris", "tokyo"];
@@ -99,7 +99,7 @@ impl Site {
         this.sync(vec![links(&[])]);
         let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
         this.put(&system(ResourceKind::Domain, "galactic"), Resource::Domain(domain.into()));
-        this.set_cluster(true, false);
+        this.annotate(false);
         let load_balancer = targets(Some(format!("192.0.2.{}", index + 1)));
         let service =
             ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
@@ -131,7 +131,7 @@ impl Site {
         }
     }
 
-    fn change(&mut self, change: Change) {
+    pub(super) fn change(&mut self, change: Change) {
         self.process(Input::Source(event(vec![change], true)));
     }
 
@@ -155,11 +155,29 @@ impl Site {
         self.store(key, Some(object.into()));
     }
 
-    pub(super) fn set_cluster(&mut self, is_ready: bool, cordoned: bool) {
-        let status = if is_ready { ConditionStatus::True } else { ConditionStatus::False };
-        let ready = Some(Condition { status, since: Some(Timestamp(0)), reason: None });
-        let fact = ClusterFact { ready, cordoned, ..ClusterFact::default() };
-        self.put(&system(ResourceKind::Cluster, NAMES[self.index]), Resource::Cluster(fact.into()));
+    /// Creates or edits its KubeFedCluster.
+    pub(super) fn edit_cluster(&mut self, edit: impl FnOnce(&mut ClusterFact)) {
+        let key = system(ResourceKind::Cluster, NAMES[self.index]);
+        let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
+        let mut fact = match self.objects.get(&key).map(|object| &object.resource) {
+            Some(Resource::Cluster(fact)) => fact.clone(),
+            _ => ClusterFact { ready, ..ClusterFact::default() }.into(),
+        };
+        edit(&mut fact);
+        self.put(&key, Resource::Cluster(fact));
+    }
+
+    pub(super) fn annotate(&mut self, cordoned: bool) {
+        self.edit_cluster(|fact| fact.cordoned = cordoned);
+    }
+
+    /// Creates an object again from a backup, as Velero does.
+    pub(super) fn recreate(&mut self, key: &ObjectKey, backup: &Object) {
+        let mut object = Object { uid: Some("restored".into()), created: Some(self.now), ..backup.clone() };
+        if let Resource::Cluster(fact) = &mut object.resource {
+            fact.labels.insert(mcdns_model::RESTORE_LABEL.to_owned(), "nightly".to_owned());
+        }
+        self.store(key, Some(object.into()));
     }
 
     pub(super) fn submit(&mut self, orders: &[Order]) {
@@ -199,7 +217,10 @@ impl Site {
         let tasks = self.state.sites().operations.tasks().to_vec();
         for task in &tasks {
             match task {
-                Task::Annotate(_, reason) => self.set_cluster(true, reason.is_some()),
+                Task::Annotate(_, reason) => self.annotate(reason.is_some()),
+                Task::Label(_, version, cordoned) => self.edit_cluster(|fact| {
+                    fact.labels.insert(CORDON_LABEL.to_owned(), format!("{version}-{cordoned}"));
+                }),
                 Task::DeleteDrain(name, _) => self.store(&system(ResourceKind::Drain, name), None),
                 Task::Clear(_, key) => {
                     self.annotations.remove(key);
@@ -283,6 +304,21 @@ impl Network {
         site.planner = Planner::resume("report", &site.report, 0);
         site.sync(changes);
         site.submit(&[]);
+    }
+
+    /// Starts a site from a backup, and delivers its first report before it has read any.
+    pub(super) fn restore_deaf(&mut self, index: usize, backup: BTreeMap<ObjectKey, Arc<Object>>) {
+        let site = &mut self.sites[index];
+        (site.objects, site.state) = (backup, new_state(NAMES[index], false, site.now));
+        (site.planner, site.readers) =
+            (Planner::resume("report", &site.report, 0), NAMES.map(|_| Reader::new("report")));
+        site.sync(vec![links(&[0, 1, 2])]);
+        site.write();
+        for other in (0..3).filter(|other| *other != index) {
+            for change in self.new_reports(other) {
+                self.sites[other].change(change);
+            }
+        }
     }
 
     /// Exchanges reports until no site writes.
