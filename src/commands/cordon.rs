@@ -1,6 +1,6 @@
 //! `mcdns cordon` and `mcdns uncordon`.
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 use http::Method;
 use mcdns_admin::cordon::CordonResponse;
 use mcdns_control::{
@@ -14,7 +14,9 @@ use mcdns_runtime::now;
 use super::{
     Outcome,
     admin_port::{AdminPort, QUICK, escape},
-    kube_clients, live, small_runtime,
+    kube_clients, live,
+    sites::linkage,
+    small_runtime,
 };
 use crate::{
     args::{Cordon, Host, Uncordon},
@@ -33,7 +35,7 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
     let reason = arguments.reason.as_deref().unwrap_or_default();
     // First, because the cordon removes the cluster's targets from the statuses that this reads.
     let emptied = live::emptied_by_cordon(&arguments.host, &arguments.cluster, settings, output);
-    let before = at_host(&arguments.host, &arguments.cluster, Some(reason), settings)?;
+    let before = at_host(&arguments.host, &arguments.cluster, Some(reason), settings, output)?;
     output.say(&match before.as_deref() {
         None | Some("false") => format!("{} is cordoned", arguments.cluster),
         Some(_) => format!("{} was already cordoned", arguments.cluster),
@@ -53,7 +55,7 @@ pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output
     if let Some(admin) = &arguments.admin {
         return at_replica(admin, &arguments.cluster, Method::DELETE, settings, output);
     }
-    let before = at_host(&arguments.host, &arguments.cluster, None, settings)?;
+    let before = at_host(&arguments.host, &arguments.cluster, None, settings, output)?;
     output.say(&match before.as_deref() {
         None | Some("false") => format!("{} was not cordoned", arguments.cluster),
         Some("true" | "") => format!("{} is no longer cordoned", arguments.cluster),
@@ -63,7 +65,13 @@ pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output
 }
 
 /// Changes the annotation and, at a linked server, writes an order for all sites. Returns the previous reason.
-fn at_host(host: &Host, cluster: &str, reason: Option<&str>, settings: &Settings) -> Result<Option<String>> {
+fn at_host(
+    host: &Host,
+    cluster: &str,
+    reason: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> Result<Option<String>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let host_down = |error: anyhow::Error| error.context(format!("the host was not updated\n  help: {HOST_DOWN}"));
     small_runtime()?.block_on(async {
@@ -75,15 +83,18 @@ fn at_host(host: &Host, cluster: &str, reason: Option<&str>, settings: &Settings
             Err(error) => return Err(error.into()),
         };
         let store = OrderStore::new(&client, &namespace);
-        let Linkage::Server(site) = store.linkage().await? else { return Ok(own?) };
-        let (engine, sites) = live::sites_at(&client, &namespace, settings).await?;
+        let extent = if own.is_ok() { "only the annotation in this host was changed" } else { "nothing was changed" };
+        let Linkage::Server(site) = linkage(&client, &namespace, settings, output).await.context(extent)? else {
+            return Ok(own?);
+        };
+        let (engine, sites) = live::sites_at(&client, &namespace, settings).await.context(extent)?;
         let ordered = sites.operations.cordon_reason(cluster).map(str::to_owned);
         let state = engine.cluster_states().find(|(name, _)| ***name == *cluster).map(|(_, state)| state);
         if own.is_err() && state.is_none() && ordered.is_none() {
             let help = suggestion(cluster, engine.cluster_states().map(|(name, _)| &**name), "clusters");
             bail!("no linked site has a cluster {}\n  help: {help}", OneLine(cluster));
         }
-        store.submit(&site, &[sites.operations.cordon_order(cluster, reason, now())]).await?;
+        store.submit(&site, &[sites.operations.cordon_order(cluster, reason, now())]).await.context(extent)?;
         Ok(ordered.or(own.unwrap_or_else(|_| state.filter(|state| state.cordoned).map(|_| String::new()))))
     })
 }

@@ -14,7 +14,10 @@ use mcdns_control::{
     orders::{Linkage, OrderStore},
 };
 use mcdns_engine::Simulation;
-use mcdns_model::{check::OneLine, site::SiteRole, units::TimeSpan};
+use mcdns_model::{
+    check::{OneLine, Reason},
+    units::TimeSpan,
+};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::runtime::Runtime;
 
@@ -23,7 +26,9 @@ use super::{
     admin_port::{AdminPort, QUICK, SLOW, escape},
     kube_clients, live,
     load::Loaded,
-    simulate, small_runtime,
+    simulate,
+    sites::linkage,
+    small_runtime,
 };
 use crate::{
     args::{self, Drain, DrainTarget},
@@ -65,9 +70,12 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
     let mut response: DrainResponse = match &store {
         Store::Server(port) => at_server(port, Method::POST, target, &request)?,
         Store::Host { runtime, client, namespace } => {
-            let Loaded { mut engine, sites, .. } = live::load(&target.host, settings, output)?;
-            if sites.roster.own_link().is_some_and(|link| link.role == SiteRole::Agent) {
+            let Loaded { mut engine, sites, diagnostics, .. } = live::load(&target.host, settings, output)?;
+            if runtime.block_on(linkage(client, namespace, settings, output))? == Linkage::Agent {
                 bail!("this site is an agent, so a drain here would have no effect\n  help: {USE_SERVER}");
+            }
+            if let Some(finding) = diagnostics.iter().find(|finding| finding.reason == Reason::SiteUnreachable) {
+                bail!("{}", finding.message);
             }
             for cluster in arguments.to.iter().chain([&target.cluster]) {
                 live::assume_cluster(&mut engine, cluster, settings, output);
@@ -117,8 +125,8 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
                 }
             }
             let store = OrderStore::new(client, namespace);
-            let response = match runtime.block_on(store.linkage())? {
-                Linkage::Unlinked => request.select(&target.cluster, all, &DrainSource::Host),
+            let response = match runtime.block_on(linkage(client, namespace, settings, output))? {
+                Linkage::Unlinked | Linkage::Unknown => request.select(&target.cluster, all, &DrainSource::Host),
                 Linkage::Agent => bail!("this site is an agent, which knows no drains\n  help: {USE_SERVER}"),
                 Linkage::Server(site) => {
                     let (engine, sites) = runtime.block_on(live::sites_at(client, namespace, settings))?;
