@@ -94,7 +94,7 @@ impl DynamicZone {
             Some(mut ledger) => {
                 let applied = jobs.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
                 let named = applied.flat_map(|(job, _)| linked::named_values(&job.update));
-                ledger.update(&records, named, mcdns_runtime::now());
+                ledger.update(&records, named, mcdns_runtime::now(), getrandom::u32().unwrap_or_default());
                 ledger.document()
             }
             None => Document { records: Arc::new(records), ..Document::default() },

@@ -1,6 +1,6 @@
 //! What a server site states about the dynamic records and the DNSSEC keys of its zones.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use serde::{Deserialize, Serialize};
@@ -12,6 +12,8 @@ use sha2::{Digest as _, Sha256};
 pub enum Key {
     /// One entry of the dynamic records.
     Entry(OwnerName, EntryId),
+    /// Which changes the entries reflect.
+    Progress(OwnerName),
     /// The DNSSEC keys. A site that never had any makes no statement.
     Keys(OwnerName),
 }
@@ -22,6 +24,8 @@ pub enum Key {
 pub enum Statement {
     /// The entry as the site has stored it.
     Entry(Entry),
+    /// The progress as the site has stored it.
+    Progress(Progress),
     /// Whether the site has keys. The keys themselves are never part of a report.
     Keys(KeyState),
 }
@@ -39,11 +43,27 @@ pub enum KeyState {
 /// The digest of a [`Content`].
 pub type EntryId = u64;
 
+/// A random number for one site's document. 0 stands for records that were written by hand or before the first link.
+pub type Origin = u32;
+
+/// A version vector, which tells a record whose deletion a site has forgotten from one that the site has never seen.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The origin of the site's own updates; 0 before the first one.
+    pub origin: Origin,
+    /// The highest version of a forgotten deletion.
+    pub horizon: u64,
+    /// The version up to which the site has all updates of each origin.
+    pub seen: BTreeMap<Origin, u64>,
+}
+
 /// The addition or deletion of a [`Content`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// Unix time in milliseconds, or more if a higher version was known. Records from before the first link have 0.
     pub version: u64,
+    /// Where the version was assigned. Once it is 0, it stays 0.
+    pub origin: Origin,
     /// `None` for a deletion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Arc<Content>>,

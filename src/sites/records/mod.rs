@@ -21,7 +21,7 @@ use mcdns_model::{
     endpoint::why_not_updatable,
     site::{
         SiteName,
-        records::{Content, EntryId, Key, KeyState, Statement},
+        records::{Content, EntryId, Key, KeyState, Progress, Statement},
     },
 };
 
@@ -83,7 +83,7 @@ impl SharedRecords {
         }
     }
 
-    /// Notes a changed statement of another server. A missing one deletes nothing that this site has stored.
+    /// Notes a changed statement of another server.
     pub fn receive(&mut self, site: &SiteName, key: &Key, statement: Option<&Statement>) {
         match key {
             Key::Keys(apex) => {
@@ -93,12 +93,22 @@ impl SharedRecords {
             Key::Entry(apex, id) => {
                 let entry = if let Some(Statement::Entry(entry)) = statement { Some(entry) } else { None };
                 let invalid = entry.and_then(|entry| entry.content.clone()).filter(|one| !is_valid(one, apex, *id));
-                let ledger = self.peer_ledgers.entry(apex.clone()).or_default().entry(Arc::clone(site)).or_default();
-                set(&mut Arc::make_mut(ledger).0, *id, entry.filter(|_| invalid.is_none()).cloned());
+                set(&mut self.peer_ledger(site, apex).entries, *id, entry.filter(|_| invalid.is_none()).cloned());
                 set(&mut self.invalid, (Arc::clone(site), key.clone()), invalid);
-                self.outdated.insert(apex.clone());
+            }
+            Key::Progress(apex) => {
+                self.peer_ledger(site, apex).progress = if let Some(Statement::Progress(progress)) = statement {
+                    progress.clone()
+                } else {
+                    Progress::default()
+                };
             }
         }
+    }
+
+    fn peer_ledger(&mut self, site: &SiteName, apex: &OwnerName) -> &mut Ledger {
+        self.outdated.insert(apex.clone());
+        Arc::make_mut(self.peer_ledgers.entry(apex.clone()).or_default().entry(Arc::clone(site)).or_default())
     }
 
     /// Returns the records of each zone in which they have changed.
@@ -117,13 +127,15 @@ impl SharedRecords {
             let Some(zone) = self.zones.get_mut(&apex) else { continue };
             let (own, records) = if is_linked {
                 let own = Ledger::new(&zone.document);
-                (own.clone(), Arc::new(own.merge(&others).records()))
+                let records = Arc::new(own.merge(&others).records());
+                (own, records)
             } else {
                 (Ledger::default(), Arc::clone(&zone.document.records))
             };
-            let ids = own.0.keys().chain(zone.reported.0.keys());
-            let changed = ids.filter(|id| own.0.get(*id) != zone.reported.0.get(*id));
+            let ids = own.entries.keys().chain(zone.reported.entries.keys());
+            let changed = ids.filter(|id| own.entries.get(*id) != zone.reported.entries.get(*id));
             self.changed.extend(changed.map(|id| Key::Entry(apex.clone(), *id)));
+            self.changed.extend((own.progress != zone.reported.progress).then(|| Key::Progress(apex.clone())));
             zone.reported = own;
             if zone.served != records {
                 zone.served = Arc::clone(&records);
@@ -151,14 +163,20 @@ impl SharedRecords {
     /// The keys of all own statements.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let zones = self.zones.iter();
-        let entries = zones.flat_map(|(apex, zone)| zone.reported.0.keys().map(|id| Key::Entry(apex.clone(), *id)));
-        entries.chain(self.key_states.keys().filter(|_| self.is_linked).cloned().map(Key::Keys))
+        let entries =
+            zones.flat_map(|(apex, zone)| zone.reported.entries.keys().map(|id| Key::Entry(apex.clone(), *id)));
+        let progress = self.zones.keys().cloned().map(Key::Progress).filter(|key| self.statement(key).is_some());
+        entries.chain(progress).chain(self.key_states.keys().filter(|_| self.is_linked).cloned().map(Key::Keys))
     }
 
     /// The own statement with this key.
     pub fn statement(&self, key: &Key) -> Option<Statement> {
         match key {
-            Key::Entry(apex, id) => self.zones.get(apex)?.reported.0.get(id).cloned().map(Statement::Entry),
+            Key::Entry(apex, id) => self.zones.get(apex)?.reported.entries.get(id).cloned().map(Statement::Entry),
+            Key::Progress(apex) => {
+                let progress = &self.zones.get(apex)?.reported.progress;
+                (*progress != Progress::default()).then(|| Statement::Progress(progress.clone()))
+            }
             Key::Keys(apex) => self.key_states.get(apex).filter(|_| self.is_linked).copied().map(Statement::Keys),
         }
     }

@@ -25,11 +25,13 @@ fn content(line: &str) -> Content {
 
 fn ledger(lines: &[&str]) -> Ledger {
     let contents = lines.iter().map(|line| content(line));
-    Ledger(contents.map(|content| (content.id(), Entry { version: 0, content: Some(Arc::new(content)) })).collect())
+    let entries = contents.map(|one| (one.id(), Entry { version: 0, origin: 0, content: Some(Arc::new(one)) }));
+    Ledger { entries: entries.collect(), ..Ledger::default() }
 }
 
 #[derive(Default)]
 struct Site {
+    origin: u32,
     shared: SharedRecords,
     document: Document,
     backups: Vec<Document>,
@@ -67,17 +69,30 @@ impl Site {
         let (mut merged, content) = (self.merged(), content(line));
         let (mut wanted, id) = (merged.clone(), content.id());
         let named = (content.rrset.record_type == RecordType::TXT).then_some(id);
-        wanted.0.insert(id, Entry { version: u64::MAX, content: adds.then(|| Arc::new(content)) });
+        wanted.entries.insert(id, Entry { version: u64::MAX, origin: 0, content: adds.then(|| Arc::new(content)) });
         let wanted = wanted.merge(&[]).records();
-        merged.update(&wanted, named, Timestamp(now));
+        merged.update(&wanted, named, Timestamp(now), self.origin);
         self.store(merged.document());
         assert!(!adds || *self.served == wanted, "a site serves what it has accepted");
         assert_eq!(self.serves(line), adds);
     }
 
+    /// Deletes so many other values that all earlier deletions may be forgotten.
+    fn churn(&mut self, now: i64) {
+        let mut merged = self.merged();
+        merged.update(&merged.records(), (0..).take(KEPT_DELETIONS + 10), Timestamp(now), self.origin);
+        self.store(merged.merge(&self.shared.peer_ledgers(&apex())).document());
+    }
+
+    /// Starts from a backup, without the reports of the others.
+    fn restore(&mut self, backup: Document) {
+        *self = Self { origin: self.origin, stated: self.stated.clone(), ..Self::default() };
+        self.store(backup);
+    }
+
     fn serves(&self, line: &str) -> bool {
         let served = Document { records: Arc::clone(&self.served), ..Document::default() };
-        Ledger::new(&served).0.contains_key(&content(line).id())
+        Ledger::new(&served).entries.contains_key(&content(line).id())
     }
 }
 
@@ -86,7 +101,7 @@ struct World([Site; SITES]);
 impl World {
     /// The first site has these records from before the link.
     fn new(lines: &[&str]) -> Self {
-        let mut sites: [Site; SITES] = Default::default();
+        let mut sites = [1, 2, 3].map(|origin| Site { origin, ..Site::default() });
         for (site, lines) in sites.iter_mut().zip([lines, &[], &[]]) {
             site.store(Document { records: Arc::new(ledger(lines).records()), ..Document::default() });
         }
@@ -199,16 +214,74 @@ fn records_are_served_before_they_are_stored_and_outlive_the_link() {
 
 #[test]
 fn an_old_deletion_is_kept_until_the_last_server_has_it() {
-    let mut world = World::new(&["a 60 TXT one"]);
+    let mut world = World::new(&[]);
+    world.0[0].update("a 60 TXT one", true, 1);
     world.settle(SITES);
-    world.0[0].update("a 60 TXT one", false, 1);
-    let mut busy = world.0[0].merged();
-    busy.update(&DynamicRecords::new(), (0..).take(KEPT_DELETIONS + 10), Timestamp(2));
-    world.0[0].store(busy.document());
+    world.0[0].update("a 60 TXT one", false, 2);
+    world.0[0].churn(3);
     world.settle(SITES - 1);
-    assert_eq!(world.0[0].report.len(), KEPT_DELETIONS + 1);
+    assert_eq!(world.0[0].document.versions.entries.len(), KEPT_DELETIONS + 1);
     world.assert_settles_at(&[]);
-    assert!(world.0.iter().all(|site| site.report.len() == KEPT_DELETIONS));
+    assert!(world.0.iter().all(|site| site.document.versions.entries.len() == KEPT_DELETIONS));
+}
+
+#[test]
+fn a_restore_revives_no_record_whose_deletion_is_forgotten() {
+    let deleted = ["a 60 TXT unlinked", "a 60 TXT first", "b 60 A 192.0.2.1"];
+    for restored in [0, 1] {
+        let mut world = World::new(&deleted[..1]);
+        let unlinked = world.0[restored].document.clone();
+        world.0[0].update(deleted[1], true, 10);
+        world.0[1].update(deleted[2], true, 10);
+        world.settle(2);
+        let backup = world.0[restored].document.clone();
+        world.0[restored].update("c 60 TXT kept", true, 20);
+        for line in deleted {
+            world.0[0].update(line, false, 30);
+        }
+        world.0[0].churn(40);
+        world.settle(2);
+        assert!(!world.0[0].report.contains_key(&Key::Entry(apex(), content(deleted[1]).id())));
+        for backup in [backup, unlinked] {
+            world.0[restored].restore(backup);
+            world.0[restored].update("c 60 TXT new", true, 50);
+            world.deliver(restored, 1 - restored);
+            world.deliver(1 - restored, restored);
+            let expected = ledger(&["c 60 TXT kept", "c 60 TXT new"]).records();
+            assert!(world.0[..2].iter().all(|site| *site.served == expected));
+            world.settle(2);
+            assert_eq!(*world.0[0].served, expected);
+        }
+    }
+}
+
+#[test]
+fn an_old_record_that_a_site_has_not_seen_does_not_count_as_deleted() {
+    let lines = ["a 60 TXT backup", "a 60 TXT later", "a 60 TXT isolated", "a 60 TXT edited"];
+    let mut world = World::new(&[]);
+    world.0[0].update(lines[0], true, 10);
+    world.0[2].update(lines[3], false, 10);
+    world.settle(SITES);
+    let backup = world.0[0].document.clone();
+    world.0[0].update(lines[1], true, 20);
+    world.settle(SITES);
+    world.0[2].update(lines[2], true, 1);
+    world.0[0].restore(backup);
+    world.0[0].churn(30);
+    world.assert_settles_at(&lines[..3]);
+    let edited = Document { records: Arc::new(ledger(&lines).records()), ..world.0[1].document.clone() };
+    world.0[1].store(edited);
+    world.assert_settles_at(&lines);
+}
+
+#[test]
+fn an_acknowledgement_causes_no_write() {
+    let mut world = World::new(&[]);
+    world.0[0].update("a 60 TXT one", true, 1);
+    world.deliver(0, 1);
+    assert!(world.persist(1));
+    world.deliver(1, 0);
+    assert!(!world.persist(0));
 }
 
 #[test]
@@ -223,7 +296,7 @@ fn an_invalid_record_gets_a_finding_and_affects_no_other() {
         Content { rrset: Rrset::new(RecordType::A, 60, Vec::new()), ..valid },
     ] {
         let key = Key::Entry(apex(), content.id());
-        let statement = Statement::Entry(Entry { version: 1, content: Some(Arc::new(content)) });
+        let statement = Statement::Entry(Entry { version: 1, origin: 1, content: Some(Arc::new(content)) });
         world.0[0].shared.receive(&"other".into(), &key, Some(&statement));
     }
     world.assert_settles_at(&["a 60 TXT one"]);
@@ -273,7 +346,7 @@ proptest! {
     #[test]
     fn all_sites_end_with_the_newest_statement_about_each_value(steps in vec((0..SITES, step()), 0..50)) {
         let (mut world, mut newest) = (World::new(&[]), BTreeMap::new());
-        for ((site, step), now) in steps.into_iter().zip(1..) {
+        for ((site, step), now) in steps.into_iter().zip((1000..).step_by(1000)) {
             match step {
                 Step::Challenge(value, ttl, adds) => {
                     world.0[site].update(&format!("a {ttl} TXT {value}"), adds, now);
@@ -285,8 +358,7 @@ proptest! {
                 Step::Restore(index) => {
                     world.settle(SITES);
                     let backup = index.get(&world.0[site].backups).clone();
-                    world.0[site] = Site { stated: world.0[site].stated.clone(), ..Site::default() };
-                    world.0[site].store(backup);
+world.0[site].restore(backup);
                 }
             }
         }
