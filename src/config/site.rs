@@ -7,7 +7,7 @@ use mcdns_model::{
 
 use super::{
     Settings, digests,
-    layers::{Layers, Setting},
+    layers::{Layers, SITE_VARIABLE, Setting},
     parse::Misfit,
     schema,
 };
@@ -19,7 +19,7 @@ const LONGEST_NAME: usize = 52;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SiteSettings {
-    /// `name`; without one, a server takes the name of its own Site.
+    /// `name`; an installation without one cannot be linked.
     pub name: Setting<Option<String>>,
     /// `role`.
     pub role: Setting<SiteRole>,
@@ -64,7 +64,7 @@ pub(super) fn name(text: &str) -> Result<String, Misfit> {
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Site) -> SiteSettings {
     let errors = layers.findings.len();
     let site = SiteSettings {
-        name: layers.optional(&section.name, None),
+        name: layers.optional_or_variable(&section.name, SITE_VARIABLE),
         role: layers.value(&section.role, SiteRole::Server),
         join: layers.value(&section.join, false),
     };
@@ -129,6 +129,17 @@ mod tests {
     fn invalid_sites_are_refused(#[case] text: &str, #[case] expected: &str) {
         let error = refused(&format!("version: 1\n{text}\n"));
         assert!(error.contains(expected), "{error}");
+    }
+
+    #[test]
+    fn a_variable_gives_the_default_name() {
+        let name = |text, default| {
+            let settings = resolve_beside(&[], text, &[("DEFAULT_MCDNS_SITE_NAME", default)], &Flags::default());
+            settings.map(|settings| settings.site.name.value.unwrap())
+        };
+        assert_eq!(name("version: 1", "a").unwrap(), "a");
+        assert_eq!(name("version: 1\nsite: {name: b}", "a").unwrap(), "b");
+        assert!(name("version: 1", "us.east").unwrap_err().contains("DEFAULT_MCDNS_SITE_NAME"));
     }
 
     #[test]
