@@ -17,7 +17,7 @@ impl Model {
         match name.split_once('-') {
             Some(("service", name)) => self.services.get(&record(name)).is_some_and(|all| all.record.is_some()),
             Some(("ingress", name)) => self.ingresses.get(&record(name)).is_some_and(|all| all.record.is_some()),
-            _ => endpoint.family != EndpointFamily::StandIn && WorkloadRef::of_endpoint(name).is_some(),
+            _ => endpoint.family != EndpointFamily::StandIn && RecordId::is_system_endpoint(name),
         }
     }
 
@@ -39,9 +39,11 @@ impl Model {
         hosts.cloned().chain(levels).collect()
     }
 
-    /// Returns the records whose names are in the DNSEndpoint of a workload.
+    /// Returns the records whose names are in a DNSEndpoint in the system namespace.
     pub(crate) fn records_written_to(&self, endpoint: &str) -> Vec<RecordId> {
-        let Some(workload) = WorkloadRef::of_endpoint(endpoint) else { return Vec::new() };
+        let Some(workload) = WorkloadRef::of_endpoint(endpoint) else {
+            return self.remote_record_written_to(endpoint).into_iter().collect();
+        };
         if endpoint.len() < WorkloadRef::MAX_ENDPOINT_NAME {
             return self.records_of(&RecordId::of_workload(&workload, None));
         }
@@ -56,6 +58,18 @@ impl Model {
             })
         });
         similar.filter(|id| id.workload().is_some_and(|one| one.endpoint_name() == endpoint)).cloned().collect()
+    }
+
+    fn remote_record_written_to(&self, endpoint: &str) -> Option<RecordId> {
+        let mut record = RecordId::of_system_endpoint(endpoint)?;
+        if endpoint.len() == WorkloadRef::MAX_ENDPOINT_NAME {
+            let names = self.services.keys().chain(self.ingresses.keys());
+            let mut similar = names
+                .filter(|name| name.namespace == record.name.namespace)
+                .map(|name| RecordId { name: name.clone(), requester: record.requester.clone() });
+            record = similar.find(|one| one.system_endpoint_name() == endpoint)?;
+        }
+        self.host_object(&record.object_key()?)?.is_remote().then_some(record)
     }
 
     /// Returns the workloads that are known only by their DNSEndpoints, each with its entries.

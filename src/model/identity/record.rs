@@ -121,6 +121,28 @@ impl RecordId {
         Some(format!("{}-{}", self.by_object_kind("service", "ingress")?, self.name.name))
     }
 
+    /// Returns the name of its DNSEndpoint in the system namespace. A record object has that one while it exists only at
+    /// other sites.
+    pub fn system_endpoint_name(&self) -> String {
+        super::workload::system_endpoint_name(self.kind_name(), &self.name)
+    }
+
+    /// Parses the [`RecordId::system_endpoint_name`] of a record object. A shortened name gives a record that has
+    /// another DNSEndpoint.
+    pub fn of_system_endpoint(endpoint: &str) -> Option<Self> {
+        let (kind, rest) = match endpoint.strip_prefix("mcdns.")?.split_once('.')? {
+            ("servicednsrecord", rest) => (RecordKind::Service, rest),
+            ("ingressdnsrecord", rest) => (RecordKind::Ingress, rest),
+            _ => return None,
+        };
+        rest.split_once('.').map(|(namespace, name)| Self::object(kind, NamespacedName::new(namespace, name)))
+    }
+
+    /// Whether this is the [`RecordId::system_endpoint_name`] of any record.
+    pub fn is_system_endpoint(endpoint: &str) -> bool {
+        WorkloadRef::of_endpoint(endpoint).is_some() || Self::of_system_endpoint(endpoint).is_some()
+    }
+
     fn by_object_kind<T>(&self, service: T, ingress: T) -> Option<T> {
         match self.requester {
             Requester::Object(RecordKind::Service) => Some(service),

@@ -63,14 +63,7 @@ impl WorkloadRef {
     /// Returns the name of the DNSEndpoint that holds all its names. That is in the system namespace, because the host
     /// may not have the namespace of the workload.
     pub fn endpoint_name(&self) -> String {
-        let NamespacedName { namespace, name } = &self.name;
-        let mut text = format!("mcdns.{}.{namespace}.{name}", self.kind.as_str().to_ascii_lowercase());
-        if text.len() >= Self::MAX_ENDPOINT_NAME {
-            let hash = HEXLOWER.encode(&Sha256::digest(&text)[..HASH_DIGITS / 2]);
-            text.truncate(text.floor_char_boundary(Self::MAX_ENDPOINT_NAME - HASH_DIGITS));
-            text.push_str(&hash);
-        }
-        text
+        system_endpoint_name(self.kind.as_str(), &self.name)
     }
 
     /// Parses a [`WorkloadRef::endpoint_name`]. A shortened name gives only the beginning of the workload's name.
@@ -85,6 +78,17 @@ impl WorkloadRef {
         let (namespace, name) = rest.split_once('.')?;
         Some(Self { kind, name: NamespacedName::new(namespace, name) })
     }
+}
+
+/// Returns the name of a DNSEndpoint in the system namespace.
+pub(super) fn system_endpoint_name(kind: &str, NamespacedName { namespace, name }: &NamespacedName) -> String {
+    let mut text = format!("mcdns.{}.{namespace}.{name}", kind.to_ascii_lowercase());
+    if text.len() >= WorkloadRef::MAX_ENDPOINT_NAME {
+        let hash = HEXLOWER.encode(&Sha256::digest(&text)[..HASH_DIGITS / 2]);
+        text.truncate(text.floor_char_boundary(WorkloadRef::MAX_ENDPOINT_NAME - HASH_DIGITS));
+        text.push_str(&hash);
+    }
+    text
 }
 
 impl fmt::Display for WorkloadRef {

@@ -5,14 +5,14 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_dns::OwnerName;
+use mcdns_dns::{OwnerName, Serial};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::SiteName;
 use crate::{
-    DomainRules, EndpointFamily, Object, ObjectKey, Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
-    stored::StoredObject,
+    DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    stored::StoredObject, traffic::HealthView,
 };
 
 /// The annotation that holds a [`Stamp`].
@@ -26,6 +26,10 @@ pub enum Key {
     Object(ObjectKey),
     /// The holds that operators have released.
     Releases,
+    /// The zone of a Domain that exists only at other sites. Only the site's own replicas use it.
+    Serial(Arc<str>),
+    /// The leader's verdicts for such a TrafficPolicy, for the same readers.
+    Verdicts(NamespacedName),
 }
 
 /// What a server states about configuration.
@@ -36,6 +40,10 @@ pub enum Statement {
     Object(Arc<ObjectStatement>),
     /// For [`Key::Releases`]: their checksums.
     Releases(BTreeSet<String>),
+    /// For [`Key::Serial`]: the serial, and the digest of its content in hexadecimal.
+    Serial(Serial, String),
+    /// For [`Key::Verdicts`]: one view for each record, sorted.
+    Verdicts(Arc<[(RecordId, HealthView)]>),
 }
 
 /// What a server states about one object.
@@ -44,7 +52,7 @@ pub enum Statement {
 pub struct ObjectStatement {
     /// The copy in its host.
     pub copy: Option<SiteCopy>,
-    /// Tombstones: the stamps that losing copies must get, until their sites have written them.
+    /// Tombstones: the last version that has lost at each site, until that site has a newer one or is unlinked.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defeats: BTreeMap<SiteName, Stamp>,
 }
@@ -128,7 +136,7 @@ impl ObjectKey {
                 | Kind::ServicePlacement
                 | Kind::IngressPlacement => true,
                 Kind::DnsEndpoint(EndpointFamily::KubeFed | EndpointFamily::ExternalDns) => {
-                    WorkloadRef::of_endpoint(&self.name).is_none()
+                    !RecordId::is_system_endpoint(&self.name)
                 }
                 _ => false,
             }

@@ -178,6 +178,7 @@ impl SharedConfig {
                 (**statement != ObjectStatement::default()).then(|| Statement::Object(statement.clone()))
             }
             Key::Releases => (!self.releases.is_empty()).then(|| Statement::Releases(self.releases.clone())),
+            Key::Serial(_) | Key::Verdicts(_) => None,
         }
     }
 

@@ -38,13 +38,15 @@ type Unread = OnceCell<BTreeSet<RecordId>>;
 pub(super) struct Policies {
     by_record: BTreeMap<RecordId, BTreeSet<Rank>>,
     indexed: BTreeMap<NamespacedName, (Rank, Arc<Policy>)>,
+    /// See [`Engine::set_reported_status`].
+    reported: BTreeMap<NamespacedName, PolicyStatus>,
 }
 
 /// The policy that governs a record.
 pub(super) struct Governing<'a> {
     pub(super) name: &'a NamespacedName,
     pub(super) policy: &'a Arc<TrafficPolicy>,
-    /// A leader can write no status to a file, or to an object at another site.
+    /// False for a file, and for an object at another site until the site's report has its status.
     pub(super) has_status: bool,
     /// The leader's view of the record.
     pub(super) published: Option<&'a HealthView>,
@@ -81,16 +83,17 @@ impl<'a> Context<'a> {
     pub(super) fn governing(&self, record: &RecordId) -> Option<Governing<'a>> {
         let name = self.traffic.policies.of(record).next()?;
         let (object, policy) = self.policy_object(name)?;
-        let has_status = object.origin.is_none() && !object.is_remote();
-        let published = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
-            Some((_, Resource::PolicyStatus(status))) if has_status => {
-                // The leader writes the records in order, but nothing enforces that.
-                let sorted = status.records.binary_search_by(|one| one.record.cmp(record)).ok();
-                let index = sorted.or_else(|| status.records.iter().position(|one| one.record == *record));
-                index.map(|index| &status.records[index].view)
-            }
-            _ => None,
+        let status = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
+            Some((_, Resource::PolicyStatus(status))) if !object.is_remote() => Some(status),
+            _ => self.traffic.policies.reported.get(name),
         };
+        let has_status = object.origin.is_none() && (status.is_some() || !object.is_remote());
+        let published = status.filter(|_| has_status).and_then(|status| {
+            // The leader writes the records in order, but nothing enforces that.
+            let sorted = status.records.binary_search_by(|one| one.record.cmp(record)).ok();
+            let index = sorted.or_else(|| status.records.iter().position(|one| one.record == *record));
+            index.map(|index| &status.records[index].view)
+        });
         Some(Governing { name, policy: &policy.spec, has_status, published })
     }
 
@@ -113,10 +116,19 @@ impl Engine {
         self.traffic.policies.indexed.keys()
     }
 
-    /// Whether a TrafficPolicy or a Drain comes from the host rather than from a file.
+    /// Whether a TrafficPolicy or a Drain comes from the host rather than from a file or another site.
     pub fn host_manages_traffic(&self) -> bool {
         let of_kind = |kind| self.model.objects_of_kind(kind, &Scope::Host);
-        of_kind(ResourceKind::TrafficPolicy).chain(of_kind(ResourceKind::Drain)).any(|(_, one)| one.origin.is_none())
+        of_kind(ResourceKind::TrafficPolicy)
+            .chain(of_kind(ResourceKind::Drain))
+            .any(|(_, one)| one.origin.is_none() && !one.is_remote())
+    }
+
+    /// Sets the status of a policy that has none in the host, from the site's report. It applies with the next update.
+    pub fn set_reported_status(&mut self, name: NamespacedName, status: Option<PolicyStatus>) {
+        self.traffic.note_changed(&ResourceKind::PolicyStatus.key(Scope::Host, &name));
+        self.traffic.policies.reported.remove(&name);
+        self.traffic.policies.reported.extend(status.map(|status| (name, status)));
     }
 
     /// Returns the policy that governs a record.
