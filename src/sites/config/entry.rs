@@ -115,17 +115,17 @@ impl Entry {
         }
         let mut copies = if links.shares { rule::stated_copies(&self.reported) } else { Copies::new() };
         let reported = copies.remove(&links.name).filter(|copy| self.is_local(&copy.content.object));
-        // A saved object stands in for the report of its site.
-        if let Some(object) = current
-            && let Some((site, stamp)) = object.site().zip(object.stamp())
-            && links.is_unread(site)
-        {
-            let content = Content { key: key.clone(), object: object.clone(), rules: rules_in(engine, key) };
-            copies.entry(site.clone()).or_insert(SiteCopy { content: content.normalized(), stamp: stamp.clone() });
+        if let Some((site, saved)) = saved_copy(key, engine).filter(|(site, _)| links.is_unread(site)) {
+            copies.entry(site).or_insert(saved);
         }
         let aged = current.filter(|one| self.is_local(one) || one.is_remote() && local.is_some());
         let objects = copies.values().chain(&reported).map(|copy| &copy.content.object);
         let created = objects.chain(&self.local).chain(aged).filter_map(|object| object.created).min();
+
+        // Only the leader remembers tombstones, because those of a follower would never reach a report.
+        let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
+        let mut defeats = rule::tombstones(statements);
+        defeats.retain(|site, _| *site == links.name || links.servers.contains(site));
 
         let mut is_provisional = false;
         let own = local.as_ref().map(|local| {
@@ -155,7 +155,7 @@ impl Entry {
             let stamp = stored.or_else(|| previous.clone().filter(|stamp| stamp.hash == hash)).unwrap_or_else(|| {
                 let version = if is_edit {
                     let seen = copies.values().map(|copy| &copy.stamp).chain(&previous).chain(local.object.stamp());
-                    seen.map(Stamp::next_version).fold(now.0, i64::max)
+                    seen.chain(defeats.values()).map(Stamp::next_version).fold(now.0, i64::max)
                 } else {
                     let yields = if context.has_reported { change == LocalChange::Restored } else { links.has_joined };
                     estimate_version(&local.object, earlier, yields, now)
@@ -166,12 +166,8 @@ impl Entry {
         });
         copies.extend(own.clone().map(|copy| (links.name.clone(), copy)));
 
-        // Only the leader remembers tombstones, because those of a follower would never reach a report.
-        let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
-        let mut defeats = rule::apply_defeats(&mut copies, statements.clone());
-        for (site, stamp) in statements.flat_map(|one| &one.defeats).filter(|(site, _)| links.is_unread(site)) {
-            defeats.entry(site.clone()).or_insert_with(|| stamp.clone());
-        }
+        rule::apply_defeats(&mut copies, &mut defeats);
+        let marked = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
         let winner = rule::winner(&copies);
         // A loss is final, so it must not rest on a version that a new leader would not know.
         if let Some((site, winner)) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
@@ -187,7 +183,7 @@ impl Entry {
         let wanted = own.as_ref().filter(|_| links.shares).map(|own| match winner {
             // Equal copies get one version, so that any of them can be deleted.
             Some((_, winner)) if is_own(winner) && winner.stamp.version > own.stamp.version => &winner.stamp,
-            _ => defeats.get(&links.name).unwrap_or(&own.stamp),
+            _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp),
         });
         let due = wanted.filter(|wanted| self.local.as_ref().and_then(|one| one.stamp()) != Some(*wanted)).cloned();
         let in_force =
@@ -224,6 +220,14 @@ impl Entry {
         let stamps = stamps.filter(|stamp| stamp.hash == *hash && Some(*stamp) != self.outdated.as_ref());
         stamps.max_by_key(|stamp| (stamp.version, stamp.lost_to.is_some())).cloned()
     }
+}
+
+/// Returns the copy of another site that is in force. It stands in for an unread report.
+fn saved_copy(key: &ObjectKey, engine: &Engine) -> Option<(SiteName, SiteCopy)> {
+    let object = engine.existing_object(key)?;
+    let (site, stamp) = (object.site()?.clone(), object.stamp()?.clone());
+    let content = Content { key: key.clone(), object: object.clone(), rules: rules_in(engine, key) };
+    Some((site, SiteCopy { content: content.normalized(), stamp }))
 }
 
 /// Dates a change that no server has seen happen. Taking the current time would let an old spec win.

@@ -11,6 +11,7 @@
 
 mod entry;
 mod rule;
+mod status;
 #[cfg(test)]
 mod tests;
 
@@ -31,7 +32,10 @@ use mcdns_model::{
 };
 
 use self::entry::{Decision, Entry, LocalChange, rules_key, rules_of};
-pub use self::rule::{Conflict, sole_copies};
+pub use self::{
+    rule::{Conflict, sole_copies},
+    status::ReportedStatus,
+};
 use crate::Roster;
 
 /// The copies of all configuration objects at all servers.
@@ -68,6 +72,8 @@ struct LinkState {
     /// This site is a linked server.
     shares: bool,
     has_joined: bool,
+    /// The other servers.
+    servers: BTreeSet<SiteName>,
     /// The servers whose statements may be incomplete; `None` until the links are known.
     unread: Option<BTreeSet<SiteName>>,
 }
@@ -82,6 +88,7 @@ impl LinkState {
             name: roster.options().name.clone(),
             shares: roster.own_link().is_some_and(|link| link.role == SiteRole::Server),
             has_joined: roster.options().join,
+            servers: roster.servers().map(|(name, _)| name.clone()).collect(),
             unread: roster.is_known().then(|| unread.map(|(name, _)| name.clone()).collect()),
         }
     }
@@ -345,7 +352,7 @@ fn is_about(statement: &ObjectStatement, key: &ObjectKey) -> bool {
 }
 
 /// Sets or removes a value; true if that changes anything.
-fn set<V: PartialEq>(map: &mut BTreeMap<ObjectKey, V>, key: &ObjectKey, value: Option<V>) -> bool {
+fn set<K: Ord + Clone, V: PartialEq>(map: &mut BTreeMap<K, V>, key: &K, value: Option<V>) -> bool {
     let is_changed = map.remove(key) != value;
     map.extend(value.map(|value| (key.clone(), value)));
     is_changed

@@ -55,22 +55,30 @@ impl fmt::Display for Conflict {
     }
 }
 
-/// Marks the copies that tombstones refer to as lost, and returns those tombstones.
-pub(super) fn apply_defeats<'a>(
-    copies: &mut Copies,
-    statements: impl Iterator<Item = &'a Arc<ObjectStatement>>,
-) -> BTreeMap<SiteName, Stamp> {
-    let mut applied = BTreeMap::new();
-    for (site, defeat) in statements.flat_map(|statement| &statement.defeats) {
-        if let Some(SiteCopy { stamp, .. }) = copies.get_mut(site)
-            && stamp.lost_to.is_none()
-            && (&stamp.hash, stamp.version) == (&defeat.hash, defeat.version)
-        {
-            stamp.clone_from(defeat);
-            applied.insert(site.clone(), defeat.clone());
+/// The last version that has lost at each site.
+pub(super) type Tombstones = BTreeMap<SiteName, Stamp>;
+
+fn order(stamp: &Stamp) -> (i64, &Arc<str>) {
+    (stamp.version, &stamp.hash)
+}
+
+/// Unites tombstones. All servers must choose the same, or they would keep rewriting their reports.
+pub(super) fn tombstones<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement>>) -> Tombstones {
+    let mut all: Vec<_> = statements.flat_map(|statement| &statement.defeats).collect();
+    all.sort_by_key(|&(_, stamp)| (order(stamp), stamp.lost_to.as_ref().map(|winner| (winner.version, &winner.site))));
+    all.into_iter().map(|(site, stamp)| (site.clone(), stamp.clone())).collect()
+}
+
+/// Marks each copy as lost that is no newer than the tombstone of its site, as one from a backup is. A newer copy
+/// replaces the tombstone if it has lost too, and else ends it.
+pub(super) fn apply_defeats(copies: &mut Copies, defeats: &mut Tombstones) {
+    for (site, SiteCopy { stamp, .. }) in copies {
+        if let Some(defeat) = defeats.get(site).filter(|defeat| order(stamp) <= order(defeat)) {
+            stamp.lost_to = stamp.lost_to.take().or_else(|| defeat.lost_to.clone());
+        } else {
+            super::set(defeats, site, stamp.lost_to.is_some().then(|| stamp.clone()));
         }
     }
-    applied
 }
 
 /// Returns the copy in force. An invalid one wins only if no other can, so that the engine reports its mistake.
@@ -111,10 +119,14 @@ pub fn sole_copies(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>)
 
 pub(super) fn sole_copy(leaving: &str, statements: &BTreeMap<SiteName, Arc<ObjectStatement>>) -> Option<SiteCopy> {
     let mut copies = stated_copies(statements);
-    apply_defeats(&mut copies, statements.values());
-    let before = winner(&copies)?.1.clone();
+    let mut defeats = tombstones(statements.values());
+    apply_defeats(&mut copies, &mut defeats);
+    let mut before = winner(&copies)?.1.clone();
     copies.remove(leaving);
     let stays = winner(&copies).is_some_and(|(_, after)| after.stamp.hash == before.stamp.hash);
+    // No tombstone may cover it at its new site.
+    let versions = defeats.values().map(|defeat| defeat.version.saturating_add(1));
+    before.stamp.version = versions.fold(before.stamp.version, i64::max);
     (!stays).then_some(before)
 }
 

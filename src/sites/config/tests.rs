@@ -49,6 +49,7 @@ impl Server {
                 name: NAMES[index].into(),
                 shares: false,
                 has_joined: index > 0,
+                servers: NAMES.map(Into::into).into(),
                 unread: Some([].into()),
             },
             host: BTreeMap::new(),
