@@ -133,12 +133,9 @@ impl Catalog {
         now: Timestamp,
     ) -> Result<(), PatchError> {
         self.digests.record(update);
-        let moved = self.replication.track_domains(engine, update);
+        self.replication.track_domains(engine, update);
         let mut changed: Apexes = update.patch.zones.keys().cloned().collect();
         let (mut zones, mut removed) = (changed.clone(), update.patch.removed_zones.clone());
-        // Content that was not published yet needs a serial from whoever numbers the zone now.
-        zones.extend(moved.iter().cloned());
-        changed.extend(moved);
         let next = engine.snapshot();
         if update.all_records {
             // A master file may have a new serial and no other change.

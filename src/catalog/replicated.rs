@@ -8,7 +8,7 @@ use std::{
 use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_engine::{Engine, Update};
-use mcdns_model::{Observation, ResourceKind, Timestamp};
+use mcdns_model::{ObjectKey, Observation, ResourceKind, Timestamp};
 
 use crate::{
     Catalog,
@@ -26,8 +26,10 @@ pub(crate) struct Replication {
     generations: Generations,
     /// The generation last seen on each Domain.
     seen: BTreeMap<String, Option<Published>>,
+    /// The generations in the site's report, of Domains that exist or existed only at other sites.
+    reported: BTreeMap<String, Published>,
     shown: BTreeMap<String, Published>,
-    /// Domains from files or other sites. They cannot be annotated, so each replica numbers their zones itself.
+    /// Domains that come from files. They cannot be annotated, so each replica numbers their zones itself.
     local: BTreeSet<Arc<str>>,
 }
 
@@ -41,18 +43,23 @@ impl Replication {
         self.seen = self.shown.iter().map(|(domain, published)| (domain.clone(), Some(*published))).collect();
     }
 
-    /// Returns the zones whose Domain has moved into or out of the host.
-    pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) -> Vec<OwnerName> {
-        let mut moved = Vec::new();
+    pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) {
         let is_domain = |one: &&Observation| {
             one.key.kind == ResourceKind::Domain && one.key.namespace == engine.options().system_namespace
         };
         for Observation { key, object } in update.accepted.iter().filter(is_domain) {
-            let is_local = object.as_ref().is_some_and(|object| object.origin.is_some() || object.is_remote());
-            let has_moved = if is_local { self.local.insert(key.name.clone()) } else { self.local.remove(&key.name) };
-            moved.extend(engine.apex_of(&key.name).filter(|_| has_moved && self.enabled).cloned());
+            if object.as_ref().is_some_and(|object| object.origin.is_some()) {
+                self.local.insert(key.name.clone());
+            } else {
+                self.local.remove(&key.name);
+            }
         }
-        moved
+    }
+
+    /// The newer of the generations on a Domain and in the report.
+    fn published(&self, domain: &str) -> Option<Published> {
+        let both = self.seen.get(domain).into_iter().flatten().chain(self.reported.get(domain));
+        both.copied().reduce(|one, other| if one.serial < other.serial { other } else { one })
     }
 
     fn domain_of(&self, engine: &Engine, apex: &OwnerName) -> Option<Arc<str>> {
@@ -72,17 +79,36 @@ impl Catalog {
             self.commit_update(engine, &mut Update::default(), true, now)?;
         }
         let (mut patch, mut result) = (Patch::default(), Ok(()));
-        for (domain, published) in seen {
+        for (domain, annotated) in seen {
+            self.replication.seen.insert(domain.clone(), annotated);
+            let published = self.replication.published(&domain);
             if let Some(apex) = engine.apex_of(&domain).filter(|apex| self.is_replicated(engine, apex)).cloned() {
                 result = result.and(match self.replication.generations.see(&apex, published, now) {
                     Some(adoption) => self.adopt(engine, &domain, adoption, &mut patch),
                     None => self.show_serial(engine, &domain, &apex, &mut patch),
                 });
             }
-            self.replication.seen.insert(domain, published);
         }
         self.serve(engine);
         result
+    }
+
+    /// Applies the generation that the site's report has for a Domain.
+    #[doc(hidden)]
+    pub fn see_reported(
+        &mut self,
+        engine: &mut Engine,
+        domain: &str,
+        published: Option<Published>,
+        now: Timestamp,
+    ) -> Result<(), PatchError> {
+        let Replication { seen, reported, .. } = &mut self.replication;
+        reported.remove(domain);
+        reported.extend(published.map(|published| (domain.to_owned(), published)));
+        // After a restart, `seen` has the saved generation even of a Domain that is not in the host.
+        let key = ObjectKey::host(ResourceKind::Domain, &engine.options().system_namespace, domain);
+        let annotated = seen.get(domain).copied().flatten().filter(|_| !engine.is_remote_object(&key));
+        self.see_published(engine, vec![(domain.to_owned(), annotated)], now)
     }
 
     /// Takes the annotations that the leader must now write, by Domain name.
@@ -141,11 +167,12 @@ impl Catalog {
         let Some((zone, digest)) = snapshot.authoritative(apex).zip(self.digests.of(apex, snapshot)) else {
             return Ok(());
         };
-        let Replication { generations, seen, .. } = &mut self.replication;
+        let seen = self.replication.seen.contains_key(&*domain).then(|| self.replication.published(&domain));
+        let generations = &mut self.replication.generations;
         let new = generations.serial(apex).is_none();
         let names = patch.zones.get(apex).filter(|patch| !lag && !new && patch.soa.is_none());
         let mut adoption = generations.note(zone, digest, names, now);
-        if let Some(&seen) = seen.get(&*domain).filter(|_| new) {
+        if let Some(seen) = seen.filter(|_| new) {
             adoption = generations.see(apex, seen, now);
         }
         if let Some(adoption) = adoption {

@@ -71,20 +71,6 @@ fn differences(server: &Server, from: u32, to: u32) -> Vec<[Vec<String>; 2]> {
 }
 
 #[test]
-fn a_zone_gets_shared_serials_only_while_its_domain_is_in_the_host() {
-    use mcdns_model::{DomainFact, Resource, ResourceKind, site::config::Sharing};
-    let mut server = Server { engine: Engine::new(Options::default()), catalog: Catalog::new(Arc::default(), true) };
-    let key = ObjectKey::host(ResourceKind::Domain, &server.engine.options().system_namespace, "galactic");
-    let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
-    for site in [Some("ohio"), None, Some("ohio")] {
-        let sharing = Some(Sharing { site: site.map(Into::into), ..Sharing::default() }.into());
-        let object = Some(Object { sharing, ..Object::new(domain.clone()) }.into());
-        server.observe(&[Observation { key: key.clone(), object }]);
-        assert_eq!(server.catalog.next_serial_due(NOW).is_some(), site.is_none());
-    }
-}
-
-#[test]
 fn after_a_change_that_failed_the_next_difference_has_both() {
     let folder = tempfile::tempdir().expect("a folder");
     let state = folder.path().join("state");

@@ -636,7 +636,8 @@ impl State {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
         self.sites.review(&self.engine, &update, now);
-        let of_others = self.sites.roster.awaits_link().then_some(&ListId::OTHER_SITES);
+        let of_others =
+            (self.sites.roster.awaits_link() || self.sites.lacks_statements()).then_some(&ListId::OTHER_SITES);
         let unknown = self.engine.unknown_lists().next().or(of_others).map(ToString::to_string);
         if unknown != self.unknown {
             self.unknown = unknown;
@@ -683,6 +684,7 @@ impl State {
             self.records = self.engine.record_ids().count();
             self.sources.set(SourceId::ENGINE, SourceStatus::with_findings(self.engine_findings()), commit);
         }
+        self.see_reported_serials(now, commit);
         if self.writes_serials() {
             commit.serials = self.catalog.take_due_serials(&self.engine, now);
         }
@@ -705,6 +707,7 @@ impl State {
     /// the client map when that is due.
     fn collect_traffic(&mut self, now: Timestamp, commit: &mut Commit) {
         commit.traffic = self.engine.take_traffic_update();
+        self.report_statuses(commit);
         if commit.traffic.memory {
             self.journal.record_traffic(&self.engine);
         }

@@ -7,13 +7,13 @@ use mcdns_model::{
     Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
     report::SiteReport,
-    site::{Contact, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey},
+    site::{Contact, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey, config},
 };
 use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
 use crate::{
     Roster, SavedRoster,
-    config::SharedConfig,
+    config::{ReportedStatus, SharedConfig},
     facts::{self, Facts},
     findings,
     operations::{self, Operations},
@@ -49,6 +49,8 @@ pub struct Sites {
     pub facts: Facts,
     /// The copies of configuration objects.
     pub config: SharedConfig,
+    /// The serials and verdicts of the objects that have no copy in this host.
+    pub status: ReportedStatus,
     /// Cordons and drains.
     pub operations: Operations,
     /// Dynamic records.
@@ -90,6 +92,9 @@ impl Sites {
         let namespace = &engine.options().system_namespace;
         local
             .retain(|one| one.key.is_shared(namespace) && one.object.as_ref().is_some_and(|one| one.stamp().is_some()));
+        // A copy that has lost was never in force, so its removal is no deletion.
+        let guard = engine.deletion_guard();
+        engine.set_deletion_guard(mcdns_engine::DeletionGuard { min_objects: 0, ..guard });
         for _ in 0..Self::MAX_ROUNDS {
             if this.resolve(engine, &mut local, now) {
                 let update = engine.load(&take(&mut local), Some(now));
@@ -99,6 +104,7 @@ impl Sites {
                 break;
             }
         }
+        engine.set_deletion_guard(guard);
         this
     }
 
@@ -176,7 +182,7 @@ impl Sites {
         if is_dirty || self.config.is_due() {
             observations.extend(self.config.resolve(roster, engine, now));
         }
-        let mut is_needed = !observations.is_empty();
+        let mut is_needed = self.status.resolve(engine) || !observations.is_empty();
         if std::mem::replace(&mut self.was_linked, roster.is_linked()) || self.was_linked {
             if is_dirty || self.facts.is_due(now) {
                 self.facts.resolve(roster, engine, now);
@@ -231,7 +237,7 @@ impl Sites {
     /// The keys that may have an own statement.
     pub fn statement_keys(&self) -> impl Iterator<Item = StatementKey> {
         (self.facts.keys().map(StatementKey::Fact))
-            .chain(self.config.keys().map(StatementKey::Config))
+            .chain(self.config.keys().chain(self.status.current().keys().cloned()).map(StatementKey::Config))
             .chain(self.operations.keys().map(StatementKey::Operation))
             .chain(self.records.keys().map(StatementKey::Record))
     }
@@ -239,7 +245,7 @@ impl Sites {
     /// Takes the keys of the own statements that may have changed.
     pub fn take_changed(&mut self) -> impl Iterator<Item = StatementKey> {
         (self.facts.take_changed().into_iter().map(StatementKey::Fact))
-            .chain(self.config.take_changed().into_iter().map(StatementKey::Config))
+            .chain(self.config.take_changed().into_iter().chain(self.status.take_changed()).map(StatementKey::Config))
             .chain(self.operations.take_changed().into_iter().map(StatementKey::Operation))
             .chain(self.records.take_changed().into_iter().map(StatementKey::Record))
     }
@@ -249,7 +255,9 @@ impl Sites {
         let statement = match key {
             _ if !self.roster.is_server() => return None,
             StatementKey::Fact(key) => Statement::Fact(self.facts.statement(key)?),
-            StatementKey::Config(key) => Statement::Config(self.config.statement(key)?),
+            StatementKey::Config(key) => {
+                Statement::Config(self.config.statement(key).or_else(|| self.status.current().get(key).cloned())?)
+            }
             StatementKey::Operation(key) => Statement::Operation(self.operations.statement(key)?),
             StatementKey::Record(key) => Statement::Record(self.records.statement(key)?),
         };
@@ -260,6 +268,18 @@ impl Sites {
     pub fn findings(&self) -> Vec<Diagnostic> {
         let roster = &self.roster;
         [findings::of(roster), self.facts.findings(), self.config.findings(), self.records.findings()].concat()
+    }
+
+    /// Whether another server has objects that no report of it has had since this process began.
+    pub fn lacks_statements(&self) -> bool {
+        self.received.iter().any(|(site, received)| !received.was_complete && site != self.roster.name())
+    }
+
+    fn receive_config(&mut self, site: &SiteName, key: &config::Key, statement: Option<&config::Statement>) {
+        self.config.receive(site, key, statement);
+        if site == self.roster.name() {
+            self.status.receive(key, statement);
+        }
     }
 
     /// Gives the parts the changed statements of a site. Those of a relinked peer stay until its next report.
@@ -279,8 +299,8 @@ impl Sites {
             match (key, statement.as_deref()) {
                 (Key::Fact(key), Some(Statement::Fact(one))) => self.facts.receive(site, key, Some(one)),
                 (Key::Fact(key), None) => self.facts.receive(site, key, None),
-                (Key::Config(key), Some(Statement::Config(one))) => self.config.receive(site, key, Some(one)),
-                (Key::Config(key), None) => self.config.receive(site, key, None),
+                (Key::Config(key), Some(Statement::Config(one))) => self.receive_config(site, key, Some(one)),
+                (Key::Config(key), None) => self.receive_config(site, key, None),
                 (Key::Operation(key), Some(Statement::Operation(one))) => self.operations.receive(site, key, Some(one)),
                 (Key::Operation(key), None) => self.operations.receive(site, key, None),
                 // The own records come from the host.

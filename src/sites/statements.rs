@@ -16,6 +16,8 @@ pub(crate) struct Received {
     shards: Vec<Arc<Statements>>,
     /// Statements that only incomplete versions have lacked.
     unread: BTreeSet<StatementKey>,
+    /// Some version was complete.
+    pub(crate) was_complete: bool,
 }
 
 impl Received {
@@ -32,6 +34,7 @@ impl Received {
         }
         self.unread.extend(before.into_keys().cloned());
         if report.site.as_ref().is_none_or(|header| header.is_complete) {
+            self.was_complete = true;
             changes.extend(std::mem::take(&mut self.unread).into_iter().map(|key| (key, None)));
         }
         changes

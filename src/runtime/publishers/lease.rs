@@ -22,7 +22,7 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     let roster = &state.sites().roster;
     let mut view = SiteView {
         name: roster.name().clone(),
-        is_active: !roster.awaits_link() && roster.own_link().is_none_or(|link| link.role == SiteRole::Server),
+        is_active: !state.lacks_configuration() && roster.own_link().is_none_or(|link| link.role == SiteRole::Server),
         coordinator: roster.coordinator().filter(|_| roster.is_linked()).cloned(),
         is_coordinator: roster.is_coordinator(),
         ..SiteView::default()

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use mcdns_model::{Scope, Timestamp, site::SiteRole};
 use mcdns_sites::{SiteEvent, Sites};
 
-use super::{Commit, State};
+use super::{Commit, State, report};
+use crate::{Published, internal::LINKED_SITES};
 
 impl State {
     /// What this replica knows of all sites.
@@ -78,6 +79,29 @@ impl State {
         if !commit.statements.is_empty() {
             self.schedule_review(now);
         }
+    }
+
+    /// Applies the serials in the own report.
+    pub(super) fn see_reported_serials(&mut self, now: Timestamp, commit: &mut Commit) {
+        for (domain, generation) in self.sites.status.take_serials() {
+            let published = generation.map(|(serial, digest)| Published { serial, digest });
+            report(self.catalog.see_reported(&mut self.engine, &domain, published, now), commit);
+        }
+    }
+
+    /// Puts the verdicts and serials of a commit that have no object in the host into the own report.
+    pub(super) fn report_statuses(&mut self, commit: &mut Commit) {
+        let writes = self.sites.roster.is_server() && self.role.leads && self.role.may_publish && !self.awaits_servers;
+        let (status, engine) = (&mut self.sites.status, &self.engine);
+        status.review(engine, &commit.traffic.policies, writes);
+        commit.serials.retain(|(domain, due)| !status.publish_serial(engine, domain, due.serial, due.digest));
+        commit.statements.extend(self.sites.take_changed());
+    }
+
+    /// True while another server may have policies that this process has never known. Nothing is published meanwhile.
+    #[doc(hidden)]
+    pub fn lacks_configuration(&self) -> bool {
+        self.site_unready_reason().is_some() || self.unread().any(|part| part == LINKED_SITES)
     }
 
     /// Why the links keep this server from being ready, if they do.
