@@ -192,8 +192,8 @@ impl KubernetesSource {
         };
         if let Some(sites) = &mut self.sites {
             batch.report.iter_mut().for_each(|version| sites.note_own_report(version));
-            if batch.first || batch.progress.host && !self.has_read_host {
-                self.has_read_host = batch.progress.host;
+            if batch.first || batch.has_host && !self.has_read_host {
+                self.has_read_host = batch.has_host;
                 self.delayed = Some((batch, sites.begin_catch_up(self.has_read_host)));
                 return None;
             }

@@ -362,6 +362,7 @@ impl Aggregator {
             // The age of the first batch would only measure the API servers.
             since: since.filter(|_| !first),
             first,
+            has_host: self.host_ready_at.is_some(),
             renewals,
         }
     }

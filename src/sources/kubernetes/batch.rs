@@ -35,6 +35,8 @@ pub struct KubernetesBatch {
     pub since: Option<Instant>,
     /// True only for the first batch.
     pub first: bool,
+    /// The required kinds of the host have been listed. Before that, a batch has only saved objects.
+    pub(crate) has_host: bool,
     /// Dropping these completes [`Handle::renew_health`](super::Handle::renew_health).
     #[expect(dead_code, reason = "they are only dropped")]
     pub(crate) renewals: Vec<mpsc::Sender<()>>,

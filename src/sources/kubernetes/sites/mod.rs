@@ -73,6 +73,8 @@ pub struct SiteReader {
     listed_at: Option<Instant>,
     /// The runtime has links from the state directory.
     has_saved_links: bool,
+    /// Those stay until the host's other objects are read, because new links let the site be ready and report.
+    awaits_host: bool,
     /// The newest version of this site's own report, and whether it is from another server.
     own_report: Option<(Arc<SiteReport>, bool)>,
     findings: Vec<Diagnostic>,
@@ -128,6 +130,7 @@ impl SiteReader {
             next_tick: Instant::now(),
             listed_at: None,
             has_saved_links: !saved.0.is_empty(),
+            awaits_host: !saved.0.is_empty(),
             own_report: None,
             findings: Vec::new(),
         }
@@ -144,7 +147,8 @@ impl SiteReader {
     }
 
     /// Begins a wait. Unlisted Sites are requested again, because a starting API server denies kinds that it has.
-    pub(crate) fn begin_catch_up(&self, is_host_read: bool) -> CatchUp {
+    pub(crate) fn begin_catch_up(&mut self, is_host_read: bool) -> CatchUp {
+        self.awaits_host &= !is_host_read;
         let (failures, sites_limit) =
             (self.sites.failures(), if is_host_read { CATCH_UP_LIMIT } else { UNREAD_HOST_LIMIT });
         self.host.send_if_modified(|_| self.directory.is_none());
@@ -191,7 +195,7 @@ impl SiteReader {
 
     /// Returns what has changed, and whether the status has.
     pub(crate) fn poll(&mut self) -> (Vec<SiteEvent>, bool) {
-        if self.listed_at.is_some() {
+        if self.awaits_host || self.listed_at.is_some() {
             return (Vec::new(), false);
         }
         self.events.extend(self.collector.poll(now(), self.started.elapsed()));
