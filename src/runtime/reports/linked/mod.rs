@@ -125,6 +125,7 @@ impl Site {
         assert!(!commit.failed);
         let (engine, sites) = (self.state.engine(), self.state.sites());
         self.planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
+        self.planner.set_dates(self.state.report_dates());
         self.planner.set_header(sites.header(engine));
         if commit.updates.iter().any(|update| update.all_records) {
             self.planner.set_clusters(engine.report_clusters());

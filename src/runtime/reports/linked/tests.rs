@@ -331,3 +331,29 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
+    let mut world = World::new();
+    let backup = world.sites[TOKYO].report.clone();
+    world.wait(60);
+    world.set_address(TOKYO, "tokyo", 12);
+    world.expect(SERVERS, &[1, 3, 12]);
+    let encoded = |world: &World| mcdns_report::Encoded::read(&world.sites[TOKYO].report, "mcdns").unwrap();
+    let copy = Objects::from_iter(encoded(&world).plan_copy(&Objects::new()).unwrap());
+
+    world.sites[TOKYO].report = backup;
+    world.set_lists(TOKYO, "tokyo", ListState::Unread);
+    world.restart(TOKYO, |key| key.scope == Scope::Host);
+    world.expect(&[TOKYO], &[1, 2, 3]);
+    world.expect(&[OHIO], &[1, 3, 12]);
+
+    let version = Version { report: encoded(&world).completed_from(&copy).unwrap(), objects: Vec::new() };
+    world.sites[TOKYO].process(Input::Source(event(vec![Change::Report(version)], true)), world.now);
+    world.expect(SERVERS, &[1, 3, 12]);
+    assert!(encoded(&world).completed_from(&copy).is_none());
+    world.restart(OHIO, |_| true);
+    world.expect(SERVERS, &[1, 3, 12]);
+    world.join(TOKYO, "tokyo", "tokyo", 2);
+    world.expect(SERVERS, &[1, 2, 3]);
+}
