@@ -8,12 +8,21 @@ use mcdns_control::{
     report::{ReportChanges, ReportWriter},
     sites::{SiteObjects, keep_linked},
 };
+use mcdns_model::{
+    ResourceKind, Scope, Timestamp,
+    report::{ListId, ListState},
+    site::SiteHeader,
+};
 use mcdns_publish::Leadership;
+use mcdns_report::{COPY_NAME, Objects, Planner};
 use mcdns_runtime::{
     Role, RuntimeHandle, State,
     internal::{Components, Input, run_agent},
 };
-use mcdns_sources::{inputs::KubernetesSource, internal::SiteReader};
+use mcdns_sources::{
+    inputs::KubernetesSource,
+    internal::{SiteReader, read_report},
+};
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
 use tokio::{sync::watch, task::JoinSet};
@@ -241,6 +250,46 @@ async fn an_invalid_site_stays_linked_and_a_deleted_one_is_no_longer_watched() {
         assert!(hosts.0["tokyo"].running_watches() > 0);
         hosts.0["ohio"].delete("sites", SYSTEM, "tokyo");
         until(async || (hosts.0["tokyo"].running_watches() == 0).then_some(())).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_watch_of_heartbeats_resumes_without_the_right_to_list_other_leases() {
+    scenario(async |hosts| {
+        let (_ohio, tokyo) = (hosts.start("ohio", false).await, &hosts.0["tokyo"]);
+        tokyo.fail("/leases?limit", Fault::Status(403));
+        let before = tokyo.requests("mcdns-heartbeat&watch");
+        tokyo.cut_watches();
+        until(async || (tokyo.requests("mcdns-heartbeat&watch") > before).then_some(())).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_site_learns_of_an_unreachable_member_from_its_copy_at_a_server_that_returns_later() {
+    scenario(async |hosts| {
+        let list = ListId { scope: Scope::Member("c1".into()), kind: ResourceKind::Service };
+        let mut planner = Planner::resume(COPY_NAME, &Objects::new(), 0);
+        planner.set_header(Some(SiteHeader { name: "tokyo".into(), epoch: 1, ..SiteHeader::default() }));
+        planner.set_lists("".into(), [(list.clone(), ListState::Current)]);
+        for (name, spec) in planner.plan(Timestamp(5), Duration::ZERO).expect("a small report") {
+            hosts.0["ohio"].put(json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "SiteReport", "spec": spec,
+                "metadata": {"name": name, "namespace": "mcdns-site-tokyo"}}));
+        }
+        hosts.0["tokyo"].put(json!({"apiVersion": "core.kubefed.io/v1beta1", "kind": "KubeFedCluster",
+            "metadata": {"name": "c1", "namespace": SYSTEM},
+            "spec": {"apiEndpoint": "https://127.0.0.1:1", "secretRef": {"name": "missing"}}}));
+        hosts.0["ohio"].fail("/", Fault::Status(401));
+        let _tokyo = hosts.start("tokyo", true).await;
+        let knows_list = async |server: &str| {
+            hosts.copy_at(server, 5).await;
+            let report = read_report(&hosts.0[server].client(), "mcdns-site-tokyo", COPY_NAME).await;
+            report.expect("an intact copy").expect("a copy").knows(&list)
+        };
+        assert!(!knows_list("paris").await);
+        hosts.0["ohio"].mend();
+        assert!(knows_list("ohio").await);
     })
     .await;
 }
