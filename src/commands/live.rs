@@ -173,11 +173,6 @@ pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<L
 }
 
 /// Reads a host with its linked sites, without resolving host names.
-pub(super) fn load_sites(host: &Host, settings: &Settings, output: Output) -> Result<(Engine, Sites)> {
-    read(host, settings, None, output)?.sites(options(host, settings).0, settings)
-}
-
-/// Like [`load_sites`], for the host of a client.
 pub(super) async fn sites_at(client: &Client, namespace: &str, settings: &Settings) -> Result<(Engine, Sites)> {
     let options = Options { system_namespace: namespace.into(), ..core_options(settings).0 };
     read_with(client.clone(), namespace.to_owned(), settings, None).await?.sites(options, settings)

@@ -132,7 +132,12 @@ impl OrderStore {
                 self.annotate(CLUSTERS, cluster, json!({CORDON_ANNOTATION: value})).await
             }
             Task::Label(cluster, version, cordoned) => {
-                self.patch(CLUSTERS, cluster, json!({"labels": {CORDON_LABEL: format!("{version}-{cordoned}")}})).await
+                let labels = json!({"labels": {CORDON_LABEL: format!("{version}-{cordoned}")}});
+                match self.patch(CLUSTERS, cluster, labels).await {
+                    // Without `admin.hostActions`, annotations have no versions.
+                    Err(OrderError { error: ApiError::Forbidden { .. }, .. }) => Ok(()),
+                    result => result,
+                }
             }
             Task::DeleteDrain(name, uid) => self.delete_drain(name, uid).await,
             Task::Clear(site, key) => self.annotate(SITES, site, json!({key: null})).await,

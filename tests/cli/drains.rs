@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use serde_json::{Value, json};
-use support::api_server::ApiServer;
+use support::api_server::{ApiServer, Fault};
 
 use crate::{
     durability::request,
@@ -194,6 +194,13 @@ fn in_a_host_cluster_the_commands_use_its_objects() {
     }
     assert_says(&in_host("drain ohio1").expect_code(2), "did you mean `ohio-1`?");
     assert_eq!(server.count("drains"), 0);
+
+    // A role that predates Sites keeps working, but does not take the site for unlinked.
+    server.fail("/sites", Fault::Status(403));
+    assert_says(&in_host("undrain ohio-1").expect_code(0), "cannot tell whether this site is linked");
+    assert_says(&in_host("sites").expect_code(2), "does not let you list its Sites");
+    server.mend();
+    assert_says(&in_host("sites").expect_code(0), "this site is not linked");
 
     assert_says(&in_host("drain ohio-1 --to tokyo-1 --over 90s").expect_code(0), "created drain ohio-1");
     let waited = in_host("drain ohio-1 --wait --timeout 0s").expect_code(1);

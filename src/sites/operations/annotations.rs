@@ -83,6 +83,12 @@ impl Operations {
         self.changed.extend(changed.into_iter().map(|(site, name)| Key::Annotation(site, name)));
     }
 
+    /// Whether the KubeFedCluster in this host is older than a state that it has had.
+    pub(super) fn is_restored(&self, cluster: &ClusterName) -> bool {
+        let key = (self.context.own.clone(), cluster.clone());
+        self.clusters.get(&key).zip(self.annotations.get(&key)).is_some_and(|(copy, state)| copy.predates(state))
+    }
+
     /// The clusters whose annotation a restore has changed, and whether they were cordoned before it.
     pub(super) fn cordons_before_restore(&self) -> impl Iterator<Item = (ClusterName, bool)> {
         let restored = self.annotations.iter().filter(|(key, state)| {

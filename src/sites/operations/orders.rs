@@ -113,8 +113,7 @@ impl Operations {
         let mut met = BTreeMap::new();
         let mut tasks = if leads { self.annotation_tasks(now) } else { BTreeMap::new() };
         let pending = self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.clone())));
-        for (cluster, order) in pending.filter(|(cluster, _)| leads && !tasks.contains_key(cluster)).collect::<Vec<_>>()
-        {
+        for (cluster, order) in pending.filter(|(cluster, _)| leads && !self.is_restored(cluster)).collect::<Vec<_>>() {
             let is_cordon = order.reason.is_some();
             if engine.own_cordon_annotation(&cluster) == Some(!is_cordon) {
                 tasks.insert(cluster.clone(), Task::Annotate(cluster, order.reason));

@@ -48,8 +48,22 @@ fn a_server_operates_the_cluster_of_another_site_also_after_its_loss() {
     sites.run("cordon ohio --reason upgrade --context tokyo");
     everywhere(&sites, &only_west);
     until_equal("the annotation", &json!("upgrade"), || annotation(&sites));
+    let (host, name) = (sites["ohio"].api(), format!("{SYSTEM}/ohio"));
+    let labels = || host.read(kinds::CLUSTER, &name).unwrap()["metadata"]["labels"].clone();
+    let until_label = |end: &str| {
+        until_equal("the label", &true, || {
+            labels()["mcdns.io/cordon-version"].as_str().is_some_and(|one| one.ends_with(end))
+        });
+    };
+    until_label("-true");
+    let backup = json!({"metadata": {"labels": labels(), "annotations": {"mcdns.io/cordon": "upgrade"}}});
     act("DELETE", "cordon");
     everywhere(&sites, &both);
+    until_label("-false");
+    host.patch(kinds::CLUSTER, &name, "", &backup);
+    until_label("-false");
+    assert_eq!(annotation(&sites), Value::Null);
+    assert_commands_need_sites(&sites);
 
     // The drain is advanced and published by ohio, which has no copy of it.
     sites.run("drain ohio --over 1s --wait --timeout 60s --context tokyo");
@@ -70,4 +84,34 @@ fn a_server_operates_the_cluster_of_another_site_also_after_its_loss() {
         (annotation(&sites), sites["ohio"].api().list(kinds::DRAIN).unwrap().len())
     });
     everywhere(&sites, &both);
+}
+
+/// Runs the commands as a user who may do everything they need, except list Sites.
+fn assert_commands_need_sites(sites: &Sites) {
+    let (api, group) = (sites["tokyo"].api(), "rbac.authorization.k8s.io");
+    let (version, metadata) = (format!("{group}/v1"), json!({"name": "operator"}));
+    let rules = json!([
+        {"apiGroups": ["mcdns.io"], "resources": ["drains", "trafficpolicies", "sitereports"], "verbs": ["*"]},
+        {"apiGroups": ["core.kubefed.io", "multiclusterdns.kubefed.io", "types.kubefed.io", "externaldns.k8s.io"],
+            "resources": ["*"], "verbs": ["*"]},
+    ]);
+    api.create(
+        kinds::CLUSTER_ROLE,
+        &json!({"apiVersion": version, "kind": "ClusterRole", "metadata": metadata, "rules": rules}),
+    );
+    let binding = json!({"apiVersion": version, "kind": "ClusterRoleBinding", "metadata": metadata,
+        "roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": "operator"},
+        "subjects": [{"apiGroup": group, "kind": "User", "name": "operator"}]});
+    api.create(kinds::CLUSTER_ROLE_BINDING, &binding);
+    let mut config: Value = serde_json::from_slice(&std::fs::read(sites.kubeconfig()).expect("a file")).expect("JSON");
+    config["users"].as_array_mut().expect("users").iter_mut().for_each(|user| user["user"]["as"] = json!("operator"));
+    let file = sites.kubeconfig().with_file_name("operator");
+    std::fs::write(&file, config.to_string()).expect("a file");
+    for action in ["undrain ohio", "drain tokyo", "uncordon tokyo", "cordon ohio"] {
+        let line = format!("{action} --context tokyo --kubeconfig {}", file.display());
+        until_equal(action, &None, || {
+            Some(sites.try_run(&line).expect_err("a refusal"))
+                .filter(|error| !error.contains("this site is linked, but"))
+        });
+    }
 }
