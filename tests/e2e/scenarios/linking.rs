@@ -127,7 +127,7 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
     assert_refused(&sites, "coordinator factory", "not a linked server");
     for cluster in ["ohio", "factory"] {
         let path = format!("/api/v1/clusters/{cluster}/cordon");
-        let (code, body) = request(ohio.mcdns.admin, "PUT", &path, None).expect("a response");
+        let (code, body) = request(ohio.mcdns.admin, "POST", &path, None).expect("a response");
         assert!(code == 502 && body.contains("kubefedclusters"), "{code} {body}");
     }
 
