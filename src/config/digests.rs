@@ -77,7 +77,7 @@ fn set<T: ToString>(items: &[T]) -> String {
 }
 
 /// Returns the FNV-1a hash of the lines, each followed by a zero octet.
-fn digest(lines: &Lines) -> String {
+pub(super) fn digest(lines: &Lines) -> String {
     let bytes = lines.iter().flat_map(|line| line.bytes().chain([0]));
     let hash =
         bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));

@@ -36,10 +36,10 @@ impl Settings {
     /// What this site tells the others about its settings. It is no interface.
     #[doc(hidden)]
     pub fn site_options(&self) -> SiteOptions {
-        let registries = discovery.nacos.iter().map(|entry| Registry {
+        let registries = self.discovery.nacos.iter().map(|entry| Registry {
             namespace: entry.target_namespace.as_str().into(),
             prefix: NacosFact::new(&entry.namespace, &entry.group, "", Vec::new()).id,
-            servers: digest(entry.servers.iter().map(ToString::to_string)),
+            servers: digests::digest(entry.servers.iter().map(ToString::to_string)),
         });
         SiteOptions {
             registries: registries.collect(),

@@ -1,4 +1,4 @@
-//! Updates of published names while a list of discovery is neither read nor reported.
+//! Updates of published names while a list of any site is neither read nor reported.
 //!
 //! A published name may then have addresses of the unknown member, which must stay, beside known ones, which must go when
 //! they fail. So the engine remembers every target that it has seen for a record. Once one of them has failed or gone,
@@ -15,7 +15,7 @@ use mcdns_model::{
 
 use super::{EndpointRrset, compute::Computed, engine::Engine};
 
-/// What the workloads have had since lists became unknown, by the names of their DNSEndpoints.
+/// What the records have had since lists became unknown, by the names of their DNSEndpoints.
 #[derive(Debug, Default)]
 pub(super) struct KnownTargets(BTreeMap<String, BTreeMap<RecordId, RecordTargets>>);
 
@@ -29,7 +29,7 @@ struct RecordTargets {
 
 impl KnownTargets {
     fn of(&self, key: &RecordId) -> Option<&RecordTargets> {
-        self.0.get(&group_of(key))?.get(key)
+        self.0.get(&key.system_endpoint_name())?.get(key)
     }
 
     /// Returns the records that have had targets.
@@ -73,7 +73,8 @@ impl Engine {
             }
             None => {}
         }
-        let record = self.known_targets.0.entry(group_of(key)).or_default().entry(key.clone()).or_default();
+        let record =
+            self.known_targets.0.entry(key.system_endpoint_name()).or_default().entry(key.clone()).or_default();
         record.names.extend(names);
         record.targets = &(&record.targets | &seen) - &waiting;
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);
@@ -94,8 +95,8 @@ impl Engine {
         self.targets_after_loss(self.known_targets.0.values().flatten(), owners)
     }
 
-    /// Whether a DNSEndpoint must be [amended](Engine::amend_endpoint). `endpoint` is the name of that of a workload, or
-    /// the ID of a record object as text.
+    /// Whether a DNSEndpoint must be [amended](Engine::amend_endpoint). `endpoint` is the
+    /// [`RecordId::system_endpoint_name`] of its records, also if it has another name.
     pub fn amends_endpoint(&self, endpoint: &str) -> bool {
         self.unknown_lists().next().is_some() && self.known_in(endpoint).values().any(|record| record.has_lost)
     }
@@ -113,7 +114,7 @@ impl Engine {
     pub fn amend_endpoint(&self, endpoint: &str, published: &[EndpointRrset]) -> Vec<EndpointRrset> {
         let mut records = self.records_written_to(endpoint);
         let own = self.known_targets.0.get(endpoint).into_iter().flat_map(BTreeMap::keys);
-        records.extend(own.filter(|key| key.workload().is_none()).cloned());
+        records.extend(own.filter(|key| key.workload().is_none() && self.records.contains_key(key)).cloned());
         let mut known = self.known_in(endpoint);
         known.retain(|key, _| {
             records.contains(key) || key.host().is_none_or(|host| published.iter().any(|one| *one.owner == **host))
@@ -169,11 +170,6 @@ impl Engine {
         }
         known
     }
-}
-
-/// The records of a workload share a DNSEndpoint. A record object stands for itself.
-fn group_of(key: &RecordId) -> String {
-    key.workload().map_or_else(|| key.to_string(), |workload| workload.endpoint_name())
 }
 
 /// A load balancer is published by its host name or by its addresses.
