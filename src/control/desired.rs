@@ -57,13 +57,13 @@ pub(crate) trait DesiredState: Send + Sync {
     /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
     fn discovered(&self, name: &str) -> DiscoveredEndpoints;
 
-    /// Whether such a DNSEndpoint has lost a target while a member is unknown.
+    /// Whether the records with this [`RecordId::system_endpoint_name`] have lost a target while a member is unknown.
     fn is_amended(&self, _name: &str) -> bool {
         false
     }
 
     /// Returns [`amended_items`] of an existing DNSEndpoint.
-    fn amend(&self, _published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
+    fn amend(&self, _name: &str, _published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
         None
     }
 
@@ -170,8 +170,8 @@ pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> O
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
 }
 
-/// The entries of a workload's DNSEndpoint after [`Engine::amend_endpoint`]; none if it is not amended.
-pub(crate) fn amended_items(engine: &Engine, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
+/// The entries of a DNSEndpoint after [`Engine::amend_endpoint`]; none if it is not amended.
+pub(crate) fn amended_items(engine: &Engine, name: &str, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
     let rrsets = published.spec.endpoints.into_iter().map(|mut item| EndpointRrset {
         owner: item.dns_name,
         record_type: item.record_type,
@@ -179,7 +179,7 @@ pub(crate) fn amended_items(engine: &Engine, published: DnsEndpoint) -> Option<V
         targets: item.targets,
         service_name: item.labels.remove("serviceName"),
     });
-    let name = Some(&published.metadata.name).filter(|name| engine.amends_endpoint(name))?;
+    let name = Some(name).filter(|name| engine.amends_endpoint(name))?;
     Some(engine.amend_endpoint(name, &rrsets.collect::<Vec<_>>()).into_iter().map(endpoint_item).collect())
 }
 

@@ -139,9 +139,9 @@ impl DesiredState for DesiredRecords {
         self.view(move |_, state| state.engine().amends_endpoint(&name)).unwrap_or(false)
     }
 
-    fn amend(&self, published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
-        let published = published.clone();
-        self.view(move |_, state| amended_items(state.engine(), published))?
+    fn amend(&self, name: &str, published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
+        let (name, published) = (name.to_owned(), published.clone());
+        self.view(move |_, state| amended_items(state.engine(), &name, published))?
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {

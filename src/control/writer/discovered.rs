@@ -31,10 +31,7 @@ pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
         matches!(wanted, DiscoveredEndpoints::Unread | DiscoveredEndpoints::Wanted { unsettled: true, .. });
     if is_partial && shared.desired.is_amended(name) {
         for key in ENDPOINT_KINDS.map(|kind| key(shared, kind, name)) {
-            let end = amend(shared, &key).await.unwrap_or_else(|error| {
-                shared.report(&key, &error);
-                Some(End::Failed(error))
-            });
+            let end = amend(shared, &key, name, &Metadata::named(&key.namespace, name)).await;
             amended = amended.into_iter().chain(end).reduce(End::worse);
         }
     }
@@ -56,8 +53,21 @@ pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
     end
 }
 
-/// Replaces the known targets in an existing DNSEndpoint. Returns `None` if there is nothing to keep.
-async fn amend(shared: &Shared, key: &StandingKey) -> Result<Option<End>, ApiError> {
+/// Replaces the known targets in an existing DNSEndpoint, whose records have the system endpoint `name`. Returns `None`
+/// if there is nothing to keep.
+pub(super) async fn amend(shared: &Shared, key: &StandingKey, name: &str, metadata: &Metadata) -> Option<End> {
+    try_amend(shared, key, name, metadata).await.unwrap_or_else(|error| {
+        shared.report(key, &error);
+        Some(End::Failed(error))
+    })
+}
+
+async fn try_amend(
+    shared: &Shared,
+    key: &StandingKey,
+    name: &str,
+    metadata: &Metadata,
+) -> Result<Option<End>, ApiError> {
     if shared.state().ledger.standing(key).is_none() {
         return Ok(None);
     }
@@ -65,12 +75,10 @@ async fn amend(shared: &Shared, key: &StandingKey) -> Result<Option<End>, ApiErr
         Err(ApiError::NotFound) => return Ok(None),
         object => serde_json::from_value(object?).map_err(|error| ApiError::Garbage { message: error.to_string() })?,
     };
-    let with_items = |items| DnsEndpoint {
-        api_version: published.api_version.clone(),
-        ..DnsEndpoint::new(Metadata::named(&key.namespace, &key.name), items)
-    };
-    let current = || Some((vec![with_items(shared.desired.amend(&published)?)], false));
-    Ok(match shared.desired.amend(&published) {
+    let with_items =
+        |items| DnsEndpoint { api_version: published.api_version.clone(), ..DnsEndpoint::new(metadata.clone(), items) };
+    let current = || Some((vec![with_items(shared.desired.amend(name, &published)?)], false));
+    Ok(match shared.desired.amend(name, &published) {
         None => Some(End::Later(UNTIL_READ)),
         Some(items) if items.is_empty() => None,
         Some(items) => Some(reconcile_endpoint(shared, &with_items(items), false, &current).await),

@@ -10,6 +10,7 @@ use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester};
 use serde_json::{Value, json};
 
 use super::{
+    discovered::amend,
     jobs::{End, Shared, Subject, label, place, resource},
     ledger::Effect,
 };
@@ -57,7 +58,13 @@ pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> End {
     let Some(objects) = shared.desired.objects(key) else { return clean_up(shared, key).await };
     let mut end = End::Done(Duration::ZERO);
     let current = || shared.desired.objects(key).map(|objects| (objects.endpoints, objects.unsettled));
+    let amended = objects.unsettled.then(|| key.system_endpoint_name()).filter(|name| shared.desired.is_amended(name));
     for endpoint in &objects.endpoints {
+        if let Some((name, kind)) = amended.as_ref().zip(endpoint_kind(endpoint))
+            && let Some(outcome) = amend(shared, &endpoint_key(kind, key), name, &endpoint.metadata).await
+        {
+            end = end.worse(outcome);
+        }
         end = end.worse(reconcile_endpoint(shared, endpoint, objects.unsettled, &current).await);
         if matches!(&end, End::Failed(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder)) {
             return end;
