@@ -216,7 +216,7 @@ impl SiteReader {
     /// Adds what cannot be read to the status of the host.
     pub(crate) fn amend(&self, status: &mut SourceStatus) {
         status.findings.extend(self.findings.iter().cloned());
-        if self.listed_at.is_some() || self.directory.is_none() && self.was_linked() {
+        if !self.awaits_host && (self.listed_at.is_some() || self.directory.is_none() && self.was_linked()) {
             status.unknown.push(LINKED_SITES.to_owned());
         }
     }
