@@ -39,7 +39,7 @@ impl Settings {
         let registries = self.discovery.nacos.iter().map(|entry| Registry {
             namespace: entry.target_namespace.as_str().into(),
             prefix: NacosFact::new(&entry.namespace, &entry.group, "", Vec::new()).id,
-            servers: digests::digest(entry.servers.iter().map(ToString::to_string)),
+            servers: digests::digest(&entry.servers.iter().map(ToString::to_string).collect()),
         });
         SiteOptions {
             registries: registries.collect(),
