@@ -8,6 +8,7 @@
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod dnssec;
+mod key_parts;
 mod seal;
 mod sites;
 mod store;

@@ -35,7 +35,11 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{lock, seal, sites::SiteView};
+use crate::{
+    key_parts::{self, LINKED_FILE, LINKED_KEY},
+    lock, seal,
+    sites::SiteView,
+};
 
 /// The time limit of one request to the host.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -337,14 +341,24 @@ impl Store {
             // Only older releases, which have no second file, write empty files.
             (Some(file), Document::Records) if file.trim().is_empty() && self.has_second_file() => Ok(None),
             (Some(file), Document::Records) => seal::verify(&file).map(|text| Some(text.to_owned())),
-            (file, _) => Ok(file),
+            (Some(file), Document::Keys) => {
+                let text = self.read_file(LINKED_FILE).and_then(|linked| key_parts::join(file, linked.as_deref()));
+                text.map(Some).map_err(|error| error.at(self.path(LINKED_FILE)))
+            }
+            (None, _) => Ok(None),
         }
     }
 
     fn write_main_file(&self, text: &str) -> Result<(), StoreError> {
         match self.document {
             Document::Records => self.write_file(self.document.name(), &seal::add(text)),
-            Document::Keys => self.write_file(self.document.name(), text),
+            Document::Keys => {
+                let (main, linked) = key_parts::split(text);
+                if linked.is_some() || self.read_file(LINKED_FILE) != Ok(None) {
+                    self.write_file(LINKED_FILE, linked.as_deref().unwrap_or("{}\n"))?;
+                }
+                self.write_file(self.document.name(), &main)
+            }
         }
     }
 
@@ -396,24 +410,39 @@ impl Store {
         let Some(host) = &self.host else { return self.write_main_file(text) };
         let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
         let mut object = before.object.clone().unwrap_or_else(new);
-        object.data["data"][self.document.data_key()] = match self.document {
-            Document::Records => text.into(),
-            Document::Keys => BASE64.encode(text.as_bytes()).into(),
-        };
-        if !versions.is_empty() {
-            object.data["data"][VERSIONS_KEY] = versions.into();
+        let (key, data) = (self.document.data_key(), &mut object.data["data"]);
+        match self.document {
+            Document::Records => {
+                data[key] = text.into();
+                if !versions.is_empty() {
+                    data[VERSIONS_KEY] = versions.into();
+                }
+            }
+            Document::Keys => {
+                let (main, linked) = key_parts::split(text);
+                data[key] = BASE64.encode(main.as_bytes()).into();
+                if let Some(linked) = linked {
+                    data[LINKED_KEY] = BASE64.encode(linked.as_bytes()).into();
+                } else if let Some(data) = data.as_object_mut() {
+                    data.remove(LINKED_KEY);
+                }
+            }
         }
         request(host.document.write(object)).await
     }
 
     fn text_of(&self, object: &DynamicObject) -> Result<String, StoreError> {
-        let key = self.document.data_key();
-        let text = object.data["data"][key].as_str().ok_or_else(|| StoreError::Damaged(format!("it has no {key}")))?;
-        match self.document {
-            Document::Records => Some(text.to_owned()),
-            Document::Keys => BASE64.decode(text.as_bytes()).ok().and_then(|octets| String::from_utf8(octets).ok()),
+        let (key, data) = (self.document.data_key(), &object.data["data"]);
+        let text = data[key].as_str().ok_or_else(|| StoreError::Damaged(format!("it has no {key}")))?;
+        if self.document == Document::Records {
+            return Ok(text.to_owned());
         }
-        .ok_or_else(|| StoreError::Damaged(format!("its {key} is not text")))
+        let decode = |key: &str, text: &str| {
+            let text = BASE64.decode(text.as_bytes()).ok().and_then(|octets| String::from_utf8(octets).ok());
+            text.ok_or_else(|| StoreError::Damaged(format!("its {key} is not text")))
+        };
+        let linked = data[LINKED_KEY].as_str().map(|text| decode(LINKED_KEY, text)).transpose()?;
+        key_parts::join(decode(key, text)?, linked.as_deref()).map_err(|error| error.at(LINKED_KEY))
     }
 
     /// Waits until the document may differ from `seen`, or until a failed read or write is worth repeating.

@@ -1,4 +1,6 @@
 //! Writes a zone's keys to this site's namespace at each other server, and reads theirs from the host.
+//!
+//! Every replica also reads what its site has written, which a restore of the own host leaves intact.
 
 use std::{
     collections::BTreeMap,
@@ -7,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use futures::future::{join_all, join3};
+use futures::future::{join, join_all};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::{Api, Client};
 use mcdns_api::site::inbox;
@@ -45,6 +47,7 @@ pub(super) struct Exchange {
     data_key: String,
     outgoing: watch::Sender<Option<Offer>>,
     received: Mutex<BTreeMap<SiteName, Offer>>,
+    sent: Mutex<BTreeMap<SiteName, Option<Offer>>>,
     problems: Mutex<BTreeMap<(SiteName, Direction), String>>,
     /// Notified when an offer or a problem has changed.
     pub(super) news: Notify,
@@ -58,12 +61,13 @@ enum Direction {
 
 impl Exchange {
     pub(super) fn new(apex: &OwnerName) -> Self {
-        let (outgoing, received, problems, news) = Default::default();
+        let (outgoing, received, sent, problems, news) = Default::default();
         Self {
             apex: apex.clone(),
             data_key: object_name("v1", Document::Keys, apex),
             outgoing,
             received,
+            sent,
             problems,
             news,
         }
@@ -77,7 +81,7 @@ impl Exchange {
     pub(super) fn peers(&self, view: SiteView) -> Peers {
         let mut offers = lock(&self.received).clone();
         offers.retain(|site, _| view.servers.contains_key(site));
-        Peers { view, offers }
+        Peers { view, offers, sent: lock(&self.sent).clone() }
     }
 
     pub(super) fn findings(&self) -> Vec<Diagnostic> {
@@ -87,23 +91,52 @@ impl Exchange {
     }
 
     /// Runs until the runtime stops. A server that does not answer delays no other.
-    pub(super) async fn run(&self, host: Client, mut servers: Servers, mut views: watch::Receiver<SiteView>) {
+    pub(super) async fn run(&self, host: Client, servers: Servers, views: watch::Receiver<SiteView>) {
+        tokio::select! {
+            () = self.receive_all(&host, views) => {}
+            () = self.send_all(servers) => {}
+        }
+    }
+
+    async fn receive_all(&self, host: &Client, mut views: watch::Receiver<SiteView>) {
         loop {
             let sites: Vec<_> = views.borrow_and_update().servers.keys().cloned().collect();
-            let targets = servers.borrow_and_update().clone();
             lock(&self.received).retain(|site, _| sites.contains(site));
-            if !std::mem::take(&mut *lock(&self.problems)).is_empty() {
-                self.news.notify_one();
-            }
-            let receivers = join_all(sites.iter().map(|site| self.receive(site, &host)));
-            let senders = join_all(sites.iter().filter_map(|site| Some(self.send(site, targets.get(site)?))));
+            self.forget_problems(Direction::Incoming);
+            let receivers = join_all(sites.iter().map(|site| self.receive(site, host)));
             let relinked = async { views.wait_for(|view| !view.servers.keys().eq(&sites)).await.is_ok() };
             tokio::select! {
-                _ = join3(receivers, senders, pending::<()>()) => {}
-                () = changed(&mut servers) => {}
+                _ = join(receivers, pending::<()>()) => {}
                 is_running = relinked => if !is_running { return },
             }
         }
+    }
+
+    /// At a start, the clients come before the runtime has the Sites.
+    async fn send_all(&self, mut servers: Servers) {
+        loop {
+            let targets = servers.borrow_and_update().clone();
+            lock(&self.sent).retain(|site, _| targets.contains_key(site));
+            self.forget_problems(Direction::Outgoing);
+            let senders = join_all(targets.iter().map(|(site, server)| self.send(site, server)));
+            tokio::select! {
+                _ = join(senders, pending::<()>()) => {}
+                () = changed(&mut servers) => {}
+            }
+        }
+    }
+
+    fn forget_problems(&self, direction: Direction) {
+        let mut problems = lock(&self.problems);
+        if !problems.is_empty() {
+            self.news.notify_one();
+        }
+        problems.retain(|(_, of), _| *of != direction);
+    }
+
+    fn offer_in(&self, secret: Option<&Secret>) -> Result<Option<Offer>, StoreError> {
+        let entry = secret.and_then(|secret| secret.data.as_ref()?.get(&self.data_key));
+        entry.map(|entry| Offer::parse(&String::from_utf8_lossy(&entry.0), &self.apex)).transpose()
     }
 
     async fn receive(&self, site: &SiteName, host: &Client) {
@@ -117,8 +150,7 @@ impl Exchange {
     }
 
     fn accept(&self, site: &SiteName, secret: Option<&Secret>) -> Result<(), StoreError> {
-        let entry = secret.and_then(|secret| secret.data.as_ref()?.get(&self.data_key));
-        let offer = entry.map(|entry| Offer::parse(&String::from_utf8_lossy(&entry.0), &self.apex)).transpose()?;
+        let offer = self.offer_in(secret)?;
         let mut received = lock(&self.received);
         if received.remove(site) != offer {
             self.news.notify_one();
@@ -130,13 +162,8 @@ impl Exchange {
     async fn send(&self, site: &SiteName, server: &Server) {
         let (secret, mut outgoing) = (secret_in(&server.client, &server.namespace), self.outgoing.subscribe());
         loop {
-            let text = outgoing.borrow_and_update().as_ref().map(Offer::to_text);
-            let Some(text) = text else {
-                self.note(site, Direction::Outgoing, None);
-                changed(&mut outgoing).await;
-                continue;
-            };
-            let result = self.write(&secret, text).await;
+            let offer = outgoing.borrow_and_update().clone();
+            let result = self.write(site, &secret, offer).await;
             self.note(site, Direction::Outgoing, result.clone().err());
             tokio::select! {
                 () = wait_for_change(&secret, result) => {}
@@ -146,11 +173,28 @@ impl Exchange {
         }
     }
 
-    /// Writes the entry unless it is there already. Returns the version to watch from.
-    async fn write(&self, secret: &NamedObject<Secret>, text: String) -> Result<String, StoreError> {
-        let (found, version) = request(secret.read()).await?;
-        let (mut object, entry) = (found.unwrap_or_default(), ByteString(text.into_bytes()));
-        if object.data.get_or_insert_default().insert(self.data_key.clone(), entry.clone()) != Some(entry) {
+    /// Reads the entry, and replaces it if the offer is newer. Returns the version to watch from.
+    async fn write(
+        &self,
+        site: &SiteName,
+        secret: &NamedObject<Secret>,
+        offer: Option<Offer>,
+    ) -> Result<String, StoreError> {
+        let read = request(secret.read()).await;
+        let known = lock(&self.sent).get(site).cloned();
+        let sent = match &read {
+            // An invalid entry is replaced.
+            Ok((found, _)) => self.offer_in(found.as_ref()).unwrap_or_default(),
+            Err(_) => known.clone().flatten(),
+        };
+        if known.as_ref() != Some(&sent) {
+            lock(&self.sent).insert(Arc::clone(site), sent.clone());
+            self.news.notify_one();
+        }
+        let (found, version) = read?;
+        if let Some(offer) = offer.filter(|offer| sent.is_none_or(|sent| *offer != sent && offer.supersedes(&sent))) {
+            let mut object = found.unwrap_or_default();
+            object.data.get_or_insert_default().insert(self.data_key.clone(), ByteString(offer.to_text().into_bytes()));
             request(secret.write(object)).await?;
         }
         Ok(version)

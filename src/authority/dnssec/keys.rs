@@ -23,8 +23,6 @@ use crate::store::StoreError;
 
 /// The longest time that a wait allows for a change to reach all servers, in seconds.
 const MAX_MARGIN: Ttl = 300;
-/// The end of a wait that has not begun, because a site lacks the new key: the last second of the year 9999.
-pub(super) const NEVER: u64 = 253_402_300_799;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -36,6 +34,9 @@ pub(super) struct Keys {
     /// Further keys that linked sites had, sorted by ID. The parent may have the DS of any of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) additional: Vec<Key>,
+    /// The wait of the rollover has not begun, because a site lacks the new key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) suspended: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,7 +132,7 @@ impl fmt::Debug for Key {
 
 impl Keys {
     pub(super) fn new(zone: OwnerName, key: Key) -> Self {
-        Self { zone, key, rollover: None, additional: Vec::new() }
+        Self { zone, key, rollover: None, additional: Vec::new(), suspended: false }
     }
 
     pub(super) fn parse(text: &str, apex: &OwnerName) -> Result<Self, StoreError> {
@@ -146,6 +147,10 @@ impl Keys {
         self.key.identify()?;
         self.rollover.iter_mut().try_for_each(|rollover| rollover.key.identify())?;
         self.additional.iter_mut().try_for_each(Key::identify)?;
+        // An older release, or a crash between two files, leaves the fields of linked sites behind.
+        let ids = self.ids();
+        self.additional.retain(|key| !ids.contains(&key.id));
+        self.suspended &= self.rollover.is_some();
         Ok(self)
     }
 
@@ -157,9 +162,11 @@ impl Keys {
         let live = || candidates.iter().flat_map(|keys| keys.all()).filter(is_live);
         let current = candidates.iter().map(|keys| &keys.key).filter(is_live);
         let key = current.min_by_key(|&key| (key.created, &key.id)).or_else(|| live().next())?;
-        let mut rollovers = candidates.iter().filter(|keys| keys.key.id == key.id).flat_map(|keys| &keys.rollover);
-        let rollover = rollovers.find(|rollover| !retired.contains(&rollover.key.id)).cloned();
-        let united = Self { rollover, ..Self::new(candidates.first()?.zone.clone(), key.clone()) };
+        let rolling = candidates.iter().find(|keys| {
+            keys.key.id == key.id && keys.rollover.as_ref().is_some_and(|rollover| !retired.contains(&rollover.key.id))
+        });
+        let (rollover, suspended) = rolling.map(|keys| (keys.rollover.clone(), keys.suspended)).unwrap_or_default();
+        let united = Self { rollover, suspended, ..Self::new(candidates.first()?.zone.clone(), key.clone()) };
         let additional: BTreeMap<_, _> = live().filter(|key| !united.has(&key.id)).map(|key| (&key.id, key)).collect();
         Some(Self { additional: additional.into_values().cloned().collect(), ..united })
     }
@@ -206,18 +213,15 @@ impl Keys {
     }
 
     /// The keys while a site lacks the new one: a timed wait starts again once it has the key.
-    pub(super) fn suspended(mut self) -> Self {
-        if let Some(rollover) = &mut self.rollover {
-            rollover.until = NEVER;
-        }
-        self
+    pub(super) fn suspended(self) -> Self {
+        Self { suspended: self.rollover.is_some(), ..self }
     }
 
     /// The keys after the step that is due. `parent` is `None` if it could not be asked.
     pub(super) fn advance(&self, parent: Option<ParentView>, max_ttl: Ttl, now: u64) -> Self {
         let Some(mut rollover) = self.rollover.clone() else { return self.clone() };
         rollover.parent_ttl = parent.map_or(0, |parent| parent.ttl).max(rollover.parent_ttl);
-        if rollover.until == NEVER {
+        if self.suspended {
             let parent_ttl = if rollover.phase == Phase::Retiring { rollover.parent_ttl } else { 0 };
             rollover.until = after(now, parent_ttl.max(max_ttl), max_ttl);
         }
@@ -229,7 +233,7 @@ impl Keys {
             (Phase::Retiring, Some(true), true) => return Self::new(self.zone.clone(), rollover.key),
             _ => {}
         }
-        Self { rollover: Some(rollover), ..self.clone() }
+        Self { rollover: Some(rollover), suspended: false, ..self.clone() }
     }
 }
 
@@ -250,6 +254,7 @@ mod tests {
     use proptest::{collection::vec, option, prelude::*, test_runner::RngSeed};
 
     use super::*;
+    use crate::key_parts;
 
     fn rolling() -> (Keys, Key) {
         let old =
@@ -278,6 +283,20 @@ mod tests {
             assert_eq!(keys.rollover.as_ref().map(|rollover| rollover.phase), expected, "at {now}");
         }
         assert_eq!(keys.key, new);
+    }
+
+    #[test]
+    fn the_main_part_has_only_the_released_fields() {
+        let (plain, _) = rolling();
+        assert_eq!(key_parts::split(&plain.to_text()), (plain.to_text(), None));
+        let united = Keys { additional: vec![rolling().1], ..plain.clone() }.suspended();
+        let (main, linked) = key_parts::split(&united.to_text());
+        let fields: BTreeMap<String, serde_json::Value> = from_json(&main).expect("an object");
+        assert!(fields.keys().eq(["key", "rollover", "zone"]));
+        let read = |linked| Keys::parse(&key_parts::join(main.clone(), linked)?, &united.zone);
+        assert_eq!(read(linked.as_deref()).as_ref(), Ok(&united));
+        assert_eq!([read(None), read(Some("{}"))], [Ok(plain.clone()), Ok(plain)]);
+        assert!(read(Some("")).is_err() && read(Some(&main)).is_err());
     }
 
     #[test]

@@ -14,10 +14,10 @@ mod status;
 
 use std::{
     sync::{
-        Arc, Mutex,
-        atomic::{AtomicU64, Ordering},
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use futures::FutureExt as _;
@@ -50,15 +50,20 @@ use signer::Signer;
 
 /// The longest time between two looks at a rollover, in seconds.
 const ROLLOVER_PERIOD: u32 = 60;
+/// How long readiness waits for the other servers. Without its host, a replica has no credentials for them.
+const SITES_LIMIT: Duration = Duration::from_secs(20);
 
 /// A zone that is signed online.
 #[derive(Debug)]
 pub struct SignedZone {
     keeper: Keeper<Store>,
     exchange: Exchange,
-    /// What was last reported to the runtime about the keys, and about their exchange.
+    /// What was last reported to the runtime about the keys, and about other sites.
     key_state: Mutex<Option<KeyState>>,
-    exchange_findings: Mutex<Vec<Diagnostic>>,
+    site_findings: Mutex<Vec<Diagnostic>>,
+    /// Since the start, the keys have been compared with those that the other servers have from this site.
+    is_compared: AtomicBool,
+    linked_at: OnceLock<Instant>,
     settings: DnssecSettings,
     /// The keys that the runtime has.
     loaded: Mutex<Option<(Keys, Arc<Signer>)>>,
@@ -85,7 +90,7 @@ pub enum RolloverError {
 
 impl SignedZone {
     pub(crate) fn open(store: Store, settings: DnssecSettings, setup: &mut Setup) -> Self {
-        let (exchange_findings, loaded, signatures, parent_problem, turn, wake) = Default::default();
+        let (site_findings, loaded, signatures, parent_problem, turn, wake) = Default::default();
         let apex = store.apex.clone();
         let keeper = Keeper::open(store, apex.clone(), settings.algorithm);
         let (exchange, key_state) = (Exchange::new(&apex), Mutex::new(Some(KeyState::Held)));
@@ -93,7 +98,9 @@ impl SignedZone {
             keeper,
             exchange,
             key_state,
-            exchange_findings,
+            site_findings,
+            is_compared: AtomicBool::new(false),
+            linked_at: OnceLock::new(),
             settings,
             loaded,
             signatures,
@@ -126,6 +133,15 @@ impl SignedZone {
     /// False while the keys cannot be read or written, are lost, or conflict with those in use.
     pub fn is_readable(&self) -> bool {
         self.store().problem().is_none()
+    }
+
+    /// True while a replica of a linked site has just started, and its keys may be from a backup.
+    #[doc(hidden)]
+    pub fn awaits_sites(&self) -> bool {
+        self.store().may_write()
+            && !self.is_compared.load(Ordering::Relaxed)
+            && self.store().site_view().membership.is_linked()
+            && self.linked_at.get().is_none_or(|at| at.elapsed() < SITES_LIMIT)
     }
 
     /// Fails at a site that leaves rollovers to the coordinator.
@@ -193,13 +209,18 @@ impl SignedZone {
     }
 
     fn update_peers(&self) {
-        self.keeper.set_peers(self.exchange.peers(self.store().site_view()));
+        let view = self.store().site_view();
+        if view.membership.is_linked() {
+            self.linked_at.get_or_init(Instant::now);
+        }
+        self.keeper.set_peers(self.exchange.peers(view));
     }
 
     /// Reads the keys, and advances a rollover.
     async fn step(&self) -> Result<Current, StoreError> {
         let current = self.keeper.refresh(now()).await?;
         self.serve().await;
+        self.is_compared.fetch_or(self.keeper.peers().are_asked(), Ordering::Relaxed);
         *lock(&self.parent_problem) = match self.loaded().filter(|_| current.keys.rollover.is_some()) {
             Some((_, signer)) if self.leads().await => {
                 let parent = parent::ask(&signer, &self.settings.parent_servers).await;
@@ -224,8 +245,8 @@ impl SignedZone {
 
     /// Hands the outcome of a refresh, and the keys in use, to the runtime and the other sites.
     async fn report(&self, result: &Result<Current, StoreError>) {
-        let findings = self.exchange.findings();
-        let before = std::mem::replace(&mut *lock(&self.exchange_findings), findings.clone());
+        let findings = self.site_findings();
+        let before = std::mem::replace(&mut *lock(&self.site_findings), findings.clone());
         let is_news = self.note(result) || before != findings;
         if self.serve().await || is_news {
             self.store().runtime.report_status(self.store().source, self.source_status());
@@ -285,15 +306,18 @@ impl SignedZone {
             Some(_) => "the keys that were read last stay in use",
             None => "queries that ask for signatures get SERVFAIL",
         });
-        status.findings.extend(self.exchange.findings());
-        if self.loaded().is_some_and(|(keys, _)| keys.rollover.is_none() && !keys.additional.is_empty()) {
+        status.findings.extend(self.site_findings());
+        status
+    }
+
+    fn site_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = self.exchange.findings();
+        if self.keeper.in_use().is_some_and(|keys| keys.rollover.is_none() && !keys.additional.is_empty()) {
             let message = format!("{}: linked sites had different keys, so all of them sign", self.store());
             let help = format!("replace them with one: `mcdns dnssec rollover {}`", self.store().apex);
-            status
-                .findings
-                .push(Diagnostic::new(Reason::KeysUnited, message).with_severity(Severity::Warning).help(help));
+            findings.push(Diagnostic::new(Reason::KeysUnited, message).with_severity(Severity::Warning).help(help));
         }
-        status
+        findings
     }
 }
 

@@ -26,6 +26,8 @@ pub(super) struct Offer {
 pub(super) struct Peers {
     pub(super) view: SiteView,
     pub(super) offers: BTreeMap<SiteName, Offer>,
+    /// This site's own offer at each server that has answered or failed to. After a restore, it is newer than the host.
+    pub(super) sent: BTreeMap<SiteName, Option<Offer>>,
 }
 
 impl Offer {
@@ -34,12 +36,29 @@ impl Offer {
         Ok(Self { keys: keys.checked(apex)?, marker })
     }
 
+    /// True if replacing `other` loses no key, retirement or adoption.
+    pub(super) fn supersedes(&self, other: &Self) -> bool {
+        let mut marker = self.marker.clone();
+        marker.learn(&other.marker);
+        marker == self.marker && other.keys.all().all(|key| self.keys.has(&key.id) || marker.retired.contains(&key.id))
+    }
+
     pub(super) fn to_text(&self) -> String {
         serde_json::json!(self).to_string()
     }
 }
 
 impl Peers {
+    /// The offers of the other servers, and the own ones that they have.
+    pub(super) fn all_offers(&self) -> impl Iterator<Item = &Offer> {
+        self.offers.values().chain(self.sent.values().flatten())
+    }
+
+    /// True if every other server has been asked for the own offer.
+    pub(super) fn are_asked(&self) -> bool {
+        self.view.membership != Membership::Unknown && self.view.servers.keys().all(|site| self.sent.contains_key(site))
+    }
+
     /// The servers that have not stored the rollover of `keys`.
     pub(super) fn lagging(&self, keys: &Keys) -> Vec<&str> {
         let lags = |site: &&SiteName| self.offers.get(*site).is_none_or(|offer| offer.keys.ids() != keys.ids());
@@ -62,7 +81,7 @@ impl Peers {
     /// Adds to a marker which keys the others have retired or adopted.
     pub(super) fn inform(&self, marker: &mut Marker) {
         marker.linked = true;
-        for offer in self.offers.values() {
+        for offer in self.all_offers() {
             marker.learn(&offer.marker);
         }
     }

@@ -17,7 +17,7 @@ use hickory_proto::{
     serialize::binary::BinEncodable,
 };
 use mcdns_answer::ZoneSigner;
-use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
+use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Ttl, encoded_record_length};
 
 use super::keys::{Key, Keys};
 
@@ -26,6 +26,8 @@ const BACKDATING: u64 = 86_400;
 const VALIDITY: u64 = 3 * 86_400;
 /// The TTL of DNSKEY, CDS and CDNSKEY, unless `maxTtl` is lower.
 const KEY_TTL: Ttl = 3600;
+/// An RRset above this size gets only the signatures that fit into [`SIGNATURE_ROOM`], which are at least two.
+const LARGE_RRSET: usize = 48 << 10;
 
 static IDENTITIES: AtomicU64 = AtomicU64::new(0);
 
@@ -33,6 +35,8 @@ static IDENTITIES: AtomicU64 = AtomicU64::new(0);
 #[derive(Debug)]
 pub(super) struct Signer {
     pub(super) keys: Vec<LoadedKey>,
+    /// The indexes of the keys, in the order in which a large RRset needs their signatures.
+    priorities: Vec<usize>,
     apex: Name,
     apex_rrsets: Vec<Rrset>,
     max_ttl: Ttl,
@@ -70,7 +74,7 @@ impl Signer {
         // Every owner name is a valid name.
         let apex = Name::from_labels(apex.labels()).unwrap_or_default();
         let identity = IDENTITIES.fetch_add(1, Ordering::Relaxed);
-        Self { keys: Vec::new(), apex, apex_rrsets: Vec::new(), max_ttl, identity, signatures }
+        Self { keys: Vec::new(), priorities: Vec::new(), apex, apex_rrsets: Vec::new(), max_ttl, identity, signatures }
     }
 
     /// `None` if a key is invalid, which [`Keys::parse`] rules out.
@@ -83,7 +87,12 @@ impl Signer {
             Rrset::new(RecordType::CDS, ttl, wanted().map(|key| encode(&key.ds)).collect()),
             Rrset::new(RecordType::CDNSKEY, ttl, wanted().map(|key| encode(&key.dnskey)).collect()),
         ];
-        Some(Self { keys: loaded, apex_rrsets, ..self })
+        // Every algorithm must sign (RFC 4035 section 2.2).
+        let first = usize::from(keys.wants_new_ds());
+        let second = loaded.iter().position(|key| key.ds.algorithm() != loaded[first].ds.algorithm());
+        let mut priorities: Vec<_> = (0..loaded.len()).collect();
+        priorities.sort_by_key(|index| (*index != first, Some(*index) != second));
+        Some(Self { keys: loaded, priorities, apex_rrsets, ..self })
     }
 
     pub(super) fn apex(&self) -> &Name {
@@ -126,7 +135,7 @@ impl ZoneSigner for Signer {
             records.extend([owner, &record_type.0.to_be_bytes(), &[0, 1], &ttl.to_be_bytes(), &length, data].concat());
         }
         let time = |seconds: u64| SerialNumber::new(u32::try_from(seconds % (1 << 32)).unwrap_or_default());
-        let sign = |key: &LoadedKey| {
+        let sign = |key: &LoadedKey| -> Option<Box<[u8]>> {
             let head = encode(&SigInput {
                 type_covered: record_type.0.into(),
                 algorithm: key.ds.algorithm(),
@@ -141,6 +150,36 @@ impl ZoneSigner for Signer {
             self.signatures.fetch_add(1, Ordering::Relaxed);
             Some([&head[..], &signature].concat().into())
         };
-        self.keys.iter().map(sign).collect()
+        if data.iter().map(|data| encoded_record_length(data)).sum::<usize>() <= LARGE_RRSET {
+            return self.keys.iter().map(sign).collect();
+        }
+        let mut signatures: Vec<Box<[u8]>> =
+            self.priorities.iter().map(|index| sign(&self.keys[*index])).collect::<Option<_>>()?;
+        signatures.truncate(SIGNATURE_ROOM / encoded_record_length(signatures.first()?));
+        Some(signatures)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_config::KeyType::{EcdsaP256, Ed25519};
+    use mcdns_dns::{RECORD_HEAD, max_rrset_octets};
+
+    use super::*;
+
+    #[test]
+    fn the_signatures_of_many_keys_fit_beside_the_largest_rrset_and_cover_both_algorithms() {
+        let key = |algorithm| Key::generate(algorithm, 0).expect("a key");
+        for (zone, count) in [("example.com".to_owned(), 6), (vec!["a".repeat(62); 4].join("."), 2)] {
+            let apex: OwnerName = zone.parse().expect("a name");
+            let mut keys = Keys::new(apex.clone(), key(Ed25519));
+            keys.additional = [Ed25519; 6].into_iter().chain([EcdsaP256]).map(key).collect();
+            let signer = Signer::empty(&apex, 60, Arc::default()).with_keys(&keys).expect("valid keys");
+            let sign = |size| signer.sign(apex.as_wire(), RecordType::TXT, 60, &[&vec![0; size]], 0).expect("keys");
+            assert_eq!(sign(1).len(), 8);
+            let signatures = sign(max_rrset_octets(apex.as_wire()) - SIGNATURE_ROOM - RECORD_HEAD);
+            assert!(signatures.iter().map(|one| encoded_record_length(one)).sum::<usize>() <= SIGNATURE_ROOM);
+            assert_eq!((signatures.len(), signatures[0][2], signatures[1][2]), (count, 15, 13));
+        }
     }
 }

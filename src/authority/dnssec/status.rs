@@ -6,7 +6,7 @@ use mcdns_dns::{RecordType, display_rdata};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Phase, SignedZone, keys::NEVER, signer::encode};
+use super::{Phase, SignedZone, signer::encode};
 use crate::{lock, store::Storage as _};
 
 /// The keys of a zone that is signed online.
@@ -82,16 +82,15 @@ impl SignedZone {
         status.rollover = keys.rollover.as_ref().map(|rollover| RolloverStatus {
             phase: rollover.phase,
             started: rollover.key.created,
-            until: (rollover.phase != Phase::AwaitingDs && rollover.until != NEVER).then_some(rollover.until),
+            until: (rollover.phase != Phase::AwaitingDs && !keys.suspended).then_some(rollover.until),
         });
         let peers = self.keeper.peers();
         let lagging = if self.store().may_write() { peers.lagging(&keys).join(", ") } else { String::new() };
-        let is_suspended = keys.rollover.as_ref().is_some_and(|rollover| rollover.until == NEVER);
         status.summary = match keys.rollover.as_ref().map(|rollover| (rollover.phase, show(rollover.until))) {
             Some(_) if !lagging.is_empty() => {
                 format!("rollover: waiting for the new key to reach site {lagging}; do not change the DS")
             }
-            Some(_) if is_suspended => "rollover: waiting for the coordinator; do not change the DS".to_owned(),
+            Some(_) if keys.suspended => "rollover: waiting for the coordinator; do not change the DS".to_owned(),
             None if !keys.additional.is_empty() => {
                 "signed with the keys of several sites; a rollover replaces them with one".to_owned()
             }

@@ -28,7 +28,7 @@ impl<S: Storage> Keeper<S> {
         now: u64,
     ) -> Result<Option<Current>, StoreError> {
         let (marker, peers, own) = (parse_marker(text), self.peers(), self.own_keys().ok().flatten());
-        let others: Vec<_> = peers.offers.values().map(|offer| &offer.keys).chain(&own).collect();
+        let others: Vec<_> = peers.all_offers().map(|offer| &offer.keys).chain(&own).collect();
         if found.is_none() && (others.is_empty() || !self.store.may_write()) {
             return self.supply(text, &stored, now).await.map(|()| None);
         }

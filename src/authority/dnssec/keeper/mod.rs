@@ -136,8 +136,14 @@ impl<S: Storage> Keeper<S> {
         if self.peers().lagging(keys).is_empty() {
             keys.advance(parent, max_ttl, now)
         } else {
-            // The parent's DS and its TTL are still followed.
-            keys.clone().suspended().advance(parent, max_ttl, now).suspended()
+            // The parent's DS and its TTL are still followed. The end of the wait stays, or each look would be a write.
+            let mut next = keys.clone().suspended().advance(parent, max_ttl, now).suspended();
+            if let (Some(after), Some(before)) = (&mut next.rollover, &keys.rollover)
+                && after.phase == before.phase
+            {
+                after.until = before.until;
+            }
+            next
         }
     }
 

@@ -35,6 +35,7 @@ struct Site {
     coordinator: usize,
     servers: BTreeMap<SiteName, Option<KeyState>>,
     inbox: BTreeMap<SiteName, Offer>,
+    sent: BTreeMap<SiteName, Option<Offer>>,
 }
 
 struct World {
@@ -62,6 +63,7 @@ impl Site {
             coordinator: 0,
             servers: (0..SITES).filter(|site| *site != own).map(|site| (name(site), Some(KeyState::Held))).collect(),
             inbox: BTreeMap::new(),
+            sent: BTreeMap::new(),
         }
     }
 
@@ -75,6 +77,7 @@ impl Site {
     }
 
     fn replace_pods(&mut self) {
+        self.sent.clear();
         for replica in &mut self.replicas {
             replica.keeper.store.copy.take();
             *replica = Replica::start(&replica.keeper.store);
@@ -98,20 +101,26 @@ impl World {
 
     /// Returns a keeper with what its site knows now. Its previous operation is cut short.
     fn keeper(&mut self, own: usize, replica: usize) -> Rc<Keeper<Machine>> {
-        let Site { replicas, coordinator, servers, inbox } = &mut self.sites[own];
+        let Site { replicas, coordinator, servers, inbox, sent } = &mut self.sites[own];
         let Replica { keeper, task } = &mut replicas[replica];
         *task = None;
         let membership =
             if *coordinator == own { Membership::Coordinator } else { Membership::Follower(Some(name(*coordinator))) };
         if !keeper.store.is_host_only {
             let view = SiteView { membership, leads: replica == 0, servers: servers.clone(), ledgers: Vec::new() };
-            keeper.set_peers(Peers { view, offers: inbox.clone() });
+            keeper.set_peers(Peers { view, offers: inbox.clone(), sent: sent.clone() });
         }
         Rc::clone(keeper)
     }
 
     fn refresh(&mut self, site: usize, replica: usize) -> Result<Keys, StoreError> {
         finish(self.keeper(site, replica).refresh(self.now)).map(|current| current.keys)
+    }
+
+    /// A site reads what it has written to another.
+    fn read_back(&mut self, from: usize, to: usize) {
+        let sent = self.sites[to].inbox.get(&name(from)).cloned();
+        self.sites[from].sent.insert(name(to), sent);
     }
 
     /// A leader writes its report and its offer to other sites.
@@ -123,7 +132,10 @@ impl World {
         let offer = text.map(|text| (name(from), Offer::parse(&text, &apex()).expect("what was written")));
         for to in targets.into_iter().filter(|to| *to != from) {
             self.sites[to].servers.insert(name(from), state);
-            self.sites[to].inbox.extend(offer.clone());
+            let inbox = &mut self.sites[to].inbox;
+            let newer = offer.clone().filter(|(site, offer)| inbox.get(site).is_none_or(|sent| offer.supersedes(sent)));
+            inbox.extend(newer);
+            self.read_back(from, to);
         }
     }
 
@@ -235,6 +247,25 @@ fn a_site_from_an_old_backup_revives_no_key() {
     world.sites[0] = Site::new(0);
     world.sites[0].set_secret(Some(backup));
     assert_eq!(world.settle(SITES), keys);
+}
+
+#[test]
+fn a_restored_site_has_the_current_key_before_any_other_site_writes() {
+    let mut world = World::signed();
+    let host = Rc::clone(&world.sites[1].replicas[0].keeper.store.host);
+    let (secret, marker) = (host.borrow().secret.clone(), host.borrow().marker.clone());
+    let inbox = world.sites[1].inbox.clone();
+    world.roll(0);
+    let keys = world.settle(SITES);
+    world.sites[1].set_secret(secret);
+    (host.borrow_mut().marker, world.sites[1].inbox) = (marker, inbox);
+    world.sites[1].replace_pods();
+    // The leader tries to write the old key.
+    world.deliver(1, [2]);
+    assert!(!world.keeper(1, 1).peers().are_asked());
+    assert_eq!(world.refresh(1, 1), Ok(keys));
+    world.read_back(1, 0);
+    assert!(world.keeper(1, 1).peers().are_asked());
 }
 
 #[test]

@@ -1,0 +1,39 @@
+//! Releases without linked sites refuse keys with unknown fields, so the fields of linked sites are stored apart.
+
+use serde_json::{Map, Value};
+
+use crate::store::StoreError;
+
+/// The entry of the Secret with those fields.
+pub(crate) const LINKED_KEY: &str = "linked.v1.json";
+/// Part of the name of their file.
+pub(crate) const LINKED_FILE: &str = "linked";
+const LINKED_FIELDS: [&str; 2] = ["additional", "suspended"];
+
+/// Returns the part that every release reads, and the rest if there is any.
+pub(crate) fn split(text: &str) -> (String, Option<String>) {
+    let mut main = parse(text).unwrap_or_default();
+    let linked: Map<_, _> = LINKED_FIELDS.into_iter().filter_map(|field| main.remove_entry(field)).collect();
+    if linked.is_empty() { (text.to_owned(), None) } else { (write(main), Some(write(linked))) }
+}
+
+/// Undoes [`split`]. An invalid `main` stays as it is, so that its error names the right line.
+pub(crate) fn join(main: String, linked: Option<&str>) -> Result<String, StoreError> {
+    let (Some(linked), Some(mut fields)) = (linked, parse(&main)) else { return Ok(main) };
+    match parse(linked).filter(|linked| linked.keys().all(|field| LINKED_FIELDS.contains(&field.as_str()))) {
+        Some(linked) if linked.is_empty() => Ok(main),
+        Some(linked) => {
+            fields.extend(linked);
+            Ok(write(fields))
+        }
+        None => Err(StoreError::Damaged("this is not a key file of mcdns".to_owned())),
+    }
+}
+
+fn parse(text: &str) -> Option<Map<String, Value>> {
+    serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()
+}
+
+fn write(fields: Map<String, Value>) -> String {
+    format!("{:#}\n", Value::Object(fields))
+}
