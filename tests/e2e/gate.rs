@@ -1,4 +1,4 @@
-//! A TCP relay that delays one request for as long as a test wants.
+//! A TCP relay that delays certain requests for as long as a test wants.
 
 use std::{
     io,
@@ -28,10 +28,10 @@ pub struct Gate {
 pub enum State {
     /// Everything passes.
     Open,
-    /// The next request with this text will be held.
+    /// Requests with this text will be held.
     Awaiting(String),
-    /// Its connection is blocked. Others pass.
-    Holding,
+    /// The connection of such a request is blocked, as are those of its retries. Others pass.
+    Holding(String),
     /// The server has sent something on that connection since the release.
     Answered,
 }
@@ -50,12 +50,12 @@ impl Gate {
         Self { address, state, listener }
     }
 
-    /// Holds the next request that contains `text`.
+    /// Holds the requests that contain `text`.
     pub fn hold(&self, text: &str) {
         self.state.send_replace(State::Awaiting(text.to_owned()));
     }
 
-    /// Delivers the held request.
+    /// Delivers the held requests.
     pub fn release(&self) {
         self.state.send_replace(State::Open);
     }
@@ -82,10 +82,10 @@ async fn relay(mut client: TcpStream, server: SocketAddr, state: watch::Sender<S
             length = client.read(&mut request) => {
                 let length @ 1.. = length? else { return Ok(()) };
                 let text = String::from_utf8_lossy(&request[..length]);
-                let is_awaited = matches!(&*state.borrow(), State::Awaiting(part) if text.contains(part));
-                if is_awaited {
-                    state.send_replace(State::Holding);
-                    was_held = state.subscribe().wait_for(|state| *state == State::Open).await.is_ok();
+                let current = state.borrow().clone();
+                if let State::Awaiting(part) | State::Holding(part) = current && text.contains(&part) {
+                    state.send_replace(State::Holding(part));
+                    was_held = state.subscribe().wait_for(|state| !matches!(state, State::Holding(_))).await.is_ok();
                 }
                 server.write_all(&request[..length]).await?;
             }

@@ -105,7 +105,8 @@ impl Etcd {
     /// The current revision.
     #[track_caller]
     pub fn revision(&self) -> u64 {
-        self.range(0)["header"]["revision"].as_str().and_then(|revision| revision.parse().ok()).expect("a revision")
+        let counted = self.range(0, true);
+        counted["header"]["revision"].as_str().and_then(|revision| revision.parse().ok()).expect("a revision")
     }
 
     /// All values that are JSON, as they were at a revision.
@@ -113,13 +114,14 @@ impl Etcd {
     pub fn values_at(&self, revision: u64) -> Vec<Value> {
         let parse =
             |pair: &Value| serde_json::from_slice(&BASE64.decode(pair["value"].as_str()?.as_bytes()).ok()?).ok();
-        self.range(revision)["kvs"].as_array().into_iter().flatten().filter_map(parse).collect()
+        self.range(revision, false)["kvs"].as_array().into_iter().flatten().filter_map(parse).collect()
     }
 
     /// Reads all keys through etcd's JSON gateway. Revision 0 is the current one.
     #[track_caller]
-    fn range(&self, revision: u64) -> Value {
-        let body = json!({"key": "AA==", "range_end": "AA==", "revision": revision}).to_string();
+    fn range(&self, revision: u64, count_only: bool) -> Value {
+        let body =
+            json!({"key": "AA==", "range_end": "AA==", "revision": revision, "count_only": count_only}).to_string();
         wait_for("etcd answers", || {
             let (mut stream, mut response) = (TcpStream::connect(self.clients)?, String::new());
             stream.set_read_timeout(Some(crate::PATIENCE))?;

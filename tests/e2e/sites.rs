@@ -92,7 +92,7 @@ impl Sites {
     #[track_caller]
     pub fn link(&mut self) {
         let argument = |site: &Site| format!("{}{}", if site.is_agent { "--agent " } else { "" }, site.name);
-        self.run(&format!("link {}", self.all.iter().map(argument).collect::<Vec<_>>().join(" ")));
+        self.run(&format!("link --timeout 3m {}", self.all.iter().map(argument).collect::<Vec<_>>().join(" ")));
         for site in self.all.iter_mut().filter(|site| !site.is_agent) {
             site.mcdns.until_ready();
         }

@@ -199,8 +199,7 @@ async fn renew_leases(host: ApiServer, agents: u8) {
 
 /// A host that is its own member.
 fn cluster(name: &str) -> ApiServer {
-    let more =
-        [("mcdns.io/v1alpha1", "Site", "sites"), ("v1", "Namespace", "namespaces"), ("v1", "ConfigMap", "configmaps")];
+    let more = [("v1", "Namespace", "namespaces"), ("v1", "ConfigMap", "configmaps")];
     let more = more.map(|(api_version, kind, plural)| Resource { api_version, kind, plural });
     let cluster = ApiServer::new([host_resources(), member_resources(), more.into()].concat());
     cluster.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "uid": name}}));

@@ -72,7 +72,8 @@ impl Round {
         for service in ["web", "pay"] {
             proof.until_served(&self.survivors(), &name(service), &proof.addresses(&self.living(), BACKEND));
         }
-        proof.prefer(self.survivor, self.survivor);
+        // The TTL makes this an edit even in Ohio, whose superseded copy has the same tiers.
+        proof.prefer(self.survivor, self.survivor, 3);
         for site in [self.survivor, AGENT].map(|site| &proof.sites[site]) {
             site.deploy(&format!("shop/{}", self.new_service()), &site.address(BACKEND));
         }

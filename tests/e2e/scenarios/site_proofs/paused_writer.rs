@@ -18,11 +18,12 @@ fn the_write_of_a_deposed_holder_fails() {
         let gates = proof.destinations.gates.each_ref();
         let are_gates = |state: State| gates.iter().try_for_each(|gate| same("a gate", &gate.state(), &state));
 
+        let common_prefix = proof.sites[AGENT].address(20);
         for gate in gates {
-            gate.hold(&stale[0]);
+            gate.hold(&common_prefix);
         }
         proof.sites[AGENT].deploy("shop/sent", &stale[0]);
-        proof.until("a batch is on its way to each destination", || are_gates(State::Holding));
+        proof.until("a batch is on its way to each destination", || are_gates(State::Holding(common_prefix.clone())));
         proof.sites[AGENT].deploy("shop/queued", &stale[1]);
         proof.until_served(&paused, &name("queued"), &stale[1..]);
         for &server in &paused {

@@ -115,7 +115,7 @@ impl<'a> Proof<'a> {
     fn link(&mut self) {
         self.apply_policy("ohio", "web", &json!({}));
         for server in SERVERS {
-            self.prefer(server, "ohio");
+            self.prefer(server, "ohio", 2);
         }
         self.until_everywhere(&["ohio"], "web", &self.addresses(&["ohio"], BACKEND));
         self.check("no lease before the link", same("holders", &self.destinations.holders(), &[None, None]));
@@ -127,13 +127,13 @@ impl<'a> Proof<'a> {
     }
 
     /// Applies a policy at `server` that makes `primary` the first tier of `pay`.
-    pub(super) fn prefer(&self, server: &str, primary: &str) {
-        self.apply_policy(server, "pay", &json!({"failover": {"tiers": [{"clusters": [primary]}]}}));
+    pub(super) fn prefer(&self, server: &str, primary: &str, ttl: u32) {
+        self.apply_policy(server, "pay", &json!({"ttl": ttl, "failover": {"tiers": [{"clusters": [primary]}]}}));
     }
 
     fn apply_policy(&self, server: &str, service: &str, more: &Value) {
         let mut spec = json!({"targetRefs": [{"kind": "Service", "name": service}], "ttl": 2,
-            "healthCheck": {"protocol": "HTTP", "port": PORT}});
+            "healthCheck": {"protocol": "HTTP", "port": PORT, "interval": "3s", "timeout": "3s"}});
         merge(&mut spec, more);
         self.sites[server].api().apply(kinds::TRAFFIC_POLICY, &traffic_policy(&format!("shop/{service}"), &spec));
     }
@@ -174,10 +174,11 @@ impl<'a> Proof<'a> {
 
     /// Waits for a condition; less long after a failure, which may be why it never holds.
     pub(super) fn until(&self, what: &str, mut probe: impl FnMut() -> Result<(), String>) {
-        let deadline = Instant::now() + Duration::from_secs(if self.failures.borrow().is_empty() { 120 } else { 50 });
+        let deadline =
+            Instant::now() + if self.failures.borrow().is_empty() { e2e::PATIENCE } else { e2e::PATIENCE / 3 };
         loop {
             match probe() {
-                Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(100)),
+                Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(250)),
                 result => return self.check(what, result),
             }
         }
