@@ -324,7 +324,15 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/authority",
-        may_use: Rooms::PureAnd(&["src/config", "src/control", "src/runtime", "src/serve", "src/state", "src/sites"]),
+        may_use: Rooms::PureAnd(&[
+            "src/api",
+            "src/config",
+            "src/control",
+            "src/runtime",
+            "src/serve",
+            "src/state",
+            "src/sites",
+        ]),
         tests_may_use: SUPPORT_AND_FUZZING,
         tests: Tests::Not,
         never: &[VENDORS, PRESENTATION],
