@@ -199,7 +199,7 @@ mod tests {
     fn every_field_of_the_crds_is_known() {
         for definition in mcdns_api::crd::crds() {
             let kind = definition["spec"]["names"]["kind"].as_str().expect("a kind");
-            if kind == mcdns_api::report::KIND {
+            if [mcdns_api::report::KIND, mcdns_api::site::KIND].contains(&kind) {
                 continue;
             }
             let resource = RESOURCES.iter().find(|resource| resource.kind_name() == kind).expect("a resource");

@@ -44,7 +44,7 @@ fn beside_kubefed_no_crd_changes_until_the_advised_command_is_run() {
     assert_eq!(crds(), of_kubefed);
 
     let versions = || crds().into_iter().map(|(_, version)| version).collect::<Vec<_>>();
-    let current = vec![json!(VERSION.to_string()); 8];
+    let current = vec![json!(VERSION.to_string()); 9];
     let advice = notes.lines().rev().find_map(|line| line.trim().strip_prefix("kubectl ")).expect("a command");
     kubectl(&world, advice);
     assert_eq!(versions(), current);
