@@ -218,9 +218,15 @@ impl SignedZone {
 
     /// Reads the keys, and advances a rollover.
     async fn step(&self) -> Result<Current, StoreError> {
-        let current = self.keeper.refresh(now()).await?;
-        self.serve().await;
-        self.is_compared.fetch_or(self.keeper.peers().are_asked(), Ordering::Relaxed);
+        let result = self.keeper.refresh(now()).await;
+        if result.is_ok() {
+            self.serve().await;
+        }
+        if self.keeper.peers().are_asked() && !matches!(result, Err(StoreError::Conflict | StoreError::Unavailable(_)))
+        {
+            self.is_compared.store(true, Ordering::Relaxed);
+        }
+        let current = result?;
         *lock(&self.parent_problem) = match self.loaded().filter(|_| current.keys.rollover.is_some()) {
             Some((_, signer)) if self.leads().await => {
                 let parent = parent::ask(&signer, &self.settings.parent_servers).await;

@@ -26,6 +26,7 @@ use crate::{
 
 const SECRET: &str = "mcdns-dnssec-example.com";
 const KEYS: &str = "keys.v1.json";
+const LINKED: &str = "linked.v1.json";
 const KEPT: &str = "kept.example.com TXT";
 const ROLLOVER: &str = "/api/v1/dnssec/example.com/rollover";
 const NEW_KEY: &str = "/api/v1/dnssec/example.com/new-key";
@@ -286,6 +287,26 @@ fn linked_sites_share_keys_and_records_and_a_survivor_continues() {
     assert_eq!(update(&sites["tokyo"].mcdns, &address(TWO)), "REFUSED");
     assert_contains(&expect(409, &sites["tokyo"].mcdns, "POST", ROLLOVER, None), &["site ohio"]);
 
+    let path = format!("{SYSTEM}/{SECRET}");
+    let data = |sites: &Sites| sites["ohio"].api().read(kinds::SECRET, &path).expect("a Secret")["data"].take();
+    let copy = sites["ohio"].mcdns.folder().join("state/dnssec-example.com");
+    let (old_data, old_copy) = (data(&sites), fs::read(&copy).expect("a copy"));
+    let backup = [
+        (kinds::SECRET, path.clone()),
+        (kinds::SECRET, "mcdns-site-tokyo/mcdns-keys".to_owned()),
+        (kinds::CONFIG_MAP, format!("{SYSTEM}/mcdns-zones")),
+    ]
+    .map(|(kind, name)| (kind, wait_for(&name, || sites["ohio"].api().read(kind, &name)), name));
+
+    // A further key changes nothing that an older release reads.
+    let other = fs::read(parent.mcdns.folder().join("state/dnssec-com")).expect("keys");
+    let other: Value = serde_json::from_slice(&other).expect("JSON");
+    let linked = BASE64.encode(json!({"additional": [other["key"]]}).to_string().as_bytes());
+    sites["tokyo"].api().patch(kinds::SECRET, &path, "", &json!({"data": {LINKED: linked}}));
+    sites["ohio"].mcdns.until_page("/api/v1/findings", |_, body| body.contains("keys-united"));
+    assert!(data(&sites)[KEYS] == old_data[KEYS] && data(&sites)[LINKED].is_string());
+    assert_eq!(fs::read(&copy).expect("a copy"), old_copy);
+
     sites["ohio"].kill();
     sites["tokyo"].replace_pod();
     sites["tokyo"].mcdns.until_ready();
@@ -306,6 +327,20 @@ fn linked_sites_share_keys_and_records_and_a_survivor_continues() {
         mcdns.until_data(HOST, &[TWO]);
     }
     assert_all_signed(&sites, &new);
+    assert!(data(&sites)[LINKED].is_null());
+
+    // A restored site has the new key when it is ready, although no other site runs.
+    sites["ohio"].mcdns.stop();
+    sites["tokyo"].mcdns.stop();
+    for (kind, object, name) in backup {
+        sites["ohio"].api().patch(kind, &name, "", &json!({"data": object["data"]}));
+    }
+    fs::write(&copy, old_copy).expect("a writable file");
+    sites["ohio"].mcdns.revive();
+    sites["ohio"].mcdns.until_ready();
+    assert_eq!(ds(&sites["ohio"].mcdns), new);
+    sites["tokyo"].mcdns.revive();
+    sites["tokyo"].mcdns.until_ready();
 
     sites.run("unlink ohio --context tokyo");
     sites["tokyo"].replace_pod();
