@@ -262,3 +262,11 @@ fn a_new_replica_waits_for_one_renewal_before_it_contradicts_the_status() {
         assert!(!replica.collector.is_in_doubt(replica.clocks().1));
     }
 }
+
+#[test]
+fn a_site_whose_reports_are_refused_is_leaderless() {
+    let mut replica = Replica::start(report(1, 5, "c1"));
+    assert_eq!(replica.run(10, heartbeat), ["heard"]);
+    assert!(replica.read("ohio", &report(1, 9, "c2"))[0].starts_with("refused"));
+    assert_eq!(replica.run(50, |now| Heartbeat { reported: Some((9, now)), ..heartbeat(now) }), ["leaderless 1030"]);
+}

@@ -33,6 +33,7 @@ mod replicas;
 mod reports;
 mod restore;
 mod routes;
+mod site_clusters;
 mod site_configuration;
 mod site_operations;
 mod site_proofs;

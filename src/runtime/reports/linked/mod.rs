@@ -12,7 +12,7 @@ use mcdns_model::{
     check::Reason,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
     report::{ListId, ListState, Lists},
-    site::{Link, Links, SiteOptions, SiteRole},
+    site::{Link, Links, SiteOptions, SiteRole, facts::Registry},
 };
 use mcdns_report::{Objects, Planner, Reader, Version};
 use mcdns_sites::SiteEvent;
@@ -40,6 +40,8 @@ struct Site {
 struct World {
     sites: Vec<Site>,
     links: Links,
+    /// A site that reads no report.
+    away: Option<usize>,
     now: Timestamp,
 }
 
@@ -103,6 +105,11 @@ impl Site {
                 name: NAMES[index].into(),
                 role: role(index),
                 join: index != OHIO,
+                registries: vec![Registry {
+                    namespace: "shop".into(),
+                    prefix: "public/g/".into(),
+                    servers: String::new(),
+                }],
                 ..SiteOptions::default()
             },
             events: vec![event(Vec::new(), false)],
@@ -144,7 +151,7 @@ impl World {
     fn unlinked() -> Self {
         let now = Timestamp(1_000_000);
         let sites = (0..3).map(|index| Site::new(index, Objects::new(), now)).collect();
-        let mut this = Self { sites, links: Links::new(), now };
+        let mut this = Self { sites, links: Links::new(), away: None, now };
         let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
         let record =
             Resource::ServiceRecord(ServiceRecordFact { domain_ref: "galactic".into(), ..Default::default() }.into());
@@ -232,7 +239,7 @@ impl World {
 
     fn news(&mut self, site: usize) -> Vec<Change> {
         let authors = (0..3).filter(|author| *author == site || site != AGENT && !self.links.is_empty());
-        let changes = authors.filter_map(|author| {
+        let changes = authors.filter(|_| self.away != Some(site)).filter_map(|author| {
             let objects = self.sites[author].report.clone();
             let version = self.sites[site].readers[author].read(&objects).ok()??;
             Some(if author == site {

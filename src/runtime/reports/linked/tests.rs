@@ -1,6 +1,7 @@
 use mcdns_model::{
     NamespacedName, RecordId, RecordKind, WorkloadKind, WorkloadRef,
-    export::{Export, Outside},
+    discovery::{NacosFact, NacosInstance},
+    export::Export,
     report::{Entry, Exporter, SiteReport},
     site::Contact,
 };
@@ -289,25 +290,109 @@ fn the_first_site_keeps_ns1_and_another_inherits_it() {
     assert_eq!(servers(&world, TOKYO), [Some(2), None, Some(2), None]);
 }
 
-#[test]
-fn a_service_in_two_registries_has_the_pools_of_both_while_both_are_followed() {
-    let mut world = World::new();
-    world.links.get_mut("factory").unwrap().clusters.insert("192.0.2.22".into());
-    world.tell(OHIO, SiteEvent::Links(world.links.clone()));
-    let key = ObjectKey::host(ResourceKind::NacosService, "shop", "cart");
-    for (site, address) in [(TOKYO, "192.0.2.21"), (AGENT, "192.0.2.22")] {
-        world.sites[site].lists.states.insert(ListId::of(&key), ListState::Current);
-        world.observe(site, Vec::new());
-        let outside = Some(Outside { region: None, availability_zone: None }.into());
-        let export = Export { outside, ..Export::new(SourceKind::Nacos, address.into(), targets([address])) };
-        let entry =
-            Entry::Exporter(Exporter { exports: vec![(workload("shop", "cart"), export)], ..Exporter::default() });
-        world.sites[site].planner.set(key.clone(), Some(entry.into()));
-    }
+/// Has a site read the Nacos service `cart` with this instance, or its deletion.
+fn register(world: &mut World, site: usize, address: Option<u8>, state: ListState) {
+    let instance = address.map(|last| NacosInstance {
+        address: [192, 0, 2, last].into(),
+        weight: 100,
+        cluster: None,
+        region: None,
+        availability_zone: None,
+    });
+    let fact = NacosFact::new("public", "g", "cart", instance.into_iter().collect());
+    let key = ObjectKey::host(ResourceKind::NacosService, "shop", &fact.id);
+    world.sites[site].lists.states.insert(ListId::of(&key), state);
+    let service = vec![Observation::new(key, Resource::Nacos(fact.into()))];
+    world.observe(site, if address.is_some() { service } else { deleted(service) });
     world.settle();
+}
+
+#[test]
+fn the_instances_in_the_separate_nacos_of_a_silent_site_stay() {
+    let mut world = World::new();
+    register(&mut world, OHIO, Some(21), ListState::Current);
+    register(&mut world, TOKYO, Some(22), ListState::Current);
+    world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
     assert_eq!(world.addresses(OHIO, &name("cart")), [21, 22]);
-    world.tell(OHIO, SiteEvent::Contact("factory".into(), Contact::Silent(world.now)));
-    assert_eq!(world.addresses(OHIO, &name("cart")), [21]);
+    register(&mut world, OHIO, None, ListState::Current);
+    assert_eq!(world.addresses(OHIO, &name("cart")), [22]);
+}
+
+#[test]
+fn a_stale_reading_of_a_shared_nacos_gives_way_also_for_new_pods() {
+    let mut world = World::new();
+    register(&mut world, OHIO, Some(21), ListState::Current);
+    register(&mut world, TOKYO, Some(21), ListState::Current);
+    register(&mut world, OHIO, None, ListState::Current);
+    for _ in 0..2 {
+        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
+        assert_eq!(serves(&mut world, "cart"), [false, true]);
+        world.restart(OHIO, |_| true);
+    }
+    register(&mut world, TOKYO, Some(21), ListState::Stale);
+    assert_eq!(serves(&mut world, "cart"), [false; 2]);
+    register(&mut world, OHIO, Some(22), ListState::Current);
+    assert_eq!([OHIO, TOKYO].map(|site| world.addresses(site, &name("cart"))), [[22]; 2]);
+}
+
+#[test]
+fn a_returning_server_holds_nothing_that_was_deleted_over_time() {
+    let (mut world, many) = with_many();
+    world.away = Some(OHIO);
+    for service in many.chunks(2) {
+        world.observe(AGENT, deleted(service.to_vec()));
+        world.wait(60);
+        world.restart(AGENT, |_| true);
+    }
+    assert_eq!(serves(&mut world, "s0"), [true, false]);
+    world.away = None;
+    assert_eq!(serves(&mut world, "s0"), [false; 2]);
+}
+
+#[test]
+fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_release() {
+    for returns_first in [true, false] {
+        let (mut world, many) = with_many();
+        world.away = Some(OHIO);
+        world.observe(AGENT, deleted(many[..2].to_vec()));
+        world.settle();
+        world.restart(AGENT, |key| !key.name.starts_with('s'));
+        world.away.take_if(|_| returns_first);
+        assert_eq!(serves(&mut world, "s1"), [true; 2]);
+        if returns_first {
+            let [ohio, tokyo] = [OHIO, TOKYO].map(|site| world.sites[site].state.holds().remove(0).checksum);
+            assert_eq!(ohio, tokyo);
+        }
+        release(&mut world, TOKYO);
+        world.settle();
+        world.away = None;
+        assert_eq!(serves(&mut world, "s1"), [false; 2]);
+    }
+}
+
+#[test]
+fn a_loss_is_held_if_the_report_was_lost_or_restored_with_the_objects() {
+    for backup in [Objects::new(), World::new().sites[AGENT].report.clone()] {
+        let (mut world, _) = with_many();
+        world.sites[AGENT].report = backup;
+        world.restart(AGENT, |key| !key.name.starts_with('s'));
+        assert_eq!(serves(&mut world, "s0"), [true; 2]);
+        release(&mut world, OHIO);
+        assert_eq!(serves(&mut world, "s0"), [false; 2]);
+    }
+}
+
+#[test]
+fn the_dnsendpoint_of_a_record_follows_known_addresses_while_a_report_is_missing() {
+    let mut world = World::new();
+    let record = RecordId::object(RecordKind::Service, NamespacedName::new("shop", "api"));
+    let published = world.sites[OHIO].state.engine().endpoints_of(&record).unwrap();
+    world.sites[AGENT].report.clear();
+    world.restart(OHIO, |_| true);
+    world.set_address(OHIO, "ohio", 4);
+    let (engine, endpoint) = (world.sites[OHIO].state.engine(), record.system_endpoint_name());
+    assert!(engine.amends_endpoint(&endpoint));
+    assert_eq!(engine.amend_endpoint(&endpoint, &published)[0].targets, ["192.0.2.2", "192.0.2.3", "192.0.2.4"]);
 }
 
 proptest! {
