@@ -38,8 +38,12 @@ impl ReportedStatus {
 
     /// States a new serial. Returns false if the Domain is in the host, and must be annotated instead.
     pub fn publish_serial(&mut self, engine: &Engine, domain: &str, serial: Serial, digest: u128) -> bool {
-        let is_remote = engine.is_remote_object(&domain_key(engine, domain));
-        self.state(Key::Serial(domain.into()), is_remote.then(|| Statement::Serial(serial, format!("{digest:032x}"))));
+        let (key, is_remote) = (Key::Serial(domain.into()), engine.is_remote_object(&domain_key(engine, domain)));
+        // The report is about to give this serial to earlier content.
+        if matches!(self.current().get(&key), Some(Statement::Serial(stated, _)) if serial <= *stated) {
+            return true;
+        }
+        self.state(key, is_remote.then(|| Statement::Serial(serial, format!("{digest:032x}"))));
         is_remote
     }
 
@@ -87,7 +91,7 @@ impl ReportedStatus {
                 let digest = u128::from_str_radix(digest, 16).unwrap_or_default();
                 self.new_serials.insert(domain.clone(), Some((*serial, digest)));
                 // This may be the last write of the previous leader.
-                if self.current().contains_key(key) {
+                if matches!(self.current().get(key), Some(Statement::Serial(stated, _)) if stated < serial) {
                     self.state(key.clone(), statement.cloned());
                 }
             }
@@ -122,12 +126,6 @@ impl ReportedStatus {
 
     fn state(&mut self, key: Key, statement: Option<Statement>) {
         let Some(stated) = &mut self.stated else { return };
-        // One serial must not stand for two contents.
-        if let (Some(Statement::Serial(old, _)), Some(Statement::Serial(new, _))) = (stated.get(&key), &statement)
-            && new <= old
-        {
-            return;
-        }
         if super::set(stated, &key, statement) {
             self.changed.insert(key);
         }

@@ -1,7 +1,10 @@
 //! Three servers with real engines. The tests play the hosts and carry the reports.
 
 use mcdns_engine::Options;
-use mcdns_model::{DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, Restored};
+use mcdns_model::{
+    DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored,
+    site::{SiteOptions, config::Winner},
+};
 
 use super::*;
 
@@ -284,9 +287,9 @@ fn a_loser_stays_out_of_force_until_it_is_edited() {
         }
         assert_eq!(agreed(&mut servers), None);
         assert_eq!(servers[0].loss(), Some(("WinnerGone", "tokyo")));
-        assert_eq!(servers[1].report().is_empty(), may_stamp, "the stamp replaces the tombstone");
         servers[0].apply(11);
         assert_eq!((agreed(&mut servers), servers[0].loss()), (Some(11), None));
+        assert!(servers[1].report().is_empty(), "the edit ends the tombstone");
     }
 }
 
@@ -337,6 +340,76 @@ fn a_restore_is_no_change() {
         server.config.set_progress(is_running, true);
         server.observe(observations);
         assert_eq!(agreed(&mut servers), Some(20), "case {case}");
+    }
+}
+
+#[test]
+fn no_restore_revives_a_loser() {
+    for case in 0..16 {
+        let [is_stamped, is_older, is_recreated, is_rebuilt] = [1, 2, 4, 8].map(|bit| case & bit != 0);
+        let mut servers = linked();
+        servers[0].apply(10);
+        if is_stamped {
+            settle(&mut servers, &ALL);
+        }
+        let (mut backup, inbox) = (Object::clone(&servers[0].host[&key("web")]), servers[0].inbox.clone());
+        for (site, ttl) in [(0, 10 + i64::from(is_older)), (1, 20)] {
+            servers[site].apply(ttl);
+            settle(&mut servers, &ALL);
+        }
+        servers[1].delete();
+        if is_rebuilt {
+            servers[0].delete();
+        }
+        settle(&mut servers, &ALL);
+        let server = &mut servers[0];
+        if is_recreated {
+            (backup.uid, backup.created) = (Some("new".into()), Some(Timestamp(server.clock)));
+            let (uid, created) = (backup.uid.clone(), backup.created);
+            let label = Restored { key: key("web"), uid, created, restore: "nightly".into() };
+            server.observe(vec![label.into(), Observation { key: key("web"), object: Some(backup.into()) }]);
+        } else {
+            (server.host, server.inbox) = ([(key("web"), backup.into())].into(), inbox);
+            server.restart(false);
+        }
+        assert_eq!(agreed(&mut servers), None, "case {case}");
+        assert!(servers[0].host[&key("web")].stamp().unwrap().lost_to.is_some(), "case {case}");
+
+        servers[0].delete();
+        settle(&mut servers, &ALL);
+        servers[0].clock = 0;
+        servers[0].apply(10);
+        assert_eq!(agreed(&mut servers), Some(10), "case {case}: a new object is a change");
+    }
+}
+
+#[test]
+fn a_command_does_not_hold_the_copies_that_have_lost() {
+    let lost = |key, resource| {
+        let content = Content { key, object: Object::new(resource).into(), rules: None };
+        let lost_to = Some(Winner { site: "tokyo".into(), version: 2 });
+        let object = content.object.with_stamp(Stamp { hash: content.hash(), version: 1, lost_to });
+        Observation { key: content.key, object: Some(object.into()) }
+    };
+    let mut local: Vec<_> = (0..10).map(|number| lost(key(&format!("web-{number}")), record(10))).collect();
+    local.push(Observation::new(domain_key(), domain("example.com")));
+    let mut engine = engine();
+    engine.load(&local, Some(Timestamp(0)));
+    let sites = crate::Sites::load(SiteOptions::default(), Vec::new(), None, local, &mut engine, Timestamp(0));
+    assert_eq!((engine.record_ids().count(), sites.config.findings().len()), (0, 10));
+}
+
+#[test]
+fn only_a_site_without_a_copy_writes_a_record_to_the_system_namespace() {
+    let mut servers = linked();
+    servers[0].apply_domain("example.com", None);
+    for name in ["web".to_owned(), "w".repeat(240)] {
+        let object = servers[0].edited(key(&name), record(10));
+        servers[0].observe(vec![object]);
+        settle(&mut servers, &ALL);
+        let id = RecordId::of(&key(&name)).unwrap();
+        let written = |site: usize| servers[site].engine.records_written_to(&id.system_endpoint_name());
+        assert_eq!([written(0), written(1)], [Vec::new(), vec![id.clone()]]);
     }
 }
 

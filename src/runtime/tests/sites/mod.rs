@@ -6,6 +6,7 @@
 //! 3. Some site publishes whenever one can.
 //! 4. Once the faults stop, all servers and the provider are right, one policy is in force, and no report is written.
 
+mod configuration;
 mod process;
 mod scenarios;
 mod world;
@@ -262,7 +263,7 @@ impl Federation {
         let runs = |site: &usize| !self.blocked.contains(site) && self.runs(*site);
         let is_able =
             |site: &usize| runs(site) && self.established.contains(site) && self.world.has_current_links(*site);
-        if (0..AGENT).any(|site| is_able(&site)) {
+        if (0..AGENT).any(|site| is_able(&site) && !self.state(site).lacks_configuration()) {
             let holder = self.holder().filter(runs).expect("a running site has the lease");
             let is_published = self.published(SITES[holder]).contains(&self.world.address(holder));
             // Without the report of another server, a holder lacks its policies and changes no published name.

@@ -1,0 +1,117 @@
+//! Objects that exist only at other sites, and objects that a server has not received.
+
+use mcdns_dns::Serial;
+use mcdns_model::{
+    NamespacedName, ObjectKey, ResourceKind,
+    discovery::SYSTEM_NAMESPACE,
+    site::{SiteHeader, StatementKey, config::Key},
+    traffic::AddressVerdict,
+};
+use mcdns_report::{COPY_NAME, Reader};
+use mcdns_runtime::{
+    State,
+    internal::{Change, Input},
+};
+use mcdns_sites::SiteEvent;
+
+use super::{Federation, SETTLE, SITES, Step, apex, policy_key, replica};
+
+const OHIO: usize = 0;
+const PARIS: usize = 1;
+const TOKYO: usize = 2;
+const NEW_POD: Step = Step::Start { site: TOKYO, has_state: false };
+
+fn domain_key() -> ObjectKey {
+    ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic")
+}
+
+impl Federation {
+    pub(super) fn state(&self, site: usize) -> &State {
+        &self.processes[site].as_ref().unwrap().state
+    }
+
+    fn without_copies() -> Self {
+        let mut this = Self::new();
+        this.world.hosts[TOKYO].objects.retain(|key, _| key.kind == ResourceKind::Cluster);
+        this.run(&[NEW_POD, Step::Wait(30)]);
+        this
+    }
+
+    fn serial(&self) -> Serial {
+        self.state(TOKYO).engine().snapshot().authoritative(&apex()).unwrap().soa().serial
+    }
+
+    /// Starts a follower that reads its host, and probes nothing. `edit` changes the headers of the other sites.
+    fn start_follower(&mut self, edit: impl Fn(&mut SiteHeader)) {
+        self.apply(NEW_POD);
+        let host = &self.world.hosts[TOKYO];
+        let mut changes = vec![Change::Site(SiteEvent::Links(host.links.clone()))];
+        for (site, objects) in host.reports.iter().enumerate() {
+            let mut version = Reader::new(COPY_NAME).read(objects).unwrap().unwrap();
+            changes.push(if site == TOKYO {
+                Change::Report(version)
+            } else {
+                edit(std::sync::Arc::make_mut(&mut version.report).site.as_mut().unwrap());
+                Change::Site(SiteEvent::Report(SITES[site].into(), version))
+            });
+        }
+        changes.push(Change::Objects(self.world.objects(TOKYO), None));
+        let state = &mut self.processes[TOKYO].as_mut().unwrap().state;
+        state.process(Input::Source(replica::event(changes, true, false)), self.world.now(TOKYO));
+    }
+}
+
+#[test]
+fn replicas_share_the_serial_of_a_domain_at_another_site() {
+    let mut sites = Federation::without_copies();
+    let first = sites.serial();
+    sites.run(&[Step::Move(PARIS), Step::Wait(30)]);
+    let second = sites.serial();
+    assert!(first < second);
+    for has_state in [false, true, true] {
+        sites.run(&[Step::Start { site: TOKYO, has_state }, Step::Wait(10)]);
+        assert_eq!(sites.serial(), second);
+    }
+    sites.check_agreement();
+
+    // A local copy continues the serials, with its annotation.
+    let domain = sites.world.hosts[OHIO].objects[&domain_key()].resource.clone();
+    sites.world.put(TOKYO, domain_key(), domain);
+    sites.run(&[Step::Move(PARIS), Step::Wait(10)]);
+    let statement = sites.state(TOKYO).sites().statement(&StatementKey::Config(Key::Serial("galactic".into())));
+    assert_eq!((sites.serial(), statement), (second, None));
+}
+
+#[test]
+fn a_new_replica_has_the_verdicts_of_its_leader_for_a_policy_at_another_site() {
+    let mut sites = Federation::without_copies();
+    sites.run(&[Step::Lose(OHIO), Step::Wait(10)]);
+    sites.start_follower(|_| {});
+    let engine = sites.state(TOKYO).engine();
+    assert!(engine.is_remote_object(&policy_key()));
+    let status = engine.policy_health(&NamespacedName::new("shop", "all")).unwrap();
+    let web = status.records.iter().find(|one| &*one.record.name.name == "web").unwrap();
+    let verdicts = [OHIO, PARIS].map(|site| web.view.verdict(sites.world.address(site).into()));
+    assert_eq!(verdicts, [AddressVerdict::Failing, AddressVerdict::Passing]);
+}
+
+#[test]
+fn no_name_is_denied_before_a_complete_report_of_every_server() {
+    let mut sites = Federation::new();
+    sites.start_follower(|header| header.is_complete = false);
+    assert_eq!(sites.query(TOKYO, "unknown"), None);
+    sites.run(&[Step::Wait(10)]);
+    assert_eq!(sites.query(TOKYO, "unknown"), Some([].into()));
+}
+
+#[test]
+fn a_server_without_the_policies_of_another_publishes_nothing() {
+    let mut sites = Federation::new();
+    let before = sites.published("tokyo");
+    sites.run(&[Step::Lose(OHIO), Step::Lose(PARIS)]);
+    sites.world.hosts[TOKYO].reports[PARIS].clear();
+    sites.run(&[NEW_POD, Step::Move(TOKYO), Step::Wait(SETTLE)]);
+    assert!(sites.state(TOKYO).unready_reason().is_some());
+    assert_eq!((sites.holder(), sites.published("tokyo")), (Some(OHIO), before));
+    sites.heal();
+}
