@@ -333,7 +333,7 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
     resources.sort_by_key(|row| row.resource_kind != ResourceKind::Cluster);
     let mut objects = Vec::new();
     let (mut observations, mut diagnostics) = (Vec::new(), Vec::new());
-    let mut known = 0;
+    let (mut known, mut stamps) = (0, BTreeMap::new());
     for resource in resources {
         let Some(path) = resource.listing_path(namespace) else { continue };
         let found = list(client, &path, resource, &mut diagnostics).await?;
@@ -346,6 +346,11 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
                 observations.extend(more);
                 diagnostics.extend(findings);
             } else {
+                // The reader of files ignores stamps.
+                if object["metadata"]["annotations"][mcdns_model::site::config::STAMP_ANNOTATION].is_string() {
+                    let listed = internal::read_listed(&object.to_string(), resource).unwrap_or_default().0;
+                    stamps.extend(listed.into_iter().filter_map(|one| Some((one.key, one.object?.sharing.clone()?))));
+                }
                 objects.push(object);
             }
         }
@@ -357,6 +362,11 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
         );
     }
     let mut read = read_objects(&objects)?;
+    for Observation { key, object } in &mut read.observations {
+        if let Some((object, stamp)) = object.as_mut().zip(stamps.remove(key)) {
+            Arc::make_mut(object).sharing = Some(stamp);
+        }
+    }
     read.observations.extend(observations);
     read.diagnostics.extend(diagnostics);
     Ok(read)

@@ -238,6 +238,16 @@ impl Cluster {
         changed
     }
 
+    /// Notes that policies or drains exist, so that a forbidden list of them is unread rather than empty.
+    pub(super) fn await_traffic(&mut self) {
+        self.awaits_traffic = true;
+        for watched in self.watches.iter_mut().filter(|one| one.row.is_traffic() && one.missing == Missing::Likely) {
+            if watched.meter.refusal().is_some() {
+                watched.missing = Missing::Reported;
+            }
+        }
+    }
+
     /// Whether the API server serves the required kinds that all Kubernetes versions have.
     fn is_healthy(&self) -> bool {
         let is_served = |watched: &WatchState| {

@@ -2,7 +2,7 @@
 
 use mcdns_api::{Standing, StandingKey, StandingKind};
 use mcdns_dns::Serial;
-use mcdns_model::{ObjectKey, RESTORE_LABEL, WorkloadRef};
+use mcdns_model::{ObjectKey, RESTORE_LABEL, RecordId};
 use mcdns_runtime::Published;
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ pub(super) fn is_foreign(kind: StandingKind, name: &str) -> bool {
     matches!(kind, StandingKind::Endpoint | StandingKind::ExternalDnsEndpoint)
         && !name.starts_with("service-")
         && !name.starts_with("ingress-")
-        && WorkloadRef::of_endpoint(name).is_none()
+        && !RecordId::is_system_endpoint(name)
 }
 
 /// The key by which the writer identifies an object.

@@ -8,6 +8,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     health::ProbeOutcome,
     report::{DISCOVERY_CONDITION, ListId, ListState, Lists, SiteReport},
+    site::{Statement, config},
 };
 use mcdns_report::{Unusable, Version};
 
@@ -46,6 +47,15 @@ impl ReportWatch {
     }
 }
 
+/// Whether a report shows that its host has TrafficPolicies or Drains.
+fn states_traffic(report: &SiteReport) -> bool {
+    report.statements.iter().flat_map(|shard| shard.values()).any(|statement| {
+        let Statement::Config(config::Statement::Object(statement)) = &**statement else { return false };
+        let kind = statement.copy.as_ref().map(|copy| copy.content.key.kind);
+        matches!(kind, Some(ResourceKind::TrafficPolicy | ResourceKind::Drain))
+    })
+}
+
 impl Aggregator {
     /// Whether the report says what is in all lists of a cluster, so that start-up need not wait for it.
     pub(super) fn is_reported(&self, scope: &Scope) -> bool {
@@ -60,6 +70,11 @@ impl Aggregator {
         watch.problem = result.as_ref().err().cloned();
         let Ok(Some(mut version)) = result else { return };
         watch.latest = Some(Arc::clone(&version.report));
+        // A linked site may have no Domain that shows this.
+        if !self.first_sent && !self.has_adopted && states_traffic(&version.report) {
+            self.host.await_traffic();
+            self.host_ready_at.take_if(|_| !self.host.can_answer());
+        }
         if let Some(unsent) = self.pending.report.take() {
             let is_replaced = |name: &String| version.objects.iter().any(|(other, _)| other == name);
             let unsent: Vec<_> = unsent.objects.into_iter().filter(|(name, _)| !is_replaced(name)).collect();
@@ -220,6 +235,34 @@ mod tests {
             assert_eq!(identity.as_deref(), expected);
             ohio.mend();
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn forbidden_policies_are_awaited_if_the_report_shows_some() {
+        use mcdns_model::{
+            Object, ObjectKey, Timestamp,
+            site::{Statement, StatementKey, config},
+            traffic::Drain,
+        };
+        let key = ObjectKey::host(ResourceKind::Drain, "kube-federation-system", "ohio");
+        let object = Object::new(mcdns_model::Resource::Drain(Drain::new("ohio".into()).into())).into();
+        let content = config::Content { key: key.clone(), object, rules: None };
+        let stamp = config::Stamp { hash: content.hash(), version: 1, lost_to: None };
+        let statement = config::ObjectStatement { copy: Some(config::SiteCopy { content, stamp }), defeats: [].into() };
+        let statement = Statement::Config(config::Statement::Object(statement.into()));
+        let (host, mut planner) = (ApiServer::host(), mcdns_report::Planner::resume("mcdns", &[].into(), 0));
+        planner.set_statement(StatementKey::Config(config::Key::Object(key)), Some(statement.into()));
+        for (name, spec) in planner.plan(Timestamp(1), Duration::ZERO).unwrap() {
+            let report = serde_json::json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "SiteReport", "spec": spec,
+                "metadata": {"namespace": "kube-federation-system", "name": name}});
+            host.put_yaml(&report.to_string());
+        }
+        host.fail("/drains", Fault::Status(403));
+        let (sender, mut batches) = mpsc::channel(1);
+        let _handle = watches(&host, ApiServer::member(), SourceKind::Labels).start(sender);
+        assert!(timeout(Duration::from_mins(1), batches.recv()).await.is_err());
+        host.mend();
+        assert!(timeout(Duration::from_mins(15), batches.recv()).await.is_ok());
     }
 
     #[rstest]
