@@ -12,6 +12,8 @@ pub const KIND: &str = "Site";
 pub const PLURAL: &str = "sites";
 /// The name of the Lease that a site renews at every server.
 pub const HEARTBEAT_LEASE: &str = "mcdns-heartbeat";
+/// Annotation of a server's own Site: the highest epoch that was unlinked there. It tells an unlink from a restore.
+pub const UNLINKED_EPOCH_ANNOTATION: &str = "mcdns.io/unlinked-epoch";
 /// The most shards in the report of a server.
 pub const SERVER_SHARDS: usize = 128;
 /// The most shards in the report of an agent.

@@ -347,6 +347,8 @@ reasons! {
     PublisherFailing {
         /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.
         LeaseExcluded = "lease-excluded",
+        /// A destination has the records of a site that was linked after all sites that this host knows.
+        LeaseLinkMissing = "lease-link-missing",
         /// Only the coordinator may publish to a provider, and the coordinator does not have that publisher.
         PublisherNotAtCoordinator = "publisher-not-at-coordinator",
     }

@@ -50,6 +50,8 @@ pub struct Link {
     pub namespaces: Option<BTreeSet<Arc<str>>>,
     /// A report of this epoch has been accepted.
     pub has_reported: bool,
+    /// In the own link: the highest epoch that was unlinked at this host. A higher one without a Site is unknown here.
+    pub unlinked_epoch: u64,
 }
 
 /// What the settings say about the own site.
