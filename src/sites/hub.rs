@@ -12,7 +12,7 @@ use mcdns_model::{
 use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
 use crate::{
-    Roster, SavedRoster,
+    Digests, Roster, SavedRoster,
     config::{ReportedStatus, SharedConfig},
     facts::{self, Facts},
     findings,
@@ -55,6 +55,8 @@ pub struct Sites {
     pub operations: Operations,
     /// Dynamic records.
     pub records: SharedRecords,
+    /// What the publishing leases record of each server's configuration.
+    pub digests: Digests,
     received: BTreeMap<SiteName, Received>,
     /// The roster or the own lists have changed since the last [`Sites::resolve`].
     is_dirty: bool,
@@ -137,7 +139,12 @@ impl Sites {
             SiteEvent::Records(event) => return self.records.handle(event),
             SiteEvent::Name(name) => self.roster.options.name = name,
             SiteEvent::Links(links) => {
+                let was_server = self.roster.is_server();
                 self.roster.set_links(links);
+                if self.roster.is_server() != was_server {
+                    self.digests.clear(self.roster.name());
+                    self.digest_own(&self.statement_keys().collect::<Vec<_>>());
+                }
                 for site in self.received.keys().chain([self.roster.name()]).cloned().collect::<Vec<_>>() {
                     self.follow_statements(&site);
                 }
@@ -244,10 +251,20 @@ impl Sites {
 
     /// Takes the keys of the own statements that may have changed.
     pub fn take_changed(&mut self) -> impl Iterator<Item = StatementKey> {
-        (self.facts.take_changed().into_iter().map(StatementKey::Fact))
+        let changed: Vec<_> = (self.facts.take_changed().into_iter().map(StatementKey::Fact))
             .chain(self.config.take_changed().into_iter().chain(self.status.take_changed()).map(StatementKey::Config))
             .chain(self.operations.take_changed().into_iter().map(StatementKey::Operation))
             .chain(self.records.take_changed().into_iter().map(StatementKey::Record))
+            .collect();
+        self.digest_own(&changed);
+        changed.into_iter()
+    }
+
+    fn digest_own(&mut self, keys: &[StatementKey]) {
+        for key in keys {
+            let statement = self.statement(key);
+            self.digests.set(self.roster.name(), key, statement.as_deref());
+        }
     }
 
     /// An own statement. Only a linked server has any.
@@ -296,6 +313,9 @@ impl Sites {
         };
         for (key, statement) in &changes {
             use StatementKey as Key;
+            if !is_own {
+                self.digests.set(site, key, statement.as_deref());
+            }
             match (key, statement.as_deref()) {
                 (Key::Fact(key), Some(Statement::Fact(one))) => self.facts.receive(site, key, Some(one)),
                 (Key::Fact(key), None) => self.facts.receive(site, key, None),

@@ -10,6 +10,7 @@
 //! This crate is internal to mcdns and no interface.
 
 pub mod config;
+mod digests;
 pub mod facts;
 mod findings;
 mod hub;
@@ -19,5 +20,6 @@ mod roster;
 mod statements;
 pub mod transport;
 
+pub use digests::Digests;
 pub use hub::{SiteEvent, Sites};
 pub use roster::{Peer, Roster, SavedRoster};
