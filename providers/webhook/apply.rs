@@ -210,7 +210,11 @@ impl Webhook {
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
-        let held = self.held(&batch.apex, self.listing().await?);
+        let listing = self.listing().await?;
+        if let Some(fence) = batch.leadership.fence() {
+            fence.check_mark(self.coordinator_in(&batch.apex, &listing).map(|(value, _)| value).as_deref());
+        }
+        let held = self.held(&batch.apex, listing);
         let mut outcomes = BTreeMap::new();
         let (mut edited, mut sent) = (Vec::new(), Vec::new());
         for change in changes_of {

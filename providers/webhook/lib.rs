@@ -24,6 +24,7 @@
 mod adjust;
 mod apply;
 mod client;
+mod coordinator;
 mod filter;
 mod settings;
 mod wire;
@@ -44,7 +45,7 @@ use mcdns_model::check::said;
 use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Translation, Unpublishable,
-    ownership::TxtRegistry,
+    lease::LeaseStore, ownership::TxtRegistry,
 };
 use serde_json::Value;
 use settings::Settings;
@@ -245,6 +246,10 @@ impl Publisher for Webhook {
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
         Box::pin(async { self.noted(self.apply_now(batch).await) })
+    }
+
+    fn coordinator_store(&self) -> Option<&dyn LeaseStore> {
+        Some(self)
     }
 }
 

@@ -33,7 +33,7 @@ use tracing::{Instrument, info, warn};
 use crate::{
     Drift, PublishError, PublishedZone, Publisher, Retry, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
     inbox::{Ends, Inbox, Informed, Pending},
-    lease::{Fence, LeaseStatus},
+    lease::{Fence, Knowledge, LeaseStatus},
 };
 
 /// Times between comparisons and after errors.
@@ -188,7 +188,7 @@ impl Driver {
             if !leads {
                 let mut pending = self.inbox.lock();
                 if let Some(lease) = self.zone.lease() {
-                    lease.note_own_names(pending.names.keys());
+                    lease.note_names(pending.names.keys(), Knowledge::Changed);
                 }
                 // A new leader compares everything first.
                 pending.drop_changes();
@@ -264,7 +264,7 @@ impl Driver {
     fn note_lease(&mut self, leads: bool) {
         let Some(lease) = self.zone.lease() else { return };
         let before = std::mem::replace(&mut self.lease, lease.status());
-        self.stale |= before.behind != self.lease.behind;
+        self.stale |= before.behind != self.lease.behind || before.gap != self.lease.gap;
         self.told.send_if_modified(|report| {
             if !leads {
                 report.last_error = self.lease.error.as_ref().map(|error| format!("the lease record: {error}"));

@@ -150,6 +150,13 @@ pub trait Publisher: Send + Sync + 'static {
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
         None
     }
+
+    /// Where a system without conditional writes stores which site is the coordinator. Such a publisher calls
+    /// [`Fence::check_mark`] before each request.
+    #[doc(hidden)]
+    fn coordinator_store(&self) -> Option<&dyn LeaseStore> {
+        None
+    }
 }
 
 /// What a system can hold.

@@ -34,7 +34,7 @@ use tokio::time::Instant;
 
 use crate::{
     Applied, Leadership, Limitations, PublishError, Publisher, apply_changes,
-    lease::{Fence, ZoneLease},
+    lease::{Fence, Knowledge, ZoneLease},
 };
 
 pub use self::wishes::WantedSource;
@@ -259,6 +259,9 @@ impl PublishedZone {
     pub fn note_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
         let held: BTreeSet<&OwnerName> = self.last.held_names().collect();
         for (owner, cause) in causes {
+            if let Some(lease) = self.lease() {
+                lease.note_names([&owner].into_iter(), Knowledge::Changed);
+            }
             if held.contains(&owner) {
                 self.causes.entry(owner).or_insert(cause);
             } else {

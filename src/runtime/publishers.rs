@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine};
 use mcdns_model::{
-    ObjectRef, Resource, ResourceKind,
+    NamespacedName, ObjectRef, Resource, ResourceKind,
     check::{Diagnostic, FindingCode},
     steering::Target,
 };
@@ -253,6 +253,14 @@ impl WantedSource for DesiredNames {
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let owners = owners.cloned();
         self.0.blocking_view(move |state| state.engine().known_targets(owners.as_ref())).unwrap_or_default()
+    }
+
+    fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
+        let newer = self.0.blocking_view(move |state| {
+            policies.retain(|policy| state.sites().digests.policy_version(policy) > Some(version));
+            policies
+        });
+        newer.unwrap_or_default()
     }
 
     fn incomplete(&self) -> Option<String> {

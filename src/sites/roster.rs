@@ -149,7 +149,7 @@ impl Roster {
     }
 
     /// The highest term in any server's Site or report, with its coordinator.
-    pub(crate) fn highest_term(&self) -> Option<(u64, &SiteName)> {
+    pub fn highest_term(&self) -> Option<(u64, &SiteName)> {
         let own = self.own_link().filter(|_| self.is_server()).map(|link| (link.coordinator_term, self.name()));
         let linked = self.servers().map(|(name, peer)| (peer.link.coordinator_term, name)).chain(own);
         let headers = self.servers().filter_map(|(_, peer)| peer.header()).chain(self.own_header());

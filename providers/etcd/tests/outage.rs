@@ -316,7 +316,7 @@ async fn the_lease_of_linked_sites_outlasts_the_keys_and_stops_a_running_unlinke
     let lease = client.leases().await.expect("leases").leases()[0].id();
     client.lease_revoke(lease).await.expect("a revocation");
     assert_eq!(unlinked.publish(&wishes).await.error, Some(PublishError::NotLeader));
-    assert_eq!(Vec::from_iter(keys(&server).await.into_keys()), ["/skydns/com/example/_mcdns-lease-6754af96"]);
+    assert_eq!(keys(&server).await.into_keys().collect::<Vec<_>>(), ["/skydns/com/example/_mcdns-lease-6754af96"]);
 }
 
 /// A batch of one change.

@@ -13,7 +13,7 @@ use mcdns_memory::{Fault, Memory, Store};
 use mcdns_publish::{
     PublishError, Timing, ZoneHandle, ZoneReport,
     battery::{TestSite, Wishes},
-    lease::{LeaseRecord, LinkedSite, record_name, to_txt},
+    lease::{Gap, LeaseRecord, LinkedSite, record_name, to_txt},
     start,
 };
 use tokio::{
@@ -105,7 +105,7 @@ async fn a_site_without_a_link_writes_no_lease_and_a_joining_one_nothing() {
     assert_eq!((joining.publish(&www).await.error, store.calls()), (Some(PublishError::NotLeader), 0));
     let mut alone = site(&store, "a", &[]);
     assert!(alone.run(500).await);
-    assert_eq!((alone.publish(&www).await.done, store.calls()), (1, 3));
+    assert_eq!((alone.publish(&www).await.done, store.calls()), (1, 4));
     let forged = format!("{} 60 TXT x", lease_name()).replace(".example.com", "");
     alone.publish(&Wishes::of(&apex(), &[&forged]).expect("records")).await;
     assert_eq!((alone.zone.last_plan().skipped.len(), store.sets(&apex()).len()), (1, 0));
@@ -256,6 +256,72 @@ async fn an_older_report_withdraws_addresses_but_adds_and_empties_nothing() {
         }
         b.publish(&wishes(&older)).await;
         assert_eq!(all()[1..4], ["192.0.2.1", "192.0.2.1", ""]);
+    }
+}
+
+#[tokio::test]
+async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
+    let (store, [mut a, mut b, mut c]) = linked(["a", "b", "c"]).await;
+    let records = |lines: &[&str]| Wishes::of(&apex(), lines).expect("records");
+    peer(&mut a, "a").config = (7, 0);
+    a.publish(&records(&["edited 60 A 192.0.2.2", "own 60 A 192.0.2.8"])).await;
+    let older = records(&["edited 60 A 192.0.2.1", "deleted 60 A 192.0.2.1", "own 60 A 192.0.2.9"]);
+    let all = || ["edited", "deleted", "own"].map(|label| published(&store, label));
+    for site in [&mut b, &mut c] {
+        hears(site, "bc");
+        assert!(site.run(100).await);
+        site.zone.note_causes([(name("own"), "edited".into())]);
+        site.publish(&older).await;
+        assert_eq!(all(), ["192.0.2.2", "", "192.0.2.9"]);
+    }
+    peer(&mut c, "a").sequence = 2;
+    c.publish(&older).await;
+    assert_eq!(all(), ["192.0.2.1", "192.0.2.1", "192.0.2.9"]);
+}
+
+#[tokio::test]
+async fn an_older_report_is_noticed_among_many_agents() {
+    for is_older in [false, true] {
+        let (store, mut sites) = linked(["a", "b", "c"]).await;
+        for site in &mut sites {
+            let agent = |sequence| LinkedSite { epoch: 1, sequence, is_heard: sequence != 5, ..LinkedSite::default() };
+            site.view.sites.extend((1..=200).map(|number| (format!("agent-{number}").into(), agent(number))));
+        }
+        peer(&mut sites[0], "agent-5").sequence += u64::from(is_older);
+        sites[0].run(10).await;
+        for site in &mut sites[1..] {
+            assert!(site.run(45).await && lease(&store).reports.len() < 20);
+            assert_eq!(site.lease.status().behind, is_older.then(|| "agent-5".into()).into_iter().collect());
+        }
+        peer(&mut sites[2], "agent-5").is_heard = true;
+        assert!(sites[2].run(1).await && sites[2].lease.status().behind.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_site_that_was_restored_to_before_a_link_keeps_its_records_and_yields() {
+    for (is_server, has_restarted) in [(true, true), (true, false), (false, true)] {
+        let (store, mut sites) = linked(["a", "b"]).await;
+        for site in &mut sites {
+            site.view.sites.insert("c".into(), LinkedSite { is_server, epoch: 2, ..LinkedSite::default() });
+        }
+        sites[0].publish(&wishes(&["new 60 A 192.0.2.3", "www 60 A 192.0.2.1 / 192.0.2.3"])).await;
+        sites[0].view.sites.remove("c");
+        if has_restarted {
+            sites[0] = site(&store, "a", &["a", "b"]);
+        }
+        assert_eq!((sites[0].run(38).await, sites[0].run(30).await), (!has_restarted, true));
+        let (www, all) = (wishes(&["www 60 A 192.0.2.1"]), || ["new", "www"].map(|label| published(&store, label)));
+        sites[0].zone.note_causes([(name("new"), "its Site is gone".into())]);
+        sites[0].publish(&www).await;
+        assert_eq!(all(), ["192.0.2.3", "192.0.2.1 192.0.2.3"]);
+        assert_eq!((sites[0].lease.status().gap, lease(&store).sites.contains_key("c")), (Some(Gap::Link), is_server));
+        assert_eq!(holders(&store, &mut sites, 200).await, "a b");
+
+        sites[0].view.unlinked_epoch = 2;
+        sites[0].run(40).await;
+        sites[0].publish(&www).await;
+        assert_eq!((all().concat().as_str(), lease(&store).sites.len()), ("192.0.2.1", 2));
     }
 }
 

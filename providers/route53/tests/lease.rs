@@ -1,6 +1,9 @@
 //! Linked sites with managed health checks and routed sets.
 
-use mcdns_publish::battery::TestSite;
+use std::collections::BTreeSet;
+
+use mcdns_core::{dns::OwnerName, model::NamespacedName, plan::WantedName};
+use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
 use support::route53::{Action, Fault};
 
 use crate::{
@@ -91,4 +94,51 @@ async fn a_lease_with_another_ttl_quarantines_no_name() {
     federation.set_policy(None);
     assert_eq!(a.publish(&federation.source()).await.error.map(|error| error.kind()), Some("conflict"));
     publish(&mut a, &federation).await;
+}
+
+/// A source whose policies all have this version.
+struct Versioned(EngineSource, i64);
+
+impl WantedSource for Versioned {
+    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        self.0.wanted_names(apex)
+    }
+
+    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
+        self.0.wanted_name(apex, owner)
+    }
+
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.0.routed_names(apex, owners)
+    }
+
+    fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
+        if self.1 > version { policies } else { BTreeSet::new() }
+    }
+}
+
+#[tokio::test]
+async fn an_older_policy_is_published_only_if_no_address_is_left() {
+    let (place, federation, [mut a, mut b]) = setup().await;
+    a.view.sites.get_mut("a").expect("a site").config = (1, 20);
+    a.run(10).await;
+    federation.set_policy(Some(policy("check weights=a:4+b:3+c:1")));
+    publish(&mut a, &federation).await;
+    let newer = place.lines();
+    b.run(35).await;
+    let mut answers = async |words: &str, version, failing: &[&str]| {
+        federation.set_policy(Some(policy(words)));
+        federation.fail(failing);
+        assert_eq!(b.publish(&Versioned(federation.source(), version)).await.error, None);
+        place.global("")
+    };
+    let older = "check weights=a:1+b:1+c:1";
+    answers(older, 10, &[]).await;
+    assert_eq!(place.lines(), newer);
+    assert_eq!(answers(older, 10, &["52.0.0.1"]).await, "2 75%, 3 25%");
+    assert_eq!(answers("check weights=a:1+b:1+c:3", 30, &["52.0.0.1"]).await, "2 25%, 3 75%");
+    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2"]).await, "3 100%");
+    // Route 53 runs the checks itself.
+    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
+    place.assert_no_gap(&[GLOBAL]);
 }

@@ -40,13 +40,18 @@ impl TestSite {
     ) -> Self {
         let site = |name: &&str| {
             let clusters = vec![(*name).into()];
-            ((*name).into(), LinkedSite { is_server: true, epoch: 1, sequence: 1, is_heard: true, clusters })
+            (
+                (*name).into(),
+                LinkedSite { is_server: true, epoch: 1, sequence: 1, config: (0, 0), is_heard: true, clusters },
+            )
         };
         let view = SiteView {
             name: name.into(),
             is_active: true,
             coordinator: servers.first().map(|first| (*first).into()),
             is_coordinator: servers.first().is_none_or(|first| *first == name),
+            coordinator_term: 1,
+            unlinked_epoch: 0,
             awaits_probes: false,
             sites: servers.iter().map(site).collect(),
         };
@@ -90,6 +95,32 @@ async fn is_refused(site: &mut TestSite, wishes: &Wishes) -> Verdict {
     ensure(is_refused && site.zone.quarantine().is_empty(), || format!("site {}: {step:?}", site.view.name))
 }
 
+fn appoint(TestSite { view, .. }: &mut TestSite, term: u64) {
+    (view.coordinator, view.coordinator_term, view.is_coordinator) = (Some(view.name.clone()), term, true);
+}
+
+pub(super) async fn a_running_unlinked_writer_yields(subject: &dyn Subject) -> Verdict {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+    if observer.publisher().lease_store().or(observer.publisher().coordinator_store()).is_none() {
+        return Ok(());
+    }
+    let (mut a, mut b) = (site(&observer, "a", &[]), site(&observer, "b", &["a", "b"]));
+    let (old, new) = (Wishes::of(&apex, &["www 60 A 192.0.2.1"])?, Wishes::of(&apex, &["www 60 A 192.0.2.2"])?);
+    a.run(1).await;
+    publishes(&mut a, &old).await?;
+    appoint(&mut b, 2);
+    b.run(1).await;
+    publishes(&mut b, &new).await?;
+    a.run(1).await;
+    is_refused(&mut a, &old).await?;
+    ensure(!a.run(70).await && a.lease.status().is_excluded, || format!("{:?}", a.lease))?;
+    a.view.sites.clone_from(&b.view.sites);
+    appoint(&mut a, 3);
+    a.run(40).await;
+    publishes(&mut a, &old).await?;
+    is_refused(&mut b, &new).await
+}
+
 pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {
     let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
     let [mut a, mut b] = ["a", "b"].map(|name| site(&observer, name, &["a", "b"]));
@@ -100,7 +131,9 @@ pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {
     is_refused(&mut b, &late).await?;
     if observer.publisher().lease_store().is_none() {
         ensure(!b.run(60).await, || "a site that is not the coordinator publishes".to_owned())?;
-        (a.view.is_coordinator, b.view.is_coordinator) = (false, true);
+        appoint(&mut b, 2);
+        // A provider that stores the coordinator needs no contact between the sites.
+        a.view.is_coordinator = observer.publisher().coordinator_store().is_some();
     } else {
         is_refused(&mut site(&observer, "unlinked", &[]), &late).await?;
     }

@@ -12,14 +12,18 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::site::SiteName;
 
-use super::{LeaseRecord, LeaseStatus, LinkedSite, ReportVersion, SiteView, Swap};
+use super::{
+    Gap, Knowledge, LeaseRecord, LeaseStatus, LinkedSite, OtherAgents, ReportVersion, SiteView, Swap, coordinator::Mark,
+};
 use crate::PublishError;
 
 const RENEW_PERIOD: Duration = Duration::from_secs(10);
 /// The time between the reads of a standby, and before a failed call is repeated.
 const POLL_PERIOD: Duration = Duration::from_secs(5);
-/// The time between the reads of an installation that has no link and has found no lease.
+/// The time between the reads of an idle installation that has no link and has found no lease.
 const UNLINKED_POLL_PERIOD: Duration = Duration::from_mins(10);
+/// The time between the reads of a coordinator that does not find its own [`Mark`]. Each one lists all records.
+const MARK_POLL_PERIOD: Duration = Duration::from_mins(1);
 /// A lease that has not changed for this long may be taken.
 const EXPIRY: Duration = Duration::from_secs(30);
 /// How long a site must outrank a silent holder. Sites notice a partition up to one heartbeat apart.
@@ -72,8 +76,14 @@ pub(super) struct Election {
     holder_counter: u64,
     error: Option<PublishError>,
     /// Names that this site has wanted or changed. It may delete them although it is behind.
-    pub(super) own_names: BTreeSet<OwnerName>,
+    pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
+    /// The [`OtherAgents`] of another writer whose reports may be older here, each with the sequence number that would
+    /// disprove that, and the time of the reading.
+    doubted: BTreeMap<SiteName, (u64, Duration)>,
+    /// The coordinator that a provider without conditional writes names.
+    mark: Option<Mark>,
     now: Duration,
+    last_read: Duration,
     next_call: Duration,
     /// The first tick after `stored` changed. The tick of the read is too early, because a read may be slow.
     unchanged_since: Option<Duration>,
@@ -102,6 +112,10 @@ impl Election {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             self.unchanged_since = None;
         }
+        if !self.has_store && before.coordinator_term != self.view.coordinator_term {
+            self.next_call = Duration::ZERO;
+        }
+        self.settle_doubts();
         self.settle_term();
     }
 
@@ -115,7 +129,7 @@ impl Election {
         if !leads || self.has_passed(self.renewed, EXPIRY) {
             self.term.take_if(|term| term.is_leased);
         }
-        if !leads || !self.has_store || !self.view.is_active {
+        if !leads || !self.view.is_active {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             (self.record, self.outranks_since) = (None, None);
             self.own_names.clear();
@@ -126,6 +140,15 @@ impl Election {
         } else if self.behind().next().is_none() {
             self.own_names.clear();
         }
+        if !self.has_store {
+            self.own_names.clear();
+            let is_due = self.view.is_coordinator && self.mark != Mark::of(&self.view) && now >= self.next_call;
+            if is_due {
+                self.next_call = now + MARK_POLL_PERIOD;
+            }
+            return is_due;
+        }
+        self.settle_doubts();
         if self.is_certain {
             self.unchanged_since.get_or_insert(now);
         }
@@ -138,6 +161,28 @@ impl Election {
             };
         }
         is_due
+    }
+
+    pub(super) fn note_mark(&mut self, value: Option<&[u8]>) {
+        self.mark = value.and_then(Mark::parse);
+        self.settle_term();
+    }
+
+    /// The mark that this site has to write.
+    pub(super) fn missing_mark(&self) -> Option<Mark> {
+        Mark::of(&self.view).filter(|own| self.view.is_coordinator && self.mark.as_ref() < Some(own))
+    }
+
+    /// The coordinator that has replaced this site without its knowledge.
+    fn successor(&self) -> Option<&SiteName> {
+        let is_later = self.view.is_coordinator && self.mark > Mark::of(&self.view);
+        self.mark.as_ref().filter(|_| is_later).map(|mark| &mark.site)
+    }
+
+    /// Whether the lease must be read before a request. Route 53 cannot require that there is none, so a site without a
+    /// link looks for it, at most once per tick.
+    pub(super) fn must_read(&self) -> bool {
+        !self.is_certain || !self.holds_lease() && self.last_read < self.now
     }
 
     /// Takes over a value that was read. Any change but our own ends the term.
@@ -154,7 +199,7 @@ impl Election {
             }
         }
         self.is_leased = value.is_some() || self.is_leased && !self.is_expired();
-        (self.stored, self.is_certain) = (value, true);
+        (self.stored, self.is_certain, self.last_read) = (value, true, self.now);
         self.settle_term();
     }
 
@@ -168,10 +213,29 @@ impl Election {
             // The holder has published this site's changes.
             self.own_names.clear();
         }
-        let earlier = std::mem::replace(&mut self.known, record);
-        if !is_ours {
-            self.known.merge(earlier);
+        if !is_ours && record.counter >= self.known.counter {
+            self.doubt_agents(&record);
         }
+        let earlier = std::mem::replace(&mut self.known, record);
+        self.known.merge(earlier);
+    }
+
+    fn doubt_agents(&mut self, record: &LeaseRecord) {
+        let unlisted = self.view.agents().filter(|(name, _)| !record.reports.contains_key(*name));
+        let unlisted = unlisted.map(|(name, site)| (name.clone(), site.version())).collect();
+        self.doubted = match record.other_agents.filter(|others| Some(*others) != OtherAgents::of(&unlisted)) {
+            Some(others) => unlisted.into_keys().map(|name| (name, (others.sequence, self.now))).collect(),
+            None => BTreeMap::new(),
+        };
+        self.settle_doubts();
+    }
+
+    /// An agent that is still heard some time later has confirmed its report meanwhile.
+    fn settle_doubts(&mut self) {
+        self.doubted.retain(|name, (sequence, since)| {
+            let is_confirmed = |site: &LinkedSite| site.is_heard && self.now >= *since + EXPIRY + POLL_PERIOD;
+            self.view.sites.get(name).is_some_and(|site| site.sequence < *sequence && !is_confirmed(site))
+        });
     }
 
     /// Notes that the write that [`Election::propose`] began has succeeded.
@@ -224,6 +288,11 @@ impl Election {
             let is_agreed = !is_first || view.is_coordinator || coordinator.is_some_and(|site| site.sequence > 0);
             return is_agreed && has_verdicts && self.is_expired();
         };
+        // Any site that has all links goes first.
+        if self.lacks_link() && !self.holds_lease() {
+            return has_verdicts
+                && self.unchanged_since.is_some_and(|since| self.has_passed(since, EXPIRY + RENEW_PERIOD));
+        }
         // Within a site, its own election decides.
         if record.holder == view.name {
             return true;
@@ -247,7 +316,18 @@ impl Election {
         let leaving = self.unlinked.iter().filter(|(_, (_, at))| !self.has_passed(*at, UNLINK_DELAY));
         let mut sites: BTreeMap<_, _> = leaving.map(|(name, (epoch, _))| (name.clone(), *epoch)).collect();
         sites.extend(self.view.servers().map(|(name, site)| (name.clone(), site.epoch)));
-        let mut reports = self.reports();
+        let (known_epoch, lacks_link) = (self.view.known_epoch(), self.lacks_link());
+        let is_unknown = |epoch: u64| lacks_link && epoch > known_epoch;
+        sites.extend(self.known.sites.clone().into_iter().filter(|(_, epoch)| is_unknown(*epoch)));
+        let (mut reports, other_agents) = self.reports();
+        let stored = self.record.iter().flat_map(|record| record.reports.clone());
+        reports.extend(stored.filter(|(_, version)| is_unknown(version.0)));
+        let configs = sites.keys().filter_map(|name| {
+            let is_current = |site: &&LinkedSite| *name == self.view.name || reports.get(name) == Some(&site.version());
+            let current = self.view.sites.get(name).filter(is_current).map(|site| &site.config);
+            Some((name.clone(), *current.or(self.known.configs.get(name))?))
+        });
+        let configs = configs.collect();
         if is_batch {
             self.last_batch = self.now;
             reports.entry(self.view.name.clone()).or_default().2 = true;
@@ -257,10 +337,13 @@ impl Election {
             counter: self.counter,
             writer: self.writer,
             hears: self.hears(),
-            failing: self.failed.is_some(),
+            failing: self.failed.is_some() || lacks_link,
             newest_epoch: sites.values().copied().fold(self.known.newest_epoch, u64::max),
             sites,
             reports,
+            configs,
+            other_agents,
+            linked_epoch: if lacks_link { self.known.linked_epoch } else { self.view.linked_epoch() },
             retired: retired.unwrap_or_else(|| self.known.retired.clone()),
         };
         let after = record.encode();
@@ -268,7 +351,7 @@ impl Election {
         Swap { before: self.stored.clone(), after }
     }
 
-    fn reports(&self) -> BTreeMap<SiteName, ReportVersion> {
+    fn reports(&self) -> (BTreeMap<SiteName, ReportVersion>, Option<OtherAgents>) {
         let version = |(name, site): (&SiteName, &LinkedSite)| {
             let (since, delay) = if *name == self.view.name {
                 (Some(&self.last_batch), REPORT_DELAY)
@@ -280,9 +363,15 @@ impl Election {
             let published = if is_delivered && self.holds_lease() { published.reported() } else { published };
             (name.clone(), published.max(site.version()))
         };
-        let mut agents: Vec<_> = self.view.sites.iter().filter(|(_, site)| !site.is_server).map(version).collect();
+        let mut agents: Vec<_> =
+            self.view.agents().filter(|(name, _)| !self.doubted.contains_key(*name)).map(version).collect();
         agents.sort_by_key(|(_, version)| Reverse(version.1));
-        self.view.servers().map(version).chain(agents.into_iter().take(MAX_AGENTS)).collect()
+        let mut others = OtherAgents::of(&agents.drain(MAX_AGENTS.min(agents.len())..).collect());
+        if let Some(doubted) = self.doubted.values().map(|(sequence, _)| *sequence).max() {
+            others =
+                Some(OtherAgents { sequence: doubted.max(others.map_or(0, |others| others.sequence)), digest: None });
+        }
+        (self.view.servers().map(version).chain(agents).collect(), others)
     }
 
     fn published(&self, site: &str) -> ReportVersion {
@@ -291,10 +380,21 @@ impl Election {
 
     /// The sites of which the destination may have newer facts than this holder.
     pub(super) fn behind(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
-        let others = self.known.reports.iter().filter(|(name, _)| self.holds_lease() && **name != self.view.name);
-        others.filter_map(|(name, published)| {
-            self.view.sites.get_key_value(name).filter(|(_, site)| site.version() < *published)
-        })
+        let others = self.view.sites.iter().filter(|(name, _)| self.holds_lease() && **name != self.view.name);
+        others.filter(|(name, site)| site.version() < self.published(name) || self.doubted.contains_key(*name))
+    }
+
+    pub(super) fn gap(&self) -> Option<Gap> {
+        if self.record.is_some() && self.lacks_link() {
+            return Some(Gap::Link);
+        }
+        let changed =
+            self.behind().filter_map(|(name, site)| self.known.configs.get(name).filter(|one| one.0 != site.config.0));
+        changed.map(|(_, newest_policy)| *newest_policy).max().map(Gap::Configuration)
+    }
+
+    fn lacks_link(&self) -> bool {
+        self.view.is_linked() && self.known.linked_epoch > self.view.known_epoch()
     }
 
     /// A server whose published report has not arrived does not count: this replica's watches may hang.
@@ -305,6 +405,7 @@ impl Election {
 
     fn is_excluded(&self) -> bool {
         match self.view.own() {
+            _ if !self.has_store => self.successor().is_some(),
             Some(own) => self.record.as_ref().is_some_and(|record| !record.admits(&self.view.name, own.epoch)),
             None => self.is_leased && self.is_certain,
         }
@@ -321,7 +422,11 @@ impl Election {
     /// Ends a term that the view no longer allows, and begins one that needs no lease.
     fn settle_term(&mut self) {
         let view = &self.view;
-        let needs_no_lease = if self.has_store { !view.is_linked() && !self.is_leased } else { view.is_coordinator };
+        let needs_no_lease = if self.has_store {
+            !view.is_linked() && !self.is_leased
+        } else {
+            view.is_coordinator && !self.is_excluded()
+        };
         self.term.take_if(|term| !view.is_active || if term.is_leased { !view.is_linked() } else { !needs_no_lease });
         if self.term.is_none() && view.is_active && needs_no_lease {
             self.begin_term(false);
@@ -336,10 +441,15 @@ impl Election {
     pub(super) fn status(&self) -> LeaseStatus {
         let holder = self.record.as_ref().map(|record| &record.holder);
         LeaseStatus {
-            holder: if self.has_store { holder.cloned() } else { self.view.coordinator.clone() },
+            holder: if self.has_store {
+                holder.cloned()
+            } else {
+                self.successor().or(self.view.coordinator.as_ref()).cloned()
+            },
             is_held: self.term.is_some(),
             counter: self.holder_counter,
             behind: self.behind().map(|(name, _)| name.clone()).collect(),
+            gap: self.gap(),
             is_excluded: self.is_excluded(),
             error: self.error.clone(),
         }

@@ -45,6 +45,12 @@ impl Fence {
         self.term.is_some_and(|term| term.is_leased)
     }
 
+    /// Takes the value just read from a [coordinator store](crate::Publisher::coordinator_store). The fence no longer
+    /// holds if it names a later coordinator.
+    pub fn check_mark(&self, value: Option<&[u8]>) {
+        self.lease.update(|election| election.note_mark(value));
+    }
+
     /// Proves by a write that the term still lasts, and returns the receipt. `retired` replaces
     /// [`LeaseRecord::retired`](super::LeaseRecord::retired).
     pub async fn renew(&self, retired: Option<BTreeSet<String>>) -> Result<Option<String>, PublishError> {
@@ -62,7 +68,7 @@ impl Fence {
 
     async fn begin(&self, is_batch: bool, retired: Option<BTreeSet<String>>) -> Result<Write<'_>, PublishError> {
         let turn = self.lease.0.turn.lock().await;
-        if self.holds() && !self.lease.election().is_certain {
+        if self.holds() && self.lease.election().must_read() {
             self.lease.read().await?;
         }
         let leads = self.holds();

@@ -9,6 +9,7 @@
 //! writer therefore fails as a whole, however late it arrives. A plan belongs to one term, so it is not continued even
 //! if its writer has regained the lease meanwhile.
 
+mod coordinator;
 mod election;
 mod fence;
 mod record;
@@ -29,7 +30,7 @@ use tracing::{info, warn};
 use self::election::{Election, Term};
 pub use self::{
     fence::{Fence, Write},
-    record::{LeaseRecord, ReportVersion, from_txt, is_lease_label, is_reserved, record_name, to_txt},
+    record::{LeaseRecord, OtherAgents, ReportVersion, from_txt, is_lease_label, is_reserved, record_name, to_txt},
 };
 use crate::{Leadership, PublishError, Publisher};
 
@@ -66,6 +67,10 @@ pub struct SiteView {
     pub is_active: bool,
     /// The coordinator of linked sites.
     pub coordinator: Option<SiteName>,
+    /// The term of that coordinator.
+    pub coordinator_term: u64,
+    /// The highest epoch that was unlinked at this site.
+    pub unlinked_epoch: u64,
     /// True at the coordinator, and in an installation that was never linked.
     pub is_coordinator: bool,
     /// Some health checks have no result yet.
@@ -83,6 +88,8 @@ pub struct LinkedSite {
     pub epoch: u64,
     /// The sequence number of its report; 0 without one.
     pub sequence: u64,
+    /// The digest of its configuration, and the highest version of its policies.
+    pub config: (u32, i64),
     /// Its heartbeats and reports arrive.
     pub is_heard: bool,
     /// The clusters whose addresses come from its report.
@@ -100,10 +107,30 @@ pub struct LeaseStatus {
     pub counter: u64,
     /// The sites of which this holder has an older report than was published.
     pub behind: BTreeSet<SiteName>,
+    /// What this site lacks beside the addresses of those sites.
+    pub gap: Option<Gap>,
     /// There is a lease that this site may not hold.
     pub is_excluded: bool,
     /// Why the lease cannot be read or written.
     pub error: Option<PublishError>,
+}
+
+/// Something that was published and may have changed any name, but that this site does not have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Gap {
+    /// A change of configuration. It included no policy above this version.
+    Configuration(i64),
+    /// A link, as after a restore.
+    Link,
+}
+
+/// How a site knows a name other than from the destination.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Knowledge {
+    /// It has wanted the name.
+    Wanted,
+    /// The name has changed here since another holder published this site's report.
+    Changed,
 }
 
 /// The lease of one zone at one publisher. Clones share it.
@@ -129,6 +156,19 @@ impl SiteView {
 
     fn own(&self) -> Option<&LinkedSite> {
         self.sites.get(&self.name)
+    }
+
+    fn linked_epoch(&self) -> u64 {
+        self.sites.values().map(|site| site.epoch).max().unwrap_or_default()
+    }
+
+    /// Epochs rise across all sites, so a site up to this one that is not linked here was unlinked.
+    fn known_epoch(&self) -> u64 {
+        self.linked_epoch().max(self.unlinked_epoch)
+    }
+
+    fn agents(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
+        self.sites.iter().filter(|(_, site)| !site.is_server)
     }
 
     fn servers(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
@@ -168,6 +208,11 @@ impl ZoneLease {
         if let Some(store) = self.0.publisher.lease_store().filter(|_| is_due) {
             let result = self.claim(store).await;
             self.update(|election| election.note_error(result.err()));
+        } else if let Some(store) = self.0.publisher.coordinator_store().filter(|_| is_due)
+            && let Err(error) = self.renew_mark(store).await
+        {
+            let (publisher, zone) = (self.0.publisher.name(), &self.0.apex);
+            warn!(publisher, %zone, %error, "the record that names the coordinator cannot be read or written");
         }
     }
 
@@ -215,21 +260,24 @@ impl ZoneLease {
         self.election().note_publishing(has_failed);
     }
 
-    /// The sites of [`LeaseStatus::behind`], with their clusters.
-    pub(crate) fn outdated_clusters(&self) -> BTreeMap<SiteName, Vec<ClusterName>> {
-        self.election().behind().map(|(name, site)| (name.clone(), site.clusters.clone())).collect()
+    /// The sites of [`LeaseStatus::behind`] with their clusters, and [`LeaseStatus::gap`].
+    pub(crate) fn outdated(&self) -> (BTreeMap<SiteName, Vec<ClusterName>>, Option<Gap>) {
+        let election = self.election();
+        (election.behind().map(|(name, site)| (name.clone(), site.clusters.clone())).collect(), election.gap())
     }
 
-    /// Notes names that this site wants or has changed, and so does not know only from the destination.
-    pub(crate) fn note_own_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>) {
+    pub(crate) fn note_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>, knowledge: Knowledge) {
         let mut election = self.election();
         if election.view.is_linked() {
-            election.own_names.extend(names.cloned());
+            for name in names {
+                let known = election.own_names.entry(name.clone()).or_insert(knowledge);
+                *known = knowledge.max(*known);
+            }
         }
     }
 
-    pub(crate) fn is_own_name(&self, name: &OwnerName) -> bool {
-        self.election().own_names.contains(name)
+    pub(crate) fn knowledge_of(&self, name: &OwnerName) -> Option<Knowledge> {
+        self.election().own_names.get(name).copied()
     }
 
     fn election(&self) -> MutexGuard<'_, Election> {

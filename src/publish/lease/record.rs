@@ -25,7 +25,7 @@ pub struct LeaseRecord {
     pub writer: u32,
     /// The number of servers that the holder hears, including itself.
     pub hears: usize,
-    /// The holder can write the lease, but cannot publish.
+    /// The holder can write the lease, but cannot publish, or lacks a link.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failing: bool,
     /// The sites that may hold the lease, with the epochs of their links.
@@ -34,6 +34,15 @@ pub struct LeaseRecord {
     pub newest_epoch: u64,
     /// The newest reports that may have been published.
     pub reports: BTreeMap<SiteName, ReportVersion>,
+    /// The configuration of each server that goes with `reports`; see [`LinkedSite::config`](super::LinkedSite::config).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub configs: BTreeMap<SiteName, (u32, i64)>,
+    /// The agents for which `reports` has no room.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_agents: Option<OtherAgents>,
+    /// The highest epoch of the servers and agents whose records may be published.
+    #[serde(default)]
+    pub linked_epoch: u64,
     /// IDs of health checks that a writer may be about to delete. No record may use them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub retired: BTreeSet<String>,
@@ -42,6 +51,24 @@ pub struct LeaseRecord {
 /// The epoch and the sequence number of a report, and whether its site may have published facts that the report lacks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReportVersion(pub u64, pub u64, pub bool);
+
+/// Summarises the reports of many agents.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherAgents {
+    /// No report has a higher sequence number.
+    pub sequence: u64,
+    /// The digest of all names and versions; `None` if the holder does not know them all.
+    pub digest: Option<u32>,
+}
+
+impl OtherAgents {
+    /// `None` for no agents.
+    pub(super) fn of(reports: &BTreeMap<SiteName, ReportVersion>) -> Option<Self> {
+        let sequence = reports.values().map(|version| version.1).max()?;
+        let digest = Sha256::digest(serde_json::to_vec(reports).unwrap_or_default());
+        Some(Self { sequence, digest: digest.first_chunk().copied().map(u32::from_be_bytes) })
+    }
+}
 
 impl ReportVersion {
     /// The version without unreported facts.
@@ -69,10 +96,12 @@ impl LeaseRecord {
     pub(super) fn merge(&mut self, earlier: Self) {
         if self.counter < earlier.counter {
             self.retired.extend(earlier.retired);
+            self.linked_epoch = self.linked_epoch.max(earlier.linked_epoch);
         }
         self.newest_epoch = self.newest_epoch.max(earlier.newest_epoch);
         for (site, version) in earlier.reports {
             if self.reports.get(&site).is_none_or(|read| *read < version.reported()) {
+                self.configs.extend(earlier.configs.get(&site).map(|config| (site.clone(), *config)));
                 self.reports.insert(site, version);
             }
         }
@@ -123,7 +152,7 @@ mod tests {
 
     #[test]
     fn the_stored_format_is_stable_and_may_grow() {
-        let text = r#"{"holder":"a","counter":7,"writer":1,"hears":2,"sites":{"a":3},"newestEpoch":4,"reports":{"a":[3,9,true]}}"#;
+        let text = r#"{"holder":"a","counter":7,"writer":1,"hears":2,"sites":{"a":3},"newestEpoch":4,"reports":{"a":[3,9,true]},"configs":{"a":[5,6]},"otherAgents":{"sequence":8,"digest":1},"linkedEpoch":3}"#;
         let newer = text.replacen('{', r#"{"more":[],"#, 1);
         assert_eq!(LeaseRecord::parse(newer.as_bytes()).unwrap().encode(), text);
         let name = record_name(&"prod".parse().unwrap(), &"example.com".parse().unwrap()).unwrap();

@@ -72,7 +72,7 @@ impl PublishedZone {
     }
 
     /// False for other types, and for the CNAME of an empty level.
-    fn leads_to_target(&self, set: &RecordSet) -> bool {
+    pub(super) fn leads_to_target(&self, set: &RecordSet) -> bool {
         let is_in_zone = |data: &[u8]| OwnerName::from_wire(data).is_ok_and(|name| name.is_at_or_below(&self.apex));
         match (set.record_type, &set.content) {
             (RecordType::CNAME, Content::Data(data)) => !data.iter().all(|data| is_in_zone(data)),
@@ -82,12 +82,17 @@ impl PublishedZone {
 
     fn without(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
         let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(in_wire_format).collect();
+        self.retaining(group, |target| !targets.contains(target))
+    }
+
+    /// The group with only those addresses and host names, in wire format, for which `keep` is true.
+    pub(super) fn retaining(&self, group: &Group, keep: impl Fn(&[u8]) -> bool) -> Group {
         let mut sets = group.sets().to_vec();
         sets.retain_mut(|set| match &mut set.content {
             _ if type_family(set.record_type) != RecordType::A => true,
-            Content::Alias(host) => !targets.contains(host.as_wire()),
+            Content::Alias(host) => keep(host.as_wire()),
             Content::Data(data) => {
-                data.retain(|one| !targets.contains(&**one));
+                data.retain(|one| keep(one));
                 !data.is_empty()
             }
         });
@@ -124,7 +129,7 @@ fn merge(wanted: &mut WantedName, others: Vec<Rrset>) {
 }
 
 /// The targets that routed sets may keep, which include standbys.
-fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
+pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
     let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
     let all = name.wanted.targets.iter().chain(standbys);
     all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect()

@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
-use mcdns_model::steering::Target;
+use mcdns_model::{NamespacedName, steering::Target};
 use mcdns_plan::{
     CurrentZone, Desired, Group, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName, plan_with_omissions,
     type_family,
@@ -64,6 +64,13 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeMap::new()
     }
 
+    /// Those of these policies whose version among linked sites is higher than `version`.
+    #[doc(hidden)]
+    fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
+        let _ = (version, policies);
+        BTreeSet::new()
+    }
+
     /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
     /// names: a comparison also finds changes made since it was requested, and the guard must count them under their
     /// cause.
@@ -108,18 +115,16 @@ impl PublishedZone {
         current: &CurrentZone,
     ) -> Result<(Plan, Wishes), PublishError> {
         // Asked first: the source may become complete after it has returned the names.
-        let (incomplete, outdated) = (source.incomplete(), self.lease().and_then(Outdated::of));
+        let (incomplete, mut outdated) = (source.incomplete(), self.lease().and_then(Outdated::of));
         let wanted = source.routed_names(&self.apex, names);
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         let mut wanted = wanted.unwrap_or_default();
-        if let Some(outdated) = &outdated {
-            outdated.restrict(&mut wanted, current);
-        }
+        let reduced = outdated.as_mut().map(|outdated| outdated.review(self, source, &mut wanted, current));
         let known =
             if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
         let routed = self.amend(&mut wanted, &known, current);
         self.translate(wanted, current, &mut wishes).await?;
-        wishes.desired.extend(routed);
+        wishes.desired.extend(reduced.into_iter().flatten().chain(routed));
         self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
         let Wishes { desired, omissions, .. } = &wishes;
         let names: BTreeSet<&OwnerName> = match names {
@@ -133,15 +138,12 @@ impl PublishedZone {
         if !deleted.is_empty() {
             wishes.withdrawn = source.withdrawn_names(&deleted);
         }
-        let mut kept = &deleted - &wishes.withdrawn;
-        let why = match (incomplete, outdated) {
-            (Some(why), _) => why,
-            (None, Some(outdated)) => {
-                kept.retain(|name| !outdated.may_delete(name));
-                outdated.reason
-            }
-            (None, None) => return Ok((plan, wishes)),
-        };
+        let mut kept = if incomplete.is_some() { deleted } else { BTreeSet::new() };
+        if let Some(outdated) = &outdated {
+            kept.extend(plan.changes.iter().filter(|one| !outdated.allows(one)).map(|one| one.owner().clone()));
+        }
+        let Some(why) = incomplete.or(outdated.map(|outdated| outdated.reason)) else { return Ok((plan, wishes)) };
+        let kept = &kept - &wishes.withdrawn;
         let Plan { publisher, zone, mut changes, mut skipped, .. } = plan;
         changes.retain(|change| !kept.contains(change.owner()));
         skipped.extend(kept.into_iter().map(|owner| Skipped { owner, why: SkipReason::Unsettled(why.clone()) }));

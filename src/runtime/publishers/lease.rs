@@ -6,7 +6,7 @@ use mcdns_model::{
     site::{Contact, Link, SiteRole},
 };
 use mcdns_plan::ManagerId;
-use mcdns_publish::lease::{LeaseStatus, LinkedSite, SiteView, record_name};
+use mcdns_publish::lease::{Gap, LeaseStatus, LinkedSite, SiteView, record_name};
 
 use crate::State;
 
@@ -28,18 +28,21 @@ pub(super) fn without_probes(state: &State) -> SiteView {
         ..SiteView::default()
     };
     let Some(own) = roster.own_link() else { return view };
-    let site = |link: &Link, sequence, is_heard| LinkedSite {
+    view.unlinked_epoch = own.unlinked_epoch;
+    view.coordinator_term = roster.highest_term().map_or(0, |(term, _)| term);
+    let site = |name: &str, link: &Link, sequence, is_heard| LinkedSite {
         is_server: link.role == SiteRole::Server,
         epoch: link.epoch,
         sequence,
+        config: state.sites().digests.of(name),
         is_heard,
         clusters: Vec::new(),
     };
-    view.sites.insert(view.name.clone(), site(own, state.report_sequence(), true));
+    view.sites.insert(view.name.clone(), site(roster.name(), own, state.report_sequence(), true));
     for (name, peer) in roster.peers() {
         let sequence = peer.report.as_ref().map(|report| report.sequence);
         let is_heard = sequence.is_some() && peer.contact == Contact::Heard;
-        view.sites.insert(name.clone(), site(&peer.link, sequence.unwrap_or_default(), is_heard));
+        view.sites.insert(name.clone(), site(name, &peer.link, sequence.unwrap_or_default(), is_heard));
     }
     for (name, cluster) in state.engine().cluster_states() {
         if let Some(site) = cluster.site.as_ref().and_then(|site| view.sites.get_mut(site)) {
@@ -57,14 +60,32 @@ pub(super) fn finding(
 ) -> Option<Diagnostic> {
     if lease.is_excluded {
         let holder = lease.holder.as_ref().map_or("another site".to_owned(), |name| format!("site {}", shorten(name)));
-        let message = format!("{zone} at {publisher}: {holder} has the lease, which does not admit this site");
+        let (problem, command) = if lease.counter == 0 && state.sites().roster.is_linked() {
+            ("has become the coordinator", "coordinator")
+        } else {
+            ("has the lease, which does not admit this site", "link")
+        };
+        let message = format!("{zone} at {publisher}: {holder} {problem}");
         let record = record_name(manager, zone)?;
-        let help = format!("run `mcdns link`; if no other site publishes any longer, delete the record {record} there");
+        let help =
+            format!("run `mcdns {command}`; if no other site publishes any longer, delete the record {record} there");
         return Some(Diagnostic::new(Reason::LeaseExcluded, message).help(help));
     }
+    if lease.gap == Some(Gap::Link) {
+        let message = format!("{zone} at {publisher}: the lease names a newer link than any Site in this host");
+        let help =
+            "run `mcdns link` for all sites; if the Site was deleted on purpose, run `mcdns unlink SITE --force`";
+        return Some(Diagnostic::new(Reason::LeaseLinkMissing, message).help(help));
+    }
     if !lease.behind.is_empty() {
-        let sites = lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", ");
-        let message = format!("{zone} at {publisher}: no address of {sites} is added; the last report may be outdated");
+        let sites = shorten(&lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", "));
+        let message = if lease.gap.is_some() {
+            format!(
+                "{zone} at {publisher}: names only lose addresses; the last report of {sites} lacks a published edit"
+            )
+        } else {
+            format!("{zone} at {publisher}: no address of {sites} is added; the last report may be outdated")
+        };
         let help = "this ends with the next report; if the site is gone for good, run `mcdns unlink`";
         return Some(Diagnostic::new(Reason::LeaseBehind, message).help(help));
     }
