@@ -80,6 +80,7 @@ impl Unlinking<'_> {
                 site.host.note_unlink(own, name, link.spec.epoch).await?;
             }
         }
+        self.note_epoch(&remaining, leaving.as_ref()).await?;
         let objects = removal(system, name);
         let mut has_deleted = false;
         if let Some(leaving) = &leaving {
@@ -108,6 +109,19 @@ impl Unlinking<'_> {
             self.output.say(&format!("{name} is unlinked"));
         }
         Ok(if unreached.keys().all(|site| site == name) { Outcome::Fine } else { Outcome::Findings })
+    }
+
+    /// Lets the remaining servers delete the site's published records, which a missing Site alone does not.
+    async fn note_epoch(&self, remaining: &[Reached], leaving: Option<&Reached>) -> Result<()> {
+        let copies = remaining.iter().chain(leaving).filter_map(|site| site.objects.get(&self.arguments.site));
+        // An epoch is the time of its link.
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let epoch = copies.map(|site| site.spec.epoch).max().or(self.arguments.force.then_some(now));
+        let Some(epoch) = epoch.filter(|_| !self.arguments.dry_run) else { return Ok(()) };
+        for server in remaining.iter().filter(|site| site.objects.get(&site.name).is_some_and(Site::is_server)) {
+            server.host.note_unlinked(&server.name, epoch).await?;
+        }
+        Ok(())
     }
 
     /// Returns the sites that may have objects of the link, with `start` first, and why the others do not answer.

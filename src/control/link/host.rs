@@ -140,6 +140,19 @@ impl Host {
         patched.map(drop).map_err(self.failed(format!("update Site {name}")))
     }
 
+    /// Records at the host's own Site that a link of this epoch is removed on purpose.
+    pub async fn note_unlinked(&self, own: &str, epoch: u64) -> Result<(), LinkError> {
+        let (sites, key) = (self.site_api(), site::UNLINKED_EPOCH_ANNOTATION);
+        let found = sites.get(own).await.map_err(self.failed(format!("read Site {own}")))?;
+        let epoch = epoch.max(found.annotations().get(key).and_then(|text| text.parse().ok()).unwrap_or_default());
+        let patch = Patch::Merge(json!({"metadata": {"annotations": {key: epoch.to_string()}}}));
+        sites
+            .patch(own, &PatchParams::default(), &patch)
+            .await
+            .map(drop)
+            .map_err(self.failed(format!("update Site {own}")))
+    }
+
     /// Whether the object exists, belongs to the link, and is not being deleted.
     pub async fn has(&self, object: &Planned) -> Result<bool, LinkError> {
         let found = self.get(object).await?;
