@@ -30,7 +30,7 @@ fn a_dnsendpoint_follows_known_addresses_and_keeps_those_of_a_missing_report() {
     until_published(&sites["ohio"], &[&old, &remote]);
     until_equal("a counting site", &true, || {
         let all = sites["ohio"].api().list(kinds::SITE).unwrap_or_default();
-        all.iter().any(|site| site["metadata"]["name"] == "factory" && !site["status"]["FIELD"].is_null())
+        all.iter().any(|site| site["metadata"]["name"] == "factory" && !site["status"]["firstReportTime"].is_null())
     });
 
     sites["factory"].kill();
