@@ -251,7 +251,7 @@ impl Engine {
         let now = self.context().policy_object(name);
         let now =
             now.map(|(object, policy)| ((object.created.is_none(), object.created, name.clone()), policy.clone()));
-        let Policies { by_record, indexed } = &mut self.traffic.policies;
+        let Policies { by_record, indexed, .. } = &mut self.traffic.policies;
         if let Some((rank, policy)) = indexed.remove(name) {
             for record in policy.records() {
                 if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
