@@ -174,7 +174,8 @@ impl Federation {
         let Some(heir) = (0..AGENT).find(is_heir) else { return };
         self.world.hand_over(site, heir);
         self.wait(2 * ROUND);
-        self.world.links.remove(SITES[site]);
+        let epoch = self.world.links.remove(SITES[site]).map_or(0, |link| link.epoch);
+        self.world.links.values_mut().for_each(|link| link.unlinked_epoch = link.unlinked_epoch.max(epoch));
         self.world.write_links();
         self.established.remove(&site);
     }
@@ -299,6 +300,9 @@ impl Federation {
         for &server in &servers {
             assert_eq!(self.processes[server].as_ref().unwrap().state.unready_reason(), None);
             assert_eq!(self.policy_at(server), self.policy_at(servers[0]));
+            let digest_at =
+                |site: usize| self.processes[site].as_ref().unwrap().state.sites().digests.of(SITES[server]).0;
+            assert!(servers.iter().all(|other| digest_at(*other) == digest_at(server)), "the digests differ");
         }
         let before = self.world.hosts.clone().map(|host| host.reports);
         self.wait(2 * ROUND);
