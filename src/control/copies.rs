@@ -21,7 +21,10 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
     let key = &copy.content.key;
     let Some((place, mut object)) = place_of(key).zip(body(&copy.content)) else {
-        return Err(format!("{key} cannot be copied, because reports have only a part of it; apply its manifest"));
+        return Err(format!(
+            "reports have only the placement of a {}; apply its manifest there first",
+            key.kind.as_str()
+        ));
     };
     object["apiVersion"] = json!(format!("{}/{}", place.resource.group, place.resource.version));
     object["kind"] = json!(key.kind.as_str());
@@ -33,7 +36,7 @@ pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
 /// Creates the object, or replaces the spec of an existing copy. Its namespace must exist.
 pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> {
     let (host, key, mut object) = (Host::new(client), &copy.content.key, manifest(copy)?);
-    let place = place_of(key).ok_or_else(|| format!("{key} cannot be copied"))?;
+    let place = place_of(key).ok_or("sites do not share its kind")?;
     let result = match host.read(place, TIMEOUT).await {
         Ok(mut existing) => {
             object["metadata"] = existing["metadata"].take();
@@ -43,7 +46,7 @@ pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> 
         Err(ApiError::NotFound) => host.create(place, &object, TIMEOUT).await,
         Err(error) => Err(error),
     };
-    result.map(drop).map_err(|error| format!("{key} cannot be copied: {}", causes(&error)))
+    result.map(drop).map_err(|error| causes(&error))
 }
 
 /// Returns the address of a shared object.

@@ -54,11 +54,16 @@ pub(crate) trait DesiredState: Send + Sync {
     /// of it may be deleted.
     fn is_complete(&self) -> bool;
 
-    /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
+    /// The DNSEndpoints with this name in the system namespace, of a discovered workload or another site's record.
     fn discovered(&self, name: &str) -> DiscoveredEndpoints;
 
     /// Whether the records with this [`RecordId::system_endpoint_name`] have lost a target while a member is unknown.
     fn is_amended(&self, _name: &str) -> bool {
+        false
+    }
+
+    /// True while policies of other sites are unknown. No DNSEndpoint is created then, and none gains a target.
+    fn lacks_configuration(&self) -> bool {
         false
     }
 
@@ -181,6 +186,18 @@ pub(crate) fn amended_items(engine: &Engine, name: &str, published: DnsEndpoint)
     });
     let name = Some(name).filter(|name| engine.amends_endpoint(name))?;
     Some(engine.amend_endpoint(name, &rrsets.collect::<Vec<_>>()).into_iter().map(endpoint_item).collect())
+}
+
+/// Returns the `published` entries without the targets that `amended` lacks. An entry that would be empty stays as it is.
+pub(crate) fn without_additions(mut published: Vec<EndpointItem>, amended: &[EndpointItem]) -> Vec<EndpointItem> {
+    for EndpointItem { dns_name, targets, .. } in &mut published {
+        let stays =
+            |target: &String| amended.iter().any(|one| one.dns_name == *dns_name && one.targets.contains(target));
+        if targets.iter().any(stays) {
+            targets.retain(stays);
+        }
+    }
+    published
 }
 
 fn workload_endpoint(engine: &Engine, name: &str) -> Option<DnsEndpoint> {
@@ -313,6 +330,9 @@ pub(crate) fn endpoint_of(engine: &Engine, key: &RecordId) -> Option<DnsEndpoint
     }
     let rrsets = engine.endpoints_of(key)?;
     let object = engine.record_object(key)?;
+    if object.is_remote() {
+        return workload_endpoint(engine, &key.system_endpoint_name());
+    }
     // Kubernetes deletes objects whose owner is gone, and with them the names that the hold keeps.
     record_endpoint(key, (!engine.is_record_held(key)).then_some(&**object), rrsets)
 }
@@ -423,6 +443,15 @@ mod tests {
     use mcdns_model::{IngressRecordFact, Observation};
 
     use super::*;
+
+    #[test]
+    fn without_all_policies_an_entry_only_loses_targets() {
+        let items = |targets: &str| {
+            vec![EndpointItem { targets: targets.split(' ').map(Into::into).collect(), ..EndpointItem::default() }]
+        };
+        assert_eq!(without_additions(items("dead live"), &items("live standby")), items("live"));
+        assert_eq!(without_additions(items("dead"), &items("standby")), items("dead"));
+    }
 
     #[test]
     fn a_dnsendpoint_whose_record_is_held_belongs_to_nobody_who_is_gone() {

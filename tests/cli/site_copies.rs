@@ -58,5 +58,5 @@ fn a_recreated_object_has_the_spec_and_the_stamp_of_the_original() {
 #[test]
 fn a_federated_object_is_not_recreated_without_its_template() {
     let copy = reported(json!({"kind": "FederatedService", "spec": {"placement": {"clusters": [{"name": "ohio"}]}}}));
-    assert!(manifest(&copy).expect_err("a refusal").starts_with("FederatedService fed/web cannot be copied"));
+    assert!(manifest(&copy).expect_err("a refusal").ends_with("FederatedService; apply its manifest there first"));
 }

@@ -97,6 +97,8 @@ struct Writing {
     /// The Lease, which gets the Events about the host as a whole.
     lease_object: Regarding,
     term: Option<u64>,
+    /// [`State::lacks_configuration`] as of the last commit.
+    lacked_configuration: bool,
     complete: Vec<StandingKind>,
     domains: BTreeMap<NamespacedName, Vec<Condition>>,
     members: BTreeMap<ClusterName, Vec<Condition>>,
@@ -183,6 +185,7 @@ impl Controller {
             desired,
             lease_object: Regarding::lease(namespace, &kubernetes.lease_name.value),
             term: None,
+            lacked_configuration: false,
             complete: Vec::new(),
             domains: BTreeMap::new(),
             members: BTreeMap::new(),
@@ -288,7 +291,8 @@ impl Subscriber for Controller {
             for update in updates {
                 writing.writer.queue_records(update.records.iter().cloned(), Urgency::Answers);
             }
-            if opened || updates.iter().any(|update| update.all_records) {
+            let lacked = std::mem::replace(&mut writing.lacked_configuration, state.lacks_configuration());
+            if opened || lacked != writing.lacked_configuration || updates.iter().any(|update| update.all_records) {
                 writing.writer.queue_records(state.engine().record_ids().cloned(), Urgency::Status);
             }
             if !commit.statuses.is_empty() {

@@ -18,7 +18,10 @@ use tokio::sync::watch;
 use super::superseded;
 use crate::{
     RecordObjects, Stage, Urgency,
-    desired::{DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, objects_of, with_refusal},
+    desired::{
+        DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, objects_of, with_refusal,
+        without_additions,
+    },
     domain_conditions, refuse_domain,
     traffic::{self, TrafficObject, TrafficStatus},
 };
@@ -86,7 +89,8 @@ impl DesiredRecords {
         let objects =
             objects_of(engine, key, &self.groups, published.into_iter().flatten().map(published_condition).collect());
         let objects = objects.filter(|_| engine.record_object(key).is_some_and(|record| !record.is_remote()));
-        let objects = superseded::mark_record(objects, state, key, &self.groups);
+        let objects = superseded::mark_record(objects, state, key, &self.groups)
+            .map(|one| RecordObjects { unsettled: one.unsettled || state.lacks_configuration(), ..one });
         if engine.is_record_settling(key) {
             // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
@@ -127,7 +131,11 @@ impl DesiredState for DesiredRecords {
     fn discovered(&self, name: &str) -> DiscoveredEndpoints {
         let name = name.to_owned();
         let wanted = self.view(move |this, state| match discovered_endpoints(state.engine(), &name, &this.groups) {
+            Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if state.lacks_configuration() => {
+                DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
+            }
             Some(wanted) => wanted,
+            None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
             None if !state.role().may_publish || state.unread().next().is_some() => DiscoveredEndpoints::Unread,
             None => DiscoveredEndpoints::Gone,
         });
@@ -141,7 +149,15 @@ impl DesiredState for DesiredRecords {
 
     fn amend(&self, name: &str, published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
         let (name, published) = (name.to_owned(), published.clone());
-        self.view(move |_, state| amended_items(state.engine(), &name, published))?
+        self.view(move |_, state| {
+            let before = state.lacks_configuration().then(|| published.spec.endpoints.clone());
+            let items = amended_items(state.engine(), &name, published)?;
+            Some(before.map(|before| without_additions(before, &items)).unwrap_or(items))
+        })?
+    }
+
+    fn lacks_configuration(&self) -> bool {
+        self.view(|_, state| state.lacks_configuration()).unwrap_or(true)
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
@@ -166,6 +182,12 @@ impl DesiredState for DesiredRecords {
         });
         objects.unwrap_or_default()
     }
+}
+
+/// Whether a DNSEndpoint in the system namespace is that of a record object that the host now has.
+fn has_local_copy(state: &State, endpoint: &str) -> bool {
+    let record = RecordId::of_system_endpoint(endpoint);
+    record.is_some_and(|record| state.engine().record_object(&record).is_some_and(|object| !object.is_remote()))
 }
 
 /// The condition of a record or a zone at a publisher, without times.

@@ -1,4 +1,4 @@
-//! Reconciles the DNSEndpoints of a discovered workload.
+//! Reconciles the DNSEndpoints of a discovered workload, or of a record object that only other sites have.
 //!
 //! The workload has no object in the host. So there is no status to write, and no owner with which Kubernetes would
 //! delete the DNSEndpoints.
@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use mcdns_api::{DnsEndpoint, Metadata, StandingKey, StandingKind};
-use mcdns_model::WorkloadRef;
+use mcdns_model::RecordId;
 
 use super::{
     jobs::{End, Shared, label, place},
@@ -20,7 +20,12 @@ const UNTIL_READ: Duration = Duration::from_secs(10);
 /// The name of an existing object, if it is the DNSEndpoint of a workload that this installation discovers.
 pub(super) fn name_of(key: &StandingKey, system_namespace: &str) -> Option<String> {
     let is_ours = key.kind.is_endpoint() && key.namespace == system_namespace;
-    (is_ours && WorkloadRef::of_endpoint(&key.name).is_some()).then(|| key.name.clone())
+    (is_ours && RecordId::is_system_endpoint(&key.name)).then(|| key.name.clone())
+}
+
+/// Whether any group has a DNSEndpoint with this name.
+pub(super) fn exists(shared: &Shared, name: &str) -> bool {
+    ENDPOINT_KINDS.into_iter().any(|kind| shared.state().ledger.standing(&key(shared, kind, name)).is_some())
 }
 
 /// Writes or deletes the DNSEndpoints with this name.

@@ -10,7 +10,7 @@ use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester};
 use serde_json::{Value, json};
 
 use super::{
-    discovered::amend,
+    discovered::{self, amend},
     jobs::{End, Shared, Subject, label, place, resource},
     ledger::Effect,
 };
@@ -55,7 +55,12 @@ pub(super) fn record_of(key: &StandingKey) -> Option<RecordId> {
 
 /// Reconciles one record.
 pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> End {
-    let Some(objects) = shared.desired.objects(key) else { return clean_up(shared, key).await };
+    // While only other sites have the record, its DNSEndpoint is in the system namespace. A new one precedes a deletion.
+    let remote = key.system_endpoint_name();
+    let Some(objects) = shared.desired.objects(key) else {
+        let end = discovered::reconcile(shared, &remote).await;
+        return end.worse(clean_up(shared, key).await);
+    };
     let mut end = End::Done(Duration::ZERO);
     let current = || shared.desired.objects(key).map(|objects| (objects.endpoints, objects.unsettled));
     let amended = objects.unsettled.then(|| key.system_endpoint_name()).filter(|name| shared.desired.is_amended(name));
@@ -69,6 +74,9 @@ pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> End {
         if matches!(&end, End::Failed(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder)) {
             return end;
         }
+    }
+    if matches!(end, End::Done(_)) && (objects.endpoints.is_empty() || discovered::exists(shared, &remote)) {
+        end = end.worse(discovered::reconcile(shared, &remote).await);
     }
     end.worse(reconcile_status(shared, key, &objects).await)
 }
@@ -101,7 +109,7 @@ pub(super) async fn reconcile_endpoint(
             let (endpoints, unsettled) = current()?;
             (endpoint_object(endpoints.iter().find(|endpoint| endpoint_kind(endpoint) == Some(kind))?), unsettled)
         };
-        object.filter(|_| !unsettled || before.is_none())
+        object.filter(|_| !unsettled || before.is_none() && !shared.desired.lacks_configuration())
     };
     let stamp = |_: &mut Value, _: Option<&Standing>| {};
     let subject = Subject { key: standing, wanted: &wanted, stamp: &stamp, even_if_equal: false };

@@ -70,7 +70,10 @@ impl Task {
 
     /// The task that an existing record status or DNSEndpoint belongs to.
     fn of_standing(key: &StandingKey, options: &WriterOptions) -> Option<Self> {
-        let discovered = discovered::name_of(key, &options.system_namespace).map(Self::Discovered);
+        let discovered = discovered::name_of(key, &options.system_namespace).map(|name| {
+            let record = RecordId::of_system_endpoint(&name).filter(|record| record.system_endpoint_name() == name);
+            record.map_or(Self::Discovered(name), Self::Record)
+        });
         discovered.or_else(|| record::record_of(key).map(Self::Record))
     }
 }

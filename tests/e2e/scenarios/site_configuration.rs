@@ -9,6 +9,7 @@ use e2e::{
 use serde_json::{Value, json};
 
 const WEB: &str = "shop/web";
+const REMOTE_ENDPOINT: &str = "kube-federation-system/mcdns.ingressdnsrecord.shop.web";
 const NAME: &str = "web.shop.galactic.svc.example.com";
 
 fn apply(site: &Site, ttl: u32) {
@@ -48,10 +49,13 @@ fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
     let explanation = sites.run(&format!("explain {NAME} --context tokyo"));
     assert!(explanation.contains("TrafficPolicy shop/web (site ohio)"), "{explanation}");
     assert!(tokyo.api().read(kinds::DNS_ENDPOINT, "shop/ingress-web").is_err());
+    let has_remote_endpoint = || tokyo.api().read(kinds::DNS_ENDPOINT, REMOTE_ENDPOINT).is_ok();
+    until_equal("a DNSEndpoint in the system namespace", &true, has_remote_endpoint);
 
     apply(tokyo, 22);
     until_ttl(&sites, 22);
     until_loss(ohio, &json!(["NewerCopy", "tokyo"]));
+    until_equal("its removal", &false, has_remote_endpoint);
     let read = |kind, name| ohio.api().read(kind, name).expect("an object");
     assert_eq!(read(kinds::TRAFFIC_POLICY, WEB)["status"]["lastValid"]["spec"]["ttl"], 11);
     let endpoint = read(kinds::DNS_ENDPOINT, "shop/ingress-web");
@@ -61,6 +65,8 @@ fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
     tokyo.api().delete(kinds::INGRESS_RECORD, WEB);
     sites["ohio"].replace_pod();
     until_loss(&sites["ohio"], &json!(["WinnerGone", "tokyo"]));
+    let records = sites.run("records --context ohio");
+    assert!(records.contains(NAME) && !records.contains("www.example.com"), "{records}");
 
     apply(&sites["ohio"], 12);
     until_ttl(&sites, 12);
