@@ -12,12 +12,19 @@ pub const KIND: &str = "Site";
 pub const PLURAL: &str = "sites";
 /// The name of the Lease that a site renews at every server.
 pub const HEARTBEAT_LEASE: &str = "mcdns-heartbeat";
-/// Annotation of a server's own Site: the highest epoch that was unlinked there. It tells an unlink from a restore.
-pub const UNLINKED_EPOCH_ANNOTATION: &str = "mcdns.io/unlinked-epoch";
+/// Annotation of a server's own Site: the links that were ended there, as `name=epoch` with commas, newest first.
+pub const UNLINKED_ANNOTATION: &str = "mcdns.io/unlinked";
 /// The most shards in the report of a server.
 pub const SERVER_SHARDS: usize = 128;
 /// The most shards in the report of an agent.
 pub const AGENT_SHARDS: usize = 16;
+
+/// Returns the names and epochs in the value of [`UNLINKED_ANNOTATION`].
+pub fn unlinked(annotation: &str) -> impl Iterator<Item = (&str, u64)> {
+    annotation
+        .split(',')
+        .filter_map(|entry| entry.split_once('=').and_then(|(name, epoch)| Some((name, epoch.parse().ok()?))))
+}
 
 /// What a site runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

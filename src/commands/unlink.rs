@@ -75,11 +75,6 @@ impl Unlinking<'_> {
             self.hand_over(&remaining).await?;
         }
 
-        for site in remaining.iter().filter(|_| !self.arguments.dry_run) {
-            if let Some((own, link)) = site.as_server().zip(site.objects.get(name)) {
-                site.host.note_unlink(own, name, link.spec.epoch).await?;
-            }
-        }
         self.note_epoch(&remaining, leaving.as_ref()).await?;
         let objects = removal(system, name);
         let mut has_deleted = false;
@@ -118,8 +113,8 @@ impl Unlinking<'_> {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let epoch = copies.map(|site| site.spec.epoch).max().or(self.arguments.force.then_some(now));
         let Some(epoch) = epoch.filter(|_| !self.arguments.dry_run) else { return Ok(()) };
-        for server in remaining.iter().filter(|site| site.objects.get(&site.name).is_some_and(Site::is_server)) {
-            server.host.note_unlinked(&server.name, epoch).await?;
+        for (site, own) in remaining.iter().filter_map(|site| Some((site, site.as_server()?))) {
+            site.host.note_unlink(own, &self.arguments.site, epoch).await?;
         }
         Ok(())
     }

@@ -8,9 +8,7 @@ use mcdns_api::{site, token::SERVICE_ACCOUNT_ANNOTATION};
 use mcdns_config::InstalledSite;
 use serde_json::{Value, json};
 
-use super::{
-    Installation, LinkError, Site, SiteObjects, objects::OWNER_ANNOTATION, refuse, unlink::UNLINKED_ANNOTATION,
-};
+use super::{Installation, LinkError, Site, SiteObjects, objects::OWNER_ANNOTATION, refuse};
 use crate::{
     cordon,
     join::{
@@ -130,7 +128,7 @@ impl Host {
 
     /// Notes on this server's own Site that a link ends.
     pub async fn note_unlink(&self, own: &Site, name: &str, epoch: u64) -> Result<(), LinkError> {
-        let annotations = json!({UNLINKED_ANNOTATION: own.unlinked_with(name, epoch)});
+        let annotations = json!({(site::UNLINKED_ANNOTATION): own.unlinked_with(name, epoch)});
         self.patch_site(&own.metadata.name, json!({"metadata": {"annotations": annotations}})).await
     }
 
@@ -138,19 +136,6 @@ impl Host {
         let patch = Patch::Merge(patch);
         let patched = self.site_api().patch(name, &PatchParams::default(), &patch).await;
         patched.map(drop).map_err(self.failed(format!("update Site {name}")))
-    }
-
-    /// Records at the host's own Site that a link of this epoch is removed on purpose.
-    pub async fn note_unlinked(&self, own: &str, epoch: u64) -> Result<(), LinkError> {
-        let (sites, key) = (self.site_api(), site::UNLINKED_EPOCH_ANNOTATION);
-        let found = sites.get(own).await.map_err(self.failed(format!("read Site {own}")))?;
-        let epoch = epoch.max(found.annotations().get(key).and_then(|text| text.parse().ok()).unwrap_or_default());
-        let patch = Patch::Merge(json!({"metadata": {"annotations": {key: epoch.to_string()}}}));
-        sites
-            .patch(own, &PatchParams::default(), &patch)
-            .await
-            .map(drop)
-            .map_err(self.failed(format!("update Site {own}")))
     }
 
     /// Whether the object exists, belongs to the link, and is not being deleted.

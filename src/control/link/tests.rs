@@ -109,7 +109,7 @@ fn note_unlink(server: &mut Installation, name: &str) {
     let epoch = server.sites[name].spec.epoch;
     let own = server.sites.get_mut(&server.name).unwrap();
     let text = own.unlinked_with(name, epoch);
-    own.metadata.annotations.insert(unlink::UNLINKED_ANNOTATION.to_owned(), text);
+    own.metadata.annotations.insert(mcdns_api::site::UNLINKED_ANNOTATION.to_owned(), text);
 }
 
 #[test]

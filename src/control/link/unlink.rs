@@ -1,6 +1,6 @@
 //! Decides which objects an unlink deletes, and remembers which links have ended.
 
-use mcdns_api::site::Role;
+use mcdns_api::site::{Role, UNLINKED_ANNOTATION, unlinked};
 
 use super::{
     Site, SiteObjects,
@@ -8,16 +8,13 @@ use super::{
 };
 use crate::join::{Planned, Token};
 
-/// Annotation of a server's own Site: the links that were ended there, as `name=epoch` with commas, newest first.
-pub(super) const UNLINKED_ANNOTATION: &str = "mcdns.io/unlinked";
-/// The most entries in that annotation.
+/// The most entries in [`UNLINKED_ANNOTATION`].
 const REMEMBERED: usize = 200;
 
 impl Site {
     /// The names and epochs of the links that were ended at this server.
     pub(super) fn unlinked(&self) -> impl Iterator<Item = (&str, u64)> {
-        let entries = self.metadata.annotations.get(UNLINKED_ANNOTATION).into_iter().flat_map(|text| text.split(','));
-        entries.filter_map(|entry| entry.split_once('=').and_then(|(name, epoch)| Some((name, epoch.parse().ok()?))))
+        unlinked(self.metadata.annotations.get(UNLINKED_ANNOTATION).map_or("", String::as_str))
     }
 
     /// Returns the annotation with one more link.

@@ -59,12 +59,12 @@ impl Site {
         let spec: SiteSpec = serde_path_to_error::deserialize(&object["spec"])
             .map_err(|error| shorten(&format!("its spec is invalid: {error}")))?;
         let status = SiteStatus::deserialize(&object["status"]).unwrap_or_default();
-        let unlinked = object["metadata"]["annotations"][site::UNLINKED_EPOCH_ANNOTATION].as_str();
+        let unlinked = object["metadata"]["annotations"][site::UNLINKED_ANNOTATION].as_str().unwrap_or_default();
         let link = Link {
             role: if spec.role == site::Role::Agent { SiteRole::Agent } else { SiteRole::Server },
             epoch: spec.epoch,
             coordinator_term: spec.coordinator_term,
-            unlinked_epoch: unlinked.and_then(|epoch| epoch.parse().ok()).unwrap_or_default(),
+            unlinked_epoch: site::unlinked(unlinked).map(|(_, epoch)| epoch).max().unwrap_or_default(),
             clusters: spec.clusters.iter().map(|name| name.as_str().into()).collect(),
             namespaces: spec.namespaces.as_ref().map(|all| all.iter().map(|name| name.as_str().into()).collect()),
             has_reported: status.epoch == spec.epoch && status.first_report_time.is_some(),
