@@ -90,3 +90,28 @@ fn a_server_without_a_counting_report_is_unready_and_denies_nothing() {
     assert!(sites.processes[TOKYO].as_ref().unwrap().state.unready_reason().is_some());
     sites.heal();
 }
+
+#[test]
+fn a_server_that_is_restored_to_before_a_link_deletes_no_record() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Unlink(AGENT), Step::Heal, Step::BackUp, Step::Link(AGENT), Step::Heal]);
+    let before = ["web", "factory"].map(|service| sites.published(service));
+    sites.run(&[Step::Block(PARIS), Step::Block(TOKYO), Step::Restore(OHIO), Step::Wait(SETTLE)]);
+    assert_eq!(["web", "factory"].map(|service| sites.published(service)), before);
+    sites.heal();
+}
+
+#[test]
+fn a_holder_notices_an_edit_that_was_published_but_never_arrived() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Isolate(OHIO), Step::EditPolicy(OHIO), Step::Wait(10), Step::Lose(OHIO), Step::Wait(45)]);
+    assert!(!sites.published("web").contains(&sites.world.address(OHIO)));
+    let (digest, version) = sites.provider.lease(&super::manager(), &super::apex()).unwrap().configs["ohio"];
+    for is_edited in [false, true] {
+        let digests = &sites.processes[PARIS].as_ref().unwrap().state.sites().digests;
+        assert_ne!(digests.of("ohio").0, digest);
+        assert_eq!(digests.policy_version(&mcdns_model::NamespacedName::new("shop", "all")) > Some(version), is_edited);
+        sites.run(&[Step::Wait(SETTLE), Step::EditPolicy(PARIS)]);
+    }
+    sites.heal();
+}
