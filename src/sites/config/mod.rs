@@ -221,7 +221,7 @@ impl SharedConfig {
     }
 
     /// Returns the name, the site, the UID and the version of every copy of every Drain.
-    pub fn drain_copies(&self, own: &SiteName) -> impl Iterator<Item = (Arc<str>, SiteName, Arc<str>, i64)> {
+    pub fn drain_copies<'a>(&'a self, own: &'a SiteName) -> impl Iterator<Item = (Arc<str>, SiteName, Arc<str>, i64)> {
         let entries = self.entries.range(ObjectKey::host(ResourceKind::Drain, "", "")..);
         entries.take_while(|(key, _)| key.kind == ResourceKind::Drain).flat_map(move |(key, entry)| {
             let others = entry.reported.iter().filter(move |(site, _)| *site != own);
