@@ -136,7 +136,8 @@ impl SharedConfig {
                 self.dirty.entry(key.clone()).or_default();
             }
             (Key::Object(key), None) => {
-                if self.entries.get_mut(key).and_then(|entry| entry.reported.remove(site)).is_some() {
+                let removed = self.entries.get_mut(key).and_then(|entry| entry.reported.remove(site));
+                if removed.is_some() {
                     self.dirty.entry(key.clone()).or_default();
                 }
             }

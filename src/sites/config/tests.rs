@@ -117,7 +117,7 @@ impl Server {
     fn restart(&mut self, has_state: bool) {
         (self.config, self.engine) = (SharedConfig::default(), engine());
         self.saved.retain(|_, one| has_state && one.object.is_some());
-        let saved = serde_json::to_string(&Vec::from_iter(self.saved.values())).unwrap();
+        let saved = serde_json::to_string(&self.saved.values().collect::<Vec<_>>()).unwrap();
         self.step(&serde_json::from_str::<Vec<Observation>>(&saved).unwrap());
         if !has_state {
             self.config.await_host();
