@@ -635,7 +635,7 @@ impl State {
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
-        self.sites.review(&self.engine, &update, now);
+        self.sites.review(&self.engine, &update);
         let of_others =
             (self.sites.roster.awaits_link() || self.sites.lacks_statements()).then_some(&ListId::OTHER_SITES);
         let unknown = self.engine.unknown_lists().next().or(of_others).map(ToString::to_string);

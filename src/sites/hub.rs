@@ -100,7 +100,7 @@ impl Sites {
         for _ in 0..Self::MAX_ROUNDS {
             if this.resolve(engine, &mut local, now) {
                 let update = engine.load(&take(&mut local), Some(now));
-                this.review(engine, &update, now);
+                this.review(engine, &update);
             }
             if !this.needs_round(engine, false, now) {
                 break;
@@ -204,10 +204,10 @@ impl Sites {
     }
 
     /// Takes the result of any step of the engine.
-    pub fn review(&mut self, engine: &Engine, update: &Update, now: Timestamp) {
+    pub fn review(&mut self, engine: &Engine, update: &Update) {
         if self.roster.is_linked() {
             self.config.review(engine, update);
-            self.facts.review(&self.roster, engine, update, now);
+            self.facts.review(&self.roster, engine, update);
         }
     }
 
@@ -311,6 +311,7 @@ impl Sites {
             Some(report) => self.received.entry(site.clone()).or_default().replace(report),
             None => self.received.remove(site).unwrap_or_default().replace(&SiteReport::default()),
         };
+        self.facts.removals.follow(site, is_own, &changes);
         for (key, statement) in &changes {
             use StatementKey as Key;
             if !is_own {
@@ -325,7 +326,7 @@ impl Sites {
                 (Key::Operation(key), None) => self.operations.receive(site, key, None),
                 // The own records come from the host.
                 (Key::Record(key), Some(Statement::Record(one))) if !is_own => {
-                    self.records.receive(site, key, Some(one))
+                    self.records.receive(site, key, Some(one));
                 }
                 (Key::Record(key), None) if !is_own => self.records.receive(site, key, None),
                 _ => {}

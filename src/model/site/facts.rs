@@ -57,6 +57,8 @@ pub enum Key {
     Released(String),
     /// The registries of a site and of another site that is a server.
     Registries(Arc<[(SiteName, Registry); 2]>),
+    /// The deletions of configuration objects at the server itself.
+    Removals,
 }
 
 /// What a new replica or another server could not derive from the reports.
@@ -76,4 +78,11 @@ pub enum Statement {
     Released,
     /// The two registries are one.
     Same,
+    /// What its deletion guard has decided.
+    Removals {
+        /// How many deletions have taken effect.
+        count: u64,
+        /// Whether any other deletion waits or is held.
+        pending: bool,
+    },
 }

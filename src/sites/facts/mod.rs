@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `admission.rs` | what an agent may report |
 //! | `entries.rs` | the entries of one site that are in effect, and the deletion guard |
+//! | `removals.rs` | deleted configuration objects that need no guard |
 //! | `readers.rs` | whose reading of a cluster counts |
 //! | `registries.rs` | which sites read the same Nacos |
 //! | `claims.rs` | the age of the claims of agents |
@@ -14,6 +15,7 @@ mod claims;
 mod entries;
 mod readers;
 mod registries;
+mod removals;
 mod servers;
 
 use std::{
@@ -34,7 +36,7 @@ use mcdns_model::{
 };
 
 pub use self::{admission::admit, servers::name_servers};
-use self::{claims::Claims, entries::Entries, registries::Registries};
+use self::{claims::Claims, entries::Entries, registries::Registries, removals::Removals};
 use crate::Roster;
 
 /// What this server has taken from the reports of other sites.
@@ -43,6 +45,7 @@ pub struct Facts {
     sites: BTreeMap<SiteName, Entries>,
     claims: Claims,
     registries: Registries,
+    pub(crate) removals: Removals,
     /// The checksums that were released at any server.
     released: BTreeSet<String>,
     /// Changed statements about held entries, by author, until [`Facts::resolve`] picks this site's.
@@ -82,6 +85,7 @@ impl Facts {
             }
             Key::Held(of, entry) => self.incoming.push((site.clone(), of.clone(), entry.clone(), statement.cloned())),
             Key::Released(checksum) => self.release(checksum),
+            Key::Removals => self.changed.extend([Key::Removals]),
             Key::Registries(pair) => {
                 if statement.is_some() && self.registries.pairs.insert(Arc::clone(pair)) {
                     self.changed.insert(key.clone());
@@ -97,6 +101,7 @@ impl Facts {
         if !std::mem::replace(&mut self.is_server, is_server) && !is_server {
             return;
         }
+        self.removals.confirm(engine);
         let mut keys = self.follow_reports(roster, engine, now);
         self.own = (engine.own_readings(), engine.options().advertise.clone());
         let (mut remote, findings) = readers::choose(roster, &self.own.0, &self.sites);
@@ -122,8 +127,9 @@ impl Facts {
     }
 
     /// Notes whether a step of the engine makes [`Facts::resolve`] due.
-    pub fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update, _now: Timestamp) {
+    pub fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update) {
         self.compare_registries(roster, engine, &update.exporters);
+        self.changed.extend(self.removals.review(engine, update).then_some(Key::Removals));
         let checksums = self.sites.values().filter_map(Entries::checksum);
         let released: Vec<String> = checksums.filter(|one| engine.is_released(one)).map(str::to_owned).collect();
         for checksum in &released {
@@ -156,7 +162,10 @@ impl Facts {
             .iter()
             .flat_map(|(site, entries)| entries.held_keys().map(move |key| Key::Held(site.clone(), key.clone())));
         let registries = self.registries.pairs.iter().cloned().map(Key::Registries);
-        held.chain(registries).chain(self.claims.keys()).chain(self.released.iter().cloned().map(Key::Released))
+        held.chain(registries)
+            .chain([Key::Removals])
+            .chain(self.claims.keys())
+            .chain(self.released.iter().cloned().map(Key::Released))
     }
 
     /// Returns an own statement.
@@ -169,6 +178,7 @@ impl Facts {
             Key::Held(site, key) => self.sites.get(site)?.statement(key),
             Key::Released(checksum) => self.released.contains(checksum).then_some(Statement::Released),
             Key::Registries(pair) => self.registries.pairs.contains(pair).then_some(Statement::Same),
+            Key::Removals => self.removals.statement(),
         }
     }
 

@@ -48,6 +48,19 @@ impl Engine {
         &self.holds.released
     }
 
+    /// Whether a deletion in the host waits or is held.
+    pub fn has_pending_deletions(&self) -> bool {
+        self.holds.held.keys().any(|(scope, _)| *scope == Scope::Host)
+            || self.holds.local.series.values().any(|series| !series.keys.is_empty())
+            || !self.holds.local.postponed.is_empty()
+    }
+
+    /// Lets the next update delete these objects without the guard, if they exist only at other sites.
+    pub fn confirm_deletions(&mut self, mut keys: Vec<ObjectKey>) {
+        keys.retain(|key| self.is_remote_object(key));
+        self.holds.local.confirmed.extend(keys);
+    }
+
     /// Releases the holds with these checksums in the next update.
     pub fn adopt_releases(&mut self, checksums: BTreeSet<String>) {
         self.holds.released.extend(checksums);

@@ -78,6 +78,7 @@ impl Holds {
     /// Accepts everything except guarded deletions, and returns those.
     fn sort(&mut self, batch: &[Observation], draft: &mut Draft<'_>, now: Option<Timestamp>) -> Deletions {
         let is_recovering = std::mem::take(&mut self.local.is_recovering);
+        let confirmed = std::mem::take(&mut self.local.confirmed);
         let mut deletions = Deletions::new();
         for observation in batch {
             let key = &observation.key;
@@ -100,7 +101,11 @@ impl Holds {
             } else if key.kind.is_attached() && draft.exists(key) {
                 self.defer(key, draft, now);
                 continue;
-            } else if draft.is_guarded(key) && draft.exists(key) && (!key.kind.is_discovered() || draft.is_used(key)) {
+            } else if draft.is_guarded(key)
+                && !confirmed.contains(key)
+                && draft.exists(key)
+                && (!key.kind.is_discovered() || draft.is_used(key))
+            {
                 deletions.entry(group_of(key)).or_default().insert(key.clone());
                 continue;
             }

@@ -84,6 +84,8 @@ struct Local {
     restored: RestoredObjects,
     /// Deletions that begin to settle when the restore of their namespace ends.
     postponed: BTreeSet<ObjectKey>,
+    /// Deletions in the next batch that have passed the guard of another site.
+    confirmed: BTreeSet<ObjectKey>,
     /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// Checksums of holds that ended here without a release. Other replicas may still list them.

@@ -350,6 +350,30 @@ fn a_returning_server_holds_nothing_that_was_deleted_over_time() {
 }
 
 #[test]
+fn a_returning_server_holds_deleted_record_objects_only_if_their_site_does() {
+    for (at_once, remaining) in [(1, 1), (12, 13)] {
+        let mut world = World::new();
+        let api = &world.sites[TOKYO].objects[&ObjectKey::host(ResourceKind::ServiceRecord, "shop", "api")];
+        let key = |number| ObjectKey::host(ResourceKind::ServiceRecord, "shop", &format!("r{number}"));
+        let records: Vec<_> = (0..12).map(|number| Observation { key: key(number), ..api.clone() }).collect();
+        let count =
+            |world: &World| world.sites[OHIO].state.engine().record_ids().filter(|id| id.workload().is_none()).count();
+        world.observe(TOKYO, records.clone());
+        world.settle();
+        assert_eq!(count(&world), 13);
+        world.away = Some(OHIO);
+        for some in records.chunks(at_once) {
+            world.observe(TOKYO, deleted(some.to_vec()));
+            world.wait(60);
+        }
+        world.away = None;
+        world.settle();
+        world.wait(60);
+        assert_eq!(count(&world), remaining);
+    }
+}
+
+#[test]
 fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_release() {
     for returns_first in [true, false] {
         let (mut world, many) = with_many();
