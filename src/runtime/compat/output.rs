@@ -56,7 +56,7 @@ pub trait Subscriber: Send {
 pub(super) struct Released<T: ?Sized>(pub(super) Box<T>);
 
 macro_rules! convert_commit {
-    ($from:ty => $to:ty) => {
+    ($from:ty => $to:ty $(, $rest:expr)?) => {
         impl From<&$from> for $to {
             fn from(commit: &$from) -> Self {
                 Self {
@@ -70,13 +70,14 @@ macro_rules! convert_commit {
                     failed: commit.failed,
                     duration: commit.duration,
                     latency: commit.latency,
+                    $(..$rest)?
                 }
             }
         }
     };
 }
 
-convert_commit!(Commit => internal::Commit);
+convert_commit!(Commit => internal::Commit, Self::default());
 convert_commit!(internal::Commit => Commit);
 
 impl<T: internal::Subscriber> Subscriber for T {
