@@ -68,7 +68,7 @@ impl SignedZone {
             summary: "there are no keys, so validating resolvers get SERVFAIL".to_owned(),
             problem: self.store().problem().or_else(|| lock(&self.parent_problem).clone()),
         };
-        status.problem = status.problem.or_else(|| Some(self.exchange.findings().pop()?.message));
+        status.problem = status.problem.or_else(|| Some(self.exchange.findings().pop()?.message.clone()));
         let Some((keys, signer)) = self.loaded() else { return status };
         status.keys.extend(keys.all().zip(&signer.keys).map(|(key, loaded)| KeyStatus {
             tag: loaded.ds.key_tag(),

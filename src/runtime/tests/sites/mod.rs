@@ -153,7 +153,7 @@ impl Federation {
             Step::Block(site) => self.blocked.extend([site]),
             // `link` needs all servers.
             Step::Link(site) if world.lost.iter().all(|&lost| lost != site && !world.is_linked(lost)) => {
-                world.link(site)
+                world.link(site);
             }
             Step::Unlink(site) => self.unlink(site),
             Step::Wait(SETTLE) => self.check_progress(),

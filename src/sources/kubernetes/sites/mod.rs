@@ -104,6 +104,7 @@ impl SiteReader {
         let sites = Mirror::start(&origin, objects::sites(&namespace), |site| Site::parse(&site));
         let unlinked = Directory::new(settings.site_options().name, &namespace);
         let common = Common {
+            is_site: false,
             host: client.clone(),
             karmada: client,
             inventories: InventoryOptions::default(),
