@@ -50,7 +50,7 @@ pub(super) fn run(
         builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
         progress.set_message("computing names");
         let store = builder.runtime.store().clone();
-        let (runtime, admin) = builder.start(settings).await?;
+        let (runtime, admin) = Box::pin(builder.start(settings)).await?;
         progress.finish_and_clear();
         let announce = |state: &State, server: &DnsServer| {
             output.findings(&initial_findings(state, settings));
