@@ -29,6 +29,7 @@ fn last_edit(metadata: Node<'_>) -> Option<Timestamp> {
     #[serde(default, rename_all = "camelCase")]
     struct Manager {
         time: String,
+        #[allow(clippy::zero_sized_map_values, reason = "a JSON object of which only the keys matter")]
         fields_v1: BTreeMap<String, IgnoredAny>,
     }
     let managers = metadata.read::<Metadata>("metadata").ok()?.managed_fields.into_iter();
