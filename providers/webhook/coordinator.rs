@@ -1,4 +1,4 @@
-//! The TXT record that names the coordinator of linked sites, once that role has moved.
+//! The TXT record that names the coordinator of linked sites.
 
 use std::collections::BTreeMap;
 

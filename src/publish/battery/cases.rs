@@ -9,7 +9,7 @@ use mcdns_plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipR
 use super::{
     Subject, Trouble,
     random::random_zone,
-    sites::{a_running_unlinked_writer_yields, only_one_site_publishes, the_lease_survives_faults_and_damage},
+    sites::{only_one_site_publishes, the_lease_survives_faults_and_damage, unlinked_and_restored_writers_yield},
     world::{Wishes, Writer, wish},
 };
 use crate::{Batch, Outcome, PublishError, Scope};
@@ -49,7 +49,7 @@ cases![
     who_lost_the_lock_writes_nothing,
     who_was_frozen_does_not_undo_newer_work,
     only_one_site_publishes,
-    a_running_unlinked_writer_yields,
+    unlinked_and_restored_writers_yield,
     the_lease_survives_faults_and_damage,
 ];
 

@@ -99,7 +99,7 @@ fn appoint(TestSite { view, .. }: &mut TestSite, term: u64) {
     (view.coordinator, view.coordinator_term, view.is_coordinator) = (Some(view.name.clone()), term, true);
 }
 
-pub(super) async fn a_running_unlinked_writer_yields(subject: &dyn Subject) -> Verdict {
+pub(super) async fn unlinked_and_restored_writers_yield(subject: &dyn Subject) -> Verdict {
     let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
     if observer.publisher().lease_store().or(observer.publisher().coordinator_store()).is_none() {
         return Ok(());
@@ -118,7 +118,17 @@ pub(super) async fn a_running_unlinked_writer_yields(subject: &dyn Subject) -> V
     appoint(&mut a, 3);
     a.run(40).await;
     publishes(&mut a, &old).await?;
-    is_refused(&mut b, &new).await
+    is_refused(&mut b, &new).await?;
+
+    a.view.sites.insert("agent".into(), LinkedSite { epoch: 2, ..LinkedSite::default() });
+    a.run(10).await;
+    let mut restored = site(&observer, "a", &["a", "b"]);
+    appoint(&mut restored, 3);
+    restored.run(50).await;
+    let step = restored.publish(&Wishes::default()).await;
+    ensure(step.done == 0, || "a site that lacks a link deletes names".to_owned())?;
+    restored.view.unlinked_epoch = 2;
+    publishes(&mut restored, &new).await
 }
 
 pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {

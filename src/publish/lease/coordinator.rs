@@ -1,6 +1,7 @@
-//! Tells a former coordinator, through a provider without conditional writes, that the role has moved.
+//! Tells a former coordinator, through a provider without conditional writes, that the role has moved, and a
+//! restored one that it lacks a link.
 //!
-//! The provider may be all that the two sites share. The new coordinator leaves a mark in place of the lease record, and
+//! The provider may be all that the two sites share. The coordinator leaves a mark in place of the lease record, and
 //! every writer looks for it before each request. This cannot stop a request that is already on its way.
 
 use mcdns_model::site::SiteName;
@@ -8,31 +9,35 @@ use mcdns_model::site::SiteName;
 use super::{LeaseStore, SiteView, Swap, ZoneLease};
 use crate::PublishError;
 
-/// The term of the first coordinator, which has nobody to stop.
-const FIRST_TERM: u64 = 1;
-
-/// A coordinator. The greater one has replaced the other.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+/// A coordinator, and the epoch of its newest link.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Mark {
     term: u64,
     pub(super) site: SiteName,
+    pub(super) linked_epoch: u64,
 }
 
 impl Mark {
     /// The mark that belongs at the provider according to this view.
     pub(super) fn of(view: &SiteView) -> Option<Self> {
-        let site = view.coordinator.clone()?;
-        (view.coordinator_term > FIRST_TERM).then_some(Self { term: view.coordinator_term, site })
+        Some(Self { term: view.coordinator_term, site: view.coordinator.clone()?, linked_epoch: view.linked_epoch() })
+    }
+
+    /// Whether it names a later coordinator than the view does.
+    pub(super) fn supersedes(&self, view: &SiteView) -> bool {
+        view.coordinator.as_ref().is_none_or(|site| (self.term, &self.site) > (view.coordinator_term, site))
     }
 
     pub(super) fn parse(value: &[u8]) -> Option<Self> {
-        let (site, term) = str::from_utf8(value).ok()?.strip_prefix("coordinator=")?.split_once(",term=")?;
-        Some(Self { term: term.parse().ok()?, site: site.into() })
+        let text = str::from_utf8(value).ok()?;
+        let field = |prefix| text.split(',').find_map(|field| field.strip_prefix(prefix));
+        let number = |prefix| field(prefix)?.parse().ok();
+        Some(Self { term: number("term=")?, site: field("coordinator=")?.into(), linked_epoch: number("epoch=")? })
     }
 
-    /// Looks like an ownership record of external-dns, which every provider stores unchanged.
+    /// Has the syntax of an ownership record, which providers must store anyway.
     fn encode(&self) -> String {
-        format!("coordinator={},term={}", self.site, self.term)
+        format!("coordinator={},term={},epoch={}", self.site, self.term, self.linked_epoch)
     }
 }
 

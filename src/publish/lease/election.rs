@@ -112,7 +112,7 @@ impl Election {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             self.unchanged_since = None;
         }
-        if !self.has_store && before.coordinator_term != self.view.coordinator_term {
+        if !self.has_store && Mark::of(&before) != Mark::of(&self.view) {
             self.next_call = Duration::ZERO;
         }
         self.settle_doubts();
@@ -170,13 +170,12 @@ impl Election {
 
     /// The mark that this site has to write.
     pub(super) fn missing_mark(&self) -> Option<Mark> {
-        Mark::of(&self.view).filter(|own| self.view.is_coordinator && self.mark.as_ref() < Some(own))
+        Mark::of(&self.view).filter(|own| self.term.is_some() && self.mark.as_ref() != Some(own))
     }
 
     /// The coordinator that has replaced this site without its knowledge.
     fn successor(&self) -> Option<&SiteName> {
-        let is_later = self.view.is_coordinator && self.mark > Mark::of(&self.view);
-        self.mark.as_ref().filter(|_| is_later).map(|mark| &mark.site)
+        self.mark.as_ref().filter(|mark| self.view.is_coordinator && mark.supersedes(&self.view)).map(|mark| &mark.site)
     }
 
     /// Whether the lease must be read before a request. Route 53 cannot require that there is none, so a site without a
@@ -385,7 +384,7 @@ impl Election {
     }
 
     pub(super) fn gap(&self) -> Option<Gap> {
-        if self.record.is_some() && self.lacks_link() {
+        if (self.record.is_some() || self.mark.is_some()) && self.lacks_link() {
             return Some(Gap::Link);
         }
         let changed =
@@ -394,7 +393,8 @@ impl Election {
     }
 
     fn lacks_link(&self) -> bool {
-        self.view.is_linked() && self.known.linked_epoch > self.view.known_epoch()
+        let published = self.mark.as_ref().map_or(self.known.linked_epoch, |mark| mark.linked_epoch);
+        self.view.is_linked() && published > self.view.known_epoch()
     }
 
     /// A server whose published report has not arrived does not count: this replica's watches may hang.
@@ -425,7 +425,7 @@ impl Election {
         let needs_no_lease = if self.has_store {
             !view.is_linked() && !self.is_leased
         } else {
-            view.is_coordinator && !self.is_excluded()
+            view.is_coordinator && !self.is_excluded() && !self.lacks_link()
         };
         self.term.take_if(|term| !view.is_active || if term.is_leased { !view.is_linked() } else { !needs_no_lease });
         if self.term.is_none() && view.is_active && needs_no_lease {

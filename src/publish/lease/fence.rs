@@ -46,7 +46,7 @@ impl Fence {
     }
 
     /// Takes the value just read from a [coordinator store](crate::Publisher::coordinator_store). The fence no longer
-    /// holds if it names a later coordinator.
+    /// holds if it names a later coordinator or an unknown link.
     pub fn check_mark(&self, value: Option<&[u8]>) {
         self.lease.update(|election| election.note_mark(value));
     }
