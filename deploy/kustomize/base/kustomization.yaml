@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
 - kubefedclusters.core.kubefed.io.yaml
 - drains.mcdns.io.yaml
+- sites.mcdns.io.yaml
 - sitereports.mcdns.io.yaml
 - trafficpolicies.mcdns.io.yaml
 - dnsendpoints.multiclusterdns.kubefed.io.yaml

@@ -325,6 +325,14 @@ rules:
 - apiGroups:
   - mcdns.io
   resources:
+  - sites
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
   - sitereports
   verbs:
   - list

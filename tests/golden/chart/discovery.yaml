@@ -95,6 +95,8 @@ data:
     version: 1
 kind: ConfigMap
 metadata:
+  annotations:
+    mcdns.io/site-name: host
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -167,6 +169,14 @@ rules:
 - nonResourceURLs:
   - /readyz
   - /healthz
+  verbs:
+  - get
+- apiGroups:
+  - ""
+  resourceNames:
+  - kube-system
+  resources:
+  - namespaces
   verbs:
   - get
 ---
@@ -360,6 +370,14 @@ rules:
 - apiGroups:
   - mcdns.io
   resources:
+  - sites
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - mcdns.io
+  resources:
   - sitereports
   verbs:
   - list
@@ -534,6 +552,9 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SITE_NAME
+          value: host
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:

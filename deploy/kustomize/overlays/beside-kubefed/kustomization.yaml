@@ -217,6 +217,15 @@ patches:
       "apiVersion": "apiextensions.k8s.io/v1",
       "kind": "CustomResourceDefinition",
       "metadata": {
+        "name": "sites.mcdns.io"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "apiextensions.k8s.io/v1",
+      "kind": "CustomResourceDefinition",
+      "metadata": {
         "name": "sitereports.mcdns.io"
       }
     }

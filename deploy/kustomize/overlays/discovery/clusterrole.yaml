@@ -61,3 +61,11 @@ rules:
   - /healthz
   verbs:
   - get
+- apiGroups:
+  - ""
+  resourceNames:
+  - kube-system
+  resources:
+  - namespaces
+  verbs:
+  - get

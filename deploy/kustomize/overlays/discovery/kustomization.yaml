@@ -8,6 +8,13 @@ patches:
         "op": "replace",
         "path": "/data/settings.yaml",
         "value": "admin:\n  listen: 0.0.0.0:8080\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\nsources:\n  discovery:\n    domain: galactic\n    from:\n    - labels\n    - gatewayRoutes\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+      },
+      {
+        "op": "add",
+        "path": "/metadata/annotations",
+        "value": {
+          "mcdns.io/site-name": "host"
+        }
       }
     ]
   target:
@@ -20,6 +27,99 @@ patches:
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
         "value": "b9b8c6df5746889167351822f677ee209533bf9fbedc011c63c2e59573f47d35"
+      },
+      {
+        "op": "replace",
+        "path": "/spec/template/spec/containers",
+        "value": [
+          {
+            "args": [
+              "run",
+              "--settings=/etc/mcdns/settings.yaml"
+            ],
+            "env": [
+              {
+                "name": "DEFAULT_MCDNS_SITE_NAME",
+                "value": "host"
+              }
+            ],
+            "image": "mcdns:0.1.1",
+            "imagePullPolicy": "IfNotPresent",
+            "lifecycle": {
+              "preStop": {
+                "sleep": {
+                  "seconds": 10
+                }
+              }
+            },
+            "livenessProbe": {
+              "failureThreshold": 6,
+              "httpGet": {
+                "path": "/healthz",
+                "port": "admin"
+              },
+              "periodSeconds": 10,
+              "timeoutSeconds": 5
+            },
+            "name": "mcdns",
+            "ports": [
+              {
+                "containerPort": 5300,
+                "name": "dns-udp",
+                "protocol": "UDP"
+              },
+              {
+                "containerPort": 5300,
+                "name": "dns-tcp",
+                "protocol": "TCP"
+              },
+              {
+                "containerPort": 8080,
+                "name": "admin",
+                "protocol": "TCP"
+              }
+            ],
+            "readinessProbe": {
+              "failureThreshold": 3,
+              "httpGet": {
+                "path": "/readyz",
+                "port": "admin"
+              },
+              "periodSeconds": 5,
+              "timeoutSeconds": 3
+            },
+            "resources": {
+              "limits": {
+                "memory": "512Mi"
+              },
+              "requests": {
+                "cpu": "100m",
+                "memory": "128Mi"
+              }
+            },
+            "securityContext": {
+              "allowPrivilegeEscalation": false,
+              "capabilities": {
+                "drop": [
+                  "ALL"
+                ]
+              },
+              "readOnlyRootFilesystem": true
+            },
+            "volumeMounts": [
+              {
+                "mountPath": "/etc/mcdns/settings.yaml",
+                "name": "settings",
+                "readOnly": true,
+                "subPath": "settings.yaml"
+              },
+              {
+                "mountPath": "/var/lib/mcdns",
+                "name": "state"
+              }
+            ]
+          }
+        ]
       }
     ]
   target:

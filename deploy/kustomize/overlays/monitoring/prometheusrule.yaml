@@ -273,6 +273,56 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: McdnsSiteDown
+      annotations:
+        description: "`mcdns sites` says which. Its last report stays in force. Restore it, or remove it with `mcdns unlink`."
+        summary: A linked site is silent, has no leader or has never reported
+      expr: max by (job, site, role) (mcdns_site_up) == 0
+      for: 2m
+      labels:
+        severity: critical
+    - alert: McdnsSiteReportRefused
+      annotations:
+        description: "`mcdns sites` gives the reason. For an agent, compare its clusters and namespaces with those of its Site."
+        summary: The report of a site is refused, so its changes have no effect
+      expr: max by (job, site) (mcdns_site_report_refused) > 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: McdnsSiteSettingsDiffer
+      annotations:
+        description: "`mcdns sites` names the topics. Install all servers with the same values."
+        summary: Server sites have different settings, so their answers may differ
+      expr: max by (job, site) (mcdns_site_differences) > 0
+      for: 30m
+      labels:
+        severity: warning
+    - alert: McdnsSiteConfigConflict
+      annotations:
+        description: "`mcdns findings` names the object and the winner. Make the copies equal, or delete the superseded one."
+        summary: A configuration object is out of force, because another site has a newer copy
+      expr: max by (job, site) (mcdns_site_config_conflicts) > 0
+      for: 15m
+      labels:
+        severity: warning
+    - alert: McdnsSiteNoPublisher
+      annotations:
+        description: "`mcdns findings` at each server says why it cannot take the lease. A webhook provider needs a running coordinator."
+        summary: No site writes a zone to its publisher
+      expr: max by (job, publisher, zone) (mcdns_site_publishing) == 0
+      for: 5m
+      labels:
+        severity: critical
+    - alert: McdnsSiteLeaseFlapping
+      annotations:
+        description: >-
+          Check the connections between the servers and to the provider. The logs have
+          `publishing lease lost`.
+        summary: The publishing lease of a zone keeps changing hands
+      expr: max by (job, publisher, zone) (changes(mcdns_site_publishing[30m])) > 5
+      for: 0m
+      labels:
+        severity: warning
     - alert: McdnsDnssecNoKeys
       annotations:
         description: "`mcdns dnssec status` names the Secret or file and the cause. Restore it or the access to it; a new key would not match the DS at the parent."

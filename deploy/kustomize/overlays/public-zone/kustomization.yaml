@@ -74,6 +74,19 @@ patches:
               "mcdns.io"
             ],
             "resources": [
+              "sites"
+            ],
+            "verbs": [
+              "get",
+              "list",
+              "watch"
+            ]
+          },
+          {
+            "apiGroups": [
+              "mcdns.io"
+            ],
+            "resources": [
               "sitereports"
             ],
             "verbs": [
