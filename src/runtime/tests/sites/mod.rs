@@ -124,7 +124,10 @@ impl Federation {
         }
     }
 
+    #[allow(clippy::print_stderr, reason = "it explains a failure")]
     fn apply(&mut self, step: Step) {
+        // Shown if the test fails.
+        eprintln!("{:?} {step:?} {:?}", self.world.elapsed, self.provider.lease(&manager(), &apex()));
         let world = &mut self.world;
         match step {
             Step::Move(site) => world.moves[site] += 1,

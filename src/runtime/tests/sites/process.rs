@@ -6,7 +6,7 @@ use futures::FutureExt as _;
 use mcdns_engine::Options;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
-    InventoryReport, Object, ObjectKey, ResourceKind, Scope,
+    InventoryReport, Object, ObjectKey, Resource, ResourceKind, Scope,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     site::{Links, SiteOptions},
@@ -27,7 +27,7 @@ use mcdns_sites::{
 use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
 
-use super::world::{AGENT, SITES, World, apex, epoch, role, site_of};
+use super::world::{AGENT, SITES, World, apex, epoch, policy_key, role, site_of};
 use crate::site::replica::{Desired, event};
 
 pub(super) struct Process {
@@ -179,12 +179,18 @@ impl Process {
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
     }
 
-    /// Writes stamps, the status of Sites and the report to the own host.
+    /// Writes stamps, statuses and the report to the own host.
     pub(super) fn write_host(&mut self, world: &mut World) {
         let (now, engine, sites) = (world.now(self.site), self.state.engine(), self.state.sites());
         let host = &mut world.hosts[self.site];
         for (key, _, stamp) in sites.config.due_stamps() {
             host.objects.entry(key.clone()).and_modify(|object| *object = object.with_stamp(stamp.clone()).into());
+        }
+        if let Some(status) =
+            engine.policy_health(&policy_key().namespaced_name()).filter(|_| host.objects.contains_key(&policy_key()))
+        {
+            let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy_key() };
+            host.objects.insert(key, Object::new(Resource::PolicyStatus(status)).into());
         }
         for (name, peer) in sites.roster.peers() {
             host.links.entry(name.clone()).and_modify(|link| link.has_reported |= peer.report.is_some());
