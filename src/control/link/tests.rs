@@ -67,7 +67,9 @@ fn check_interruptions(start: &[Installation], check: impl Fn(&SiteObjects)) {
     for done in 0..=steps.len() {
         let mut all = start.to_vec();
         carry_out(&mut all, &steps[..done]);
-        assert!(all.iter().all(|site| !site.sites.contains_key(&site.name) || site.sites.len() > 1), "{done}");
+        for (site, _) in all.iter().zip(start).filter(|(_, before)| before.sites.is_empty()) {
+            assert!(!site.sites.contains_key(&site.name) || site.sites.len() == all.len(), "{done}");
+        }
         let sites = link(&mut all, &LinkOptions::default()).sites;
         for host in &all {
             assert_eq!(host.sites.len(), all.len(), "{done}");
