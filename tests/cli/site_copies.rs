@@ -52,7 +52,18 @@ fn a_recreated_object_has_the_spec_and_the_stamp_of_the_original() {
         copy.stamp.hash
     });
     // A release that computed other hashes would take every object for edited.
-    assert_eq!(hashes.join(" "), "HASHES");
+    assert_eq!(
+        hashes.each_ref().map(|hash| &**hash),
+        [
+            "9369e3f3eec9581f",
+            "42bc4f4a6540405a",
+            "b9f9b68291a4f88b",
+            "d951c3b795dd7801",
+            "86efabf6745a655f",
+            "6162a5ff5683ef3d",
+            "452bd8233b4e60cb"
+        ]
+    );
 }
 
 #[test]

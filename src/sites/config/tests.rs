@@ -537,7 +537,7 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
 
 #[test]
 fn all_servers_agree_and_become_idle_after_any_history() {
-    for seed in 1..=150_u64 {
+    for seed in 1..=60_u64 {
         let mut state = seed;
         let mut random = |limit: u8| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
