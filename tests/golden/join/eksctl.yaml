@@ -62,6 +62,14 @@ rules:
   - /healthz
   verbs:
   - get
+- apiGroups:
+  - ""
+  resourceNames:
+  - kube-system
+  resources:
+  - namespaces
+  verbs:
+  - get
 ---
 # member: ClusterRoleBinding mcdns:ohio-1-arn-aws-eks-eu-west-1-111122223333-cluster-hub
 apiVersion: rbac.authorization.k8s.io/v1
