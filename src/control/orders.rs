@@ -76,7 +76,8 @@ impl OrderStore {
         let list = match self.host.read(Place::object(SITES, &self.namespace, ""), LIMIT).await {
             Ok(list) => list,
             Err(ApiError::NotFound | ApiError::KindMissing { .. }) => Value::Null,
-            Err(ApiError::Forbidden { .. }) => return Ok(Linkage::Unknown),
+            // A 403 in other words than those of RBAC, as from a proxy, is classified as `Invalid`.
+            Err(ApiError::Forbidden { .. } | ApiError::Invalid { .. }) => return Ok(Linkage::Unknown),
             Err(error) => return Err(OrderError { action: "list the Sites".to_owned(), error }),
         };
         let is_agent = |site: &&Value| site["spec"]["role"] == "agent";
