@@ -71,4 +71,14 @@ fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
     apply(&sites["ohio"], 12);
     until_ttl(&sites, 12);
     until_loss(&sites["ohio"], &json!([null, null]));
+
+    // Without a local Domain, the serial goes through the report.
+    let (ohio, tokyo) = (&sites["ohio"], &sites["tokyo"]);
+    tokyo.api().delete(kinds::DOMAIN, "kube-federation-system/galactic");
+    for number in [2, 3] {
+        let soa = || tokyo.mcdns.ask("example.com SOA").expect("an answer").data;
+        let before = soa();
+        ohio.deploy(WEB, &ohio.address(number));
+        until_equal("a new serial", &true, || soa() > before);
+    }
 }
