@@ -77,7 +77,7 @@ impl Hosts {
     /// Starts a replica, and returns once it has read its host.
     async fn start(&self, name: &str, leads: bool) -> Replica {
         let file = tempfile::NamedTempFile::with_suffix(".yaml").expect("a file");
-        std::fs::write(&file, format!("site: {{name: {name}}}")).expect("a file");
+        std::fs::write(&file, format!("version: 1\nsite: {{name: {name}}}")).expect("a file");
         let settings = Settings::resolve(Some(file.path()), [], &Flags::default()).expect("valid settings");
         let (host, hosts, (sender, objects)) = (&self.0[name], self.0.clone(), watch::channel(Arc::default()));
         let reader = SiteReader::start(
