@@ -1,13 +1,14 @@
-//! An agent's report on its way to a server, with the rights that `link` grants.
+//! Reports and heartbeats on their way between sites, with the rights that `link` grants.
 
-use e2e::{api::kinds, objects::SYSTEM, sites::Sites, until_equal, wait_for};
+use e2e::{api::kinds, mcdns::request, objects::SYSTEM, sites::Sites, until_equal, wait_for};
 use serde_json::json;
 
 const WEB: &str = "web.shop.galactic.svc.example.com";
+const API: &str = "api.shop.galactic.svc.example.com";
 
 #[test]
-fn an_agent_repairs_its_copy_renews_its_token_and_falls_silent() {
-    let mut sites = Sites::linked(&["ohio"], &["factory"], &json!({}));
+fn reports_outlast_a_lost_copy_an_old_token_and_a_lost_api_server() {
+    let mut sites = Sites::linked(&["ohio", "tokyo"], &["factory"], &json!({}));
     let address = sites["factory"].address(1);
     sites["factory"].deploy("shop/web", &address);
     sites["ohio"].mcdns.until_data(WEB, &[&address]);
@@ -26,15 +27,32 @@ fn an_agent_repairs_its_copy_renews_its_token_and_falls_silent() {
     );
     sites["factory"].replace_pod();
     sites["factory"].mcdns.until_log_has("the token for a site was renewed");
+
+    sites["ohio"].server.kill();
     let address = sites["factory"].address(2);
     sites["factory"].deploy("shop/web", &address);
     sites["ohio"].mcdns.until_data(WEB, &[&address]);
 
+    let [old, new] = [1, 2].map(|host| sites["tokyo"].address(host));
+    sites["tokyo"].deploy("shop/api", &old);
+    sites["ohio"].mcdns.until_data(API, &[&old]);
+    sites["ohio"].mcdns.stop();
+    sites["tokyo"].deploy("shop/api", &new);
+    sites["ohio"].mcdns.revive();
+
     let until_reason = |sites: &Sites, reason: &str| {
-        let site = || sites["ohio"].api().read(kinds::SITE, &format!("{SYSTEM}/factory")).unwrap_or_default();
+        let site = || sites["tokyo"].api().read(kinds::SITE, &format!("{SYSTEM}/factory")).unwrap_or_default();
         until_equal("the condition Ready", &json!(reason), || site()["status"]["conditions"][0]["reason"].take());
     };
     until_reason(&sites, "Reporting");
     sites["factory"].mcdns.stop();
     until_reason(&sites, "Silent");
+
+    // By now, a server without links would be ready with its saved state.
+    let ohio = &mut sites["ohio"];
+    ohio.mcdns.until_data(API, &[&old]);
+    assert_eq!(request(ohio.mcdns.admin, "GET", "/readyz", None).map(|(code, _)| code), Ok(503));
+    ohio.server.revive();
+    ohio.mcdns.until_ready();
+    assert_eq!(ohio.mcdns.ask(API).expect("an answer").data, [new]);
 }
