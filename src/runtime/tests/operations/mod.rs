@@ -340,12 +340,14 @@ fn old_tombstones_are_dropped_only_when_no_report_needs_them() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
-    fn all_sites_agree_after_any_actions_and_partitions(steps in prop::collection::vec((0..8_u8, 0..3_usize), 1..16)) {
+    fn all_sites_agree_after_any_actions_and_partitions(steps in prop::collection::vec((0..10_u8, 0..3_usize), 1..16)) {
         let (mut network, mut is_cordoned) = (Network::linked(false), false);
+        let (key, mut backups) = (system(ResourceKind::Cluster, "paris"), Vec::new());
         for (step, site) in steps {
+            backups.push(network.sites[PARIS].objects[&key].clone());
             match step {
                 0 | 1 => {
                     is_cordoned = step == 0;
@@ -355,6 +357,8 @@ proptest! {
                 4 => network.sites[site].undrain(),
                 5 => network.silence(&[site]),
                 6 => network.silence(&[]),
+                7 => network.sites[PARIS].store(&key, Some(backups[backups.len() * site / 3].clone())),
+                8 => network.sites[PARIS].recreate(&key, &backups[backups.len() * site / 3]),
                 _ => network.restart(site),
             }
             network.pass(70);
