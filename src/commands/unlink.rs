@@ -12,7 +12,10 @@ use mcdns_control::{
 use mcdns_model::{
     ResourceKind,
     report::SiteReport,
-    site::{SiteName, config::SiteCopy},
+    site::{
+        SiteName, Statement, StatementKey,
+        config::{self, SiteCopy},
+    },
 };
 use mcdns_sites::{Sites, config::sole_copies};
 use tokio::time::{Instant, sleep, timeout};
@@ -221,13 +224,15 @@ impl Unlinking<'_> {
         let mut copied = Vec::new();
         for copy in only_at(name, views) {
             let key = &copy.content.key;
-            let result = if self.arguments.dry_run {
+            let result = if overwrites_edit(&copy, &views[0]) {
+                Err("that site has not reported its own version yet; check that its Pods run".to_owned())
+            } else if self.arguments.dry_run {
                 copies::manifest(&copy).map(drop)
             } else {
                 copies::store(heir.host.client.clone(), &copy).await
             };
             match result {
-                Err(reason) => self.unless_forced(&format!("at {target}, {reason}"))?,
+                Err(reason) => self.unless_forced(&format!("{key} cannot be copied to {target}: {reason}"))?,
                 Ok(()) if self.arguments.dry_run => self.output.print(&format!("{target}\tcopy\t{key}\n"))?,
                 Ok(()) => {
                     self.output.say(&format!("copied {key} to {target}"));
@@ -305,4 +310,17 @@ fn only_at(name: &str, views: &[Sites]) -> Vec<SiteCopy> {
         key.kind != ResourceKind::Drain || !views.iter().any(|sites| sites.operations.is_removed(&key.name))
     });
     copies
+}
+
+/// Whether a host has another version of the object that its report lacks, and that may therefore be the newer one.
+fn overwrites_edit(copy: &SiteCopy, host: &Sites) -> bool {
+    let key = StatementKey::Config(config::Key::Object(copy.content.key.clone()));
+    let hash = |statement: &Arc<Statement>| match &**statement {
+        Statement::Config(config::Statement::Object(object)) => Some(object.copy.as_ref()?.stamp.hash.clone()),
+        _ => None,
+    };
+    let reported =
+        host.roster.own_report().and_then(|report| report.statements.iter().find_map(|shard| shard.get(&key)));
+    let local = host.statement(&key).as_ref().and_then(hash);
+    local.is_some_and(|local| local != copy.stamp.hash && Some(local) != reported.and_then(hash))
 }

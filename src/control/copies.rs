@@ -46,7 +46,10 @@ pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> 
         Err(ApiError::NotFound) => host.create(place, &object, TIMEOUT).await,
         Err(error) => Err(error),
     };
-    result.map(drop).map_err(|error| causes(&error))
+    result.map(drop).map_err(|error| match error {
+        ApiError::NotFound => format!("the namespace {} is missing; create it", key.namespace),
+        other => causes(&other),
+    })
 }
 
 /// Returns the address of a shared object.

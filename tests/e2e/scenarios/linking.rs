@@ -77,7 +77,7 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     assert_serves(&sites["tokyo"], &[&tokyo]);
     sites.run(coordinator);
     assert_eq!(coordinators(&sites, "tokyo"), ["tokyo"]);
-    assert_refused(&sites, unlink, "blog/web cannot be copied");
+    assert_refused(&sites, unlink, "blog/web cannot be copied to tokyo: the namespace blog is missing");
     sites["tokyo"].api().namespace("blog");
     sites.run(unlink);
     let copy = sites["tokyo"].api().read(kinds::TRAFFIC_POLICY, "shop/web").expect("a copy");
@@ -139,18 +139,24 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
 }
 
 #[test]
-fn repeating_an_unlink_for_a_missed_server_does_not_restore_a_deleted_policy() {
+fn repeating_an_unlink_neither_overwrites_an_edit_nor_restores_a_deleted_policy() {
     const UNLINK: &str = "unlink tokyo --context paris";
     let mut sites = Sites::linked(&["ohio", "tokyo", "paris"], &[], &json!({}));
     sites["tokyo"].api().apply(kinds::TRAFFIC_POLICY, &e2e::objects::traffic_policy("shop/web", &json!({"ttl": 5})));
     until_equal("the policy is reported", &true, || sites.run(&format!("{UNLINK} --dry-run")).contains("shop/web"));
     assert!(!sites.run(&format!("{UNLINK} --dry-run --no-copy")).contains("shop/web"));
-    sites["paris"].kill();
+
+    sites["paris"].mcdns.kill();
+    sites["paris"].api().apply(kinds::TRAFFIC_POLICY, &e2e::objects::traffic_policy("shop/web", &json!({"ttl": 6})));
+    assert_refused(&sites, UNLINK, "has not reported its own version");
+    sites["paris"].api().delete(kinds::TRAFFIC_POLICY, "shop/web");
+
+    sites["paris"].server.kill();
     assert_refused(&sites, "unlink tokyo --context ohio", "paris was not reached");
     sites["ohio"].api().read(kinds::TRAFFIC_POLICY, "shop/web").expect("a copy");
     sites["ohio"].api().delete(kinds::TRAFFIC_POLICY, "shop/web");
 
-    sites["paris"].revive_cluster();
+    sites["paris"].server.revive();
     sites.run(UNLINK);
     for name in ["ohio", "paris"] {
         assert_eq!(sites[name].api().list(kinds::TRAFFIC_POLICY).expect("policies").len(), 0, "{name}");
