@@ -49,6 +49,8 @@ fn the_write_of_a_deposed_holder_fails() {
         let late =
             log[calls..].iter().find(|call| call.identity == holders[1]).and_then(|call| call.refused.as_deref());
         proof.check("Route 53 refuses the late batch", same("its error", &late, &Some("InvalidChangeBatch")));
+        // What etcd has sent may belong to a watch. The writer must not cancel its transaction before etcd has run it.
+        proof.until_renewed(1);
         for &server in &paused {
             proof.sites[server].mcdns.signal(Signal::CONT);
         }

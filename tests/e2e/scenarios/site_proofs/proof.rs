@@ -117,13 +117,23 @@ impl<'a> Proof<'a> {
         for server in SERVERS {
             self.prefer(server, "ohio", 2);
         }
-        self.until_everywhere(&["ohio"], "web", &self.addresses(&["ohio"], BACKEND));
+        let (host, primary) = (self.sites["ohio"].mcdns.server, self.addresses(&["ohio"], BACKEND));
+        self.until_everywhere(&["ohio"], "pay", &primary);
+        self.until_served(&["ohio"], &name("missing"), &[]);
+        let (mark, unchanged) = (self.destinations.mark(), [("pay", primary.clone()), ("missing", Vec::new())]);
+        let monitor = Monitor::start(move || {
+            unchanged.iter().try_for_each(|(service, data)| answers(host, &name(service), data))
+        });
         self.check("no lease before the link", same("holders", &self.destinations.holders(), &[None, None]));
         self.sites.link();
         self.until_everywhere(&SERVERS, "web", &self.addresses(&ALL, BACKEND));
-        self.until_everywhere(&SERVERS, "pay", &self.addresses(&["ohio"], BACKEND));
+        self.until_everywhere(&SERVERS, "pay", &primary);
         self.until_everywhere(&SERVERS, "plain", &self.addresses(&ALL, PLAIN));
         self.until_held_by(&SERVERS);
+        self.check("the link changes no answer of the existing host", monitor.finish());
+        self.check_versions("the link keeps the primary", mark, |version| {
+            same("pay", &version.addresses(&name("pay")), &primary)
+        });
     }
 
     /// Applies a policy at `server` that makes `primary` the first tier of `pay`.
