@@ -46,7 +46,7 @@ pub struct Facts {
     claims: Claims,
     registries: Registries,
     pub(crate) removals: Removals,
-    /// The checksums that were released at any server.
+    /// The checksums of the holds that were released or have ended at any server.
     released: BTreeSet<String>,
     /// Changed statements about held entries, by author, until [`Facts::resolve`] picks this site's.
     incoming: Vec<(SiteName, SiteName, ObjectKey, Option<Statement>)>,
@@ -213,7 +213,13 @@ impl Facts {
         let mut keys = BTreeSet::new();
         self.sites.retain(|site, entries| {
             let (peer, had_report) = (roster.peers().get(site).filter(|_| self.is_server), entries.has_report());
+            let held = entries.checksum().map(str::to_owned);
             let changes = entries.follow(site, peer, engine, &self.released, now);
+            // A server that was away must not begin a hold that has ended by itself.
+            if let Some(ended) = held.filter(|_| entries.checksum().is_none()) {
+                self.changed.insert(Key::Released(ended.clone()));
+                self.released.insert(ended);
+            }
             self.changed.extend(changes.held.into_iter().map(|key| Key::Held(site.clone(), key)));
             for (key, before) in changes.entries {
                 let after = entries.get(&key).filter(|_| entries.is_agent());

@@ -374,6 +374,20 @@ fn a_returning_server_holds_deleted_record_objects_only_if_their_site_does() {
 }
 
 #[test]
+fn a_returning_server_does_not_begin_a_hold_that_has_ended() {
+    let (mut world, many) = with_many();
+    world.away = Some(OHIO);
+    world.restart(AGENT, |key| !key.name.starts_with('s'));
+    world.settle();
+    world.observe(AGENT, many[..2].to_vec());
+    world.settle();
+    world.wait(60);
+    assert_eq!(serves(&mut world, "s1"), [true, false]);
+    world.away = None;
+    assert_eq!(serves(&mut world, "s1"), [false; 2]);
+}
+
+#[test]
 fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_release() {
     for returns_first in [true, false] {
         let (mut world, many) = with_many();
