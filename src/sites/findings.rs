@@ -1,5 +1,7 @@
 //! The findings about links and about the reports of other sites.
 
+use std::collections::BTreeSet;
+
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     site::Contact,
@@ -20,6 +22,15 @@ pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
     if roster.is_server() && !roster.is_coordinator() && !roster.servers().any(|(name, _)| Some(name) == coordinator) {
         let text = "is linked to no coordinator";
         add(own, Reason::CoordinatorMissing, Severity::Error, text, "run `mcdns coordinator SITE`");
+    }
+    for site in roster.missing_links().map(|(site, _)| site).collect::<BTreeSet<_>>() {
+        let text = "is linked at another server but not here, so queries for unknown names fail";
+        let help = format!("run `mcdns link` for all sites, or `mcdns unlink {site} --force`");
+        add(site, Reason::SitesOutdated, Severity::Error, text, &help);
+    }
+    for site in roster.ignored.keys() {
+        let help = format!("run `mcdns unlink {site} --no-copy` with the context of this site");
+        add(site, Reason::SitesOutdated, Severity::Warning, "was unlinked, so its Site here is ignored", &help);
     }
     let check = "check its Pods and their logs; if it is gone for good, run `mcdns unlink`";
     for (site, _) in roster.unreported() {

@@ -160,6 +160,7 @@ impl Sites {
                 self.roster.peers.entry(site).and_modify(|peer| peer.contact = contact);
             }
         }
+        self.follow_unlinks();
         self.is_dirty = true;
     }
 
@@ -167,6 +168,7 @@ impl Sites {
     pub fn set_own_report(&mut self, report: Arc<SiteReport>) {
         self.roster.own_report = Some(report);
         self.follow_statements(&self.roster.name().clone());
+        self.follow_unlinks();
         self.invalidate();
     }
 
@@ -235,6 +237,8 @@ impl Sites {
             region,
             name_servers: facts::name_servers(&self.roster, engine),
             coordinator: self.roster.highest_term().map(|(term, site)| (term, site.clone())),
+            newest_links: self.roster.newest_links(),
+            unlinked: self.roster.unlinked.clone(),
             is_complete: self.is_complete,
             releases: engine.release_count(),
             deletion_guard: (engine.deletion_guard().min_objects, engine.deletion_guard().percent),
@@ -290,6 +294,12 @@ impl Sites {
     /// Whether another server has objects that no report of it has had since this process began.
     pub fn lacks_statements(&self) -> bool {
         self.received.iter().any(|(site, received)| !received.was_complete && site != self.roster.name())
+    }
+
+    fn follow_unlinks(&mut self) {
+        for site in self.roster.remove_unlinked() {
+            self.follow_statements(&site);
+        }
     }
 
     fn receive_config(&mut self, site: &SiteName, key: &config::Key, statement: Option<&config::Statement>) {

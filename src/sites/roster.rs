@@ -16,6 +16,10 @@ pub struct Roster {
     own_link: Option<Link>,
     pub(crate) own_report: Option<Arc<SiteReport>>,
     pub(crate) peers: BTreeMap<SiteName, Peer>,
+    /// See [`SiteHeader::unlinked`].
+    pub(crate) unlinked: BTreeMap<SiteName, u64>,
+    /// Those of them that still have a Site in this host.
+    pub(crate) ignored: BTreeMap<SiteName, u64>,
 }
 
 /// Another site.
@@ -131,6 +135,21 @@ impl Roster {
         })
     }
 
+    /// The sites that another server has linked and that have no Site in this host, as after a restore.
+    pub fn missing_links(&self) -> impl Iterator<Item = (&SiteName, SiteRole)> {
+        let stated = self.servers().filter_map(|(_, peer)| peer.header()).flat_map(|header| &header.newest_links);
+        stated.filter_map(|(site, role, epoch)| {
+            let known = self.peers.get(site).map(|peer| &peer.link.epoch).max(self.unlinked.get(site));
+            (site != self.name() && known < Some(epoch)).then_some((site, *role))
+        })
+    }
+
+    /// The highest epoch among the ended links that this host has had a Site for.
+    pub fn unlinked_epoch(&self) -> u64 {
+        let own = self.own_link.iter().flat_map(|link| link.unlinked.values());
+        own.chain(self.ignored.values()).copied().max().unwrap_or_default()
+    }
+
     /// The topics in which the settings of a server differ from the own ones. Reports are compared, because commands and
     /// host-only servers have other settings than their site.
     pub fn differences<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a str> {
@@ -159,12 +178,42 @@ impl Roster {
 
     pub(crate) fn set_links(&mut self, mut links: Links) {
         (self.is_known, self.own_link) = (true, links.remove(self.name()));
+        self.ignored.clear();
+        if !self.is_linked() {
+            self.unlinked.clear();
+        }
         let mut before = std::mem::take(&mut self.peers);
         for (name, link) in links.into_iter().filter(|_| self.own_link.is_some()) {
             let known =
                 before.remove(&name).filter(|peer| (peer.link.epoch, peer.link.role) == (link.epoch, link.role));
             self.peers.insert(name, Peer { link, ..known.unwrap_or_default() });
         }
+    }
+
+    /// See [`SiteHeader::newest_links`].
+    pub(crate) fn newest_links(&self) -> Vec<(SiteName, SiteRole, u64)> {
+        let newest = |role| {
+            let peers = self.peers.iter().filter(|(_, peer)| peer.link.role == role && peer.report.is_some());
+            peers.max_by_key(|(_, peer)| peer.link.epoch).map(|(site, peer)| (site.clone(), role, peer.link.epoch))
+        };
+        [SiteRole::Server, SiteRole::Agent].into_iter().filter_map(newest).collect()
+    }
+
+    /// Removes and returns the peers that were unlinked while this host was lost, or after its backup was taken.
+    pub(crate) fn remove_unlinked(&mut self) -> Vec<SiteName> {
+        // An interrupted command leaves its note beside the Site.
+        let own = self.own_link.iter().flat_map(|link| &link.unlinked);
+        let own = own.filter(|(site, epoch)| self.peers.get(*site).is_none_or(|peer| peer.link.epoch != **epoch));
+        let headers = self.servers().filter_map(|(_, peer)| peer.header()).chain(self.own_header());
+        let stated = headers.flat_map(|header| &header.unlinked).chain(own);
+        let news = stated.filter(|(site, epoch)| self.unlinked.get(*site) < Some(*epoch));
+        let mut news: Vec<_> = news.map(|(site, epoch)| (site.clone(), *epoch)).collect();
+        news.sort();
+        self.unlinked.extend(news);
+        let ended = self.peers.extract_if(.., |site, peer| self.unlinked.get(site) >= Some(&peer.link.epoch));
+        let ended: Vec<_> = ended.map(|(site, peer)| (site, peer.link.epoch)).collect();
+        self.ignored.extend(ended.clone());
+        ended.into_iter().map(|(site, _)| site).collect()
     }
 
     fn own_header(&self) -> Option<&SiteHeader> {

@@ -45,6 +45,8 @@ reasons! {
         SiteNotLinked = "site-not-linked",
         /// Linked servers differ in settings that affect answers.
         SiteSettingsDiffer = "site-settings-differ",
+        /// The Sites in a host lack a link or an unlink that another server has.
+        SitesOutdated = "sites-outdated",
         /// No linked server is the coordinator.
         CoordinatorMissing = "coordinator-missing",
     }

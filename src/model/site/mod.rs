@@ -50,8 +50,8 @@ pub struct Link {
     pub namespaces: Option<BTreeSet<Arc<str>>>,
     /// A report of this epoch has been accepted.
     pub has_reported: bool,
-    /// In the own link: the highest epoch that was unlinked at this host. A higher one without a Site is unknown here.
-    pub unlinked_epoch: u64,
+    /// In the own link: the sites that were unlinked at this host, each with its last epoch.
+    pub unlinked: BTreeMap<SiteName, u64>,
 }
 
 /// What the settings say about the own site.
@@ -91,6 +91,10 @@ pub struct SiteHeader {
     pub name_servers: facts::NameServers,
     /// The highest term that it knows, with the coordinator of that term.
     pub coordinator: Option<(u64, SiteName)>,
+    /// The last linked server and agent that it has reports of. A restored host lacks one of them, if any.
+    pub newest_links: Vec<(SiteName, SiteRole, u64)>,
+    /// The sites that were unlinked at any server, each with its last epoch.
+    pub unlinked: BTreeMap<SiteName, u64>,
     /// If false, a missing statement is unread rather than withdrawn.
     pub is_complete: bool,
     /// How many holds were released there. A loss that comes with a release is not held again.

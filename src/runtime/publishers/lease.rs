@@ -28,7 +28,7 @@ pub(super) fn without_probes(state: &State) -> SiteView {
         ..SiteView::default()
     };
     let Some(own) = roster.own_link() else { return view };
-    view.unlinked_epoch = own.unlinked_epoch;
+    view.unlinked_epoch = roster.unlinked_epoch();
     view.coordinator_term = roster.highest_term().map_or(0, |(term, _)| term);
     let site = |name: &str, link: &Link, sequence, is_heard| LinkedSite {
         is_server: link.role == SiteRole::Server,

@@ -70,7 +70,10 @@ impl State {
         }
         let roster = &self.sites.roster;
         // Another server may have the policy of any name. A server that has been ready stays so while it is linked.
-        let lacks_server = || roster.unreported().any(|(_, peer)| peer.link.role == SiteRole::Server);
+        let lacks_server = || {
+            roster.unreported().any(|(_, peer)| peer.link.role == SiteRole::Server)
+                || roster.missing_links().any(|(_, role)| role == SiteRole::Server)
+        };
         self.awaits_servers = roster.awaits_link() || self.awaits_servers && (!roster.is_known() || lacks_server());
         if commit.sites {
             self.journal.record_roster(roster);

@@ -248,6 +248,7 @@ impl Facts {
 
     /// Adds the unknown lists, the name servers and the holds.
     fn complete(&self, roster: &Roster, engine: &Engine, remote: &mut Remote) {
+        remote.unknown.extend(roster.missing_links().next().map(|_| ListId::OTHER_SITES));
         remote.unknown.extend(roster.unreported().next().map(|_| ListId::OTHER_SITES));
         for (site, entries) in &self.sites {
             let counts = |list: &&ListId| match &list.scope {

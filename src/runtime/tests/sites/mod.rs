@@ -177,8 +177,8 @@ impl Federation {
         let Some(heir) = (0..AGENT).find(is_heir) else { return };
         self.world.hand_over(site, heir);
         self.wait(2 * ROUND);
-        let epoch = self.world.links.remove(SITES[site]).map_or(0, |link| link.epoch);
-        self.world.links.values_mut().for_each(|link| link.unlinked_epoch = link.unlinked_epoch.max(epoch));
+        let ended = self.world.links.remove_entry(SITES[site]).map(|(name, link)| (name, link.epoch));
+        self.world.links.values_mut().for_each(|link| link.unlinked.extend(ended.clone()));
         self.world.write_links();
         self.established.remove(&site);
     }

@@ -64,7 +64,7 @@ impl Site {
             role: if spec.role == site::Role::Agent { SiteRole::Agent } else { SiteRole::Server },
             epoch: spec.epoch,
             coordinator_term: spec.coordinator_term,
-            unlinked_epoch: site::unlinked(unlinked).map(|(_, epoch)| epoch).max().unwrap_or_default(),
+            unlinked: site::unlinked(unlinked).map(|(name, epoch)| (name.into(), epoch)).collect(),
             clusters: spec.clusters.iter().map(|name| name.as_str().into()).collect(),
             namespaces: spec.namespaces.as_ref().map(|all| all.iter().map(|name| name.as_str().into()).collect()),
             has_reported: status.epoch == spec.epoch && status.first_report_time.is_some(),
