@@ -124,7 +124,7 @@ async fn an_older_policy_is_published_only_if_no_address_is_left() {
     a.run(10).await;
     federation.set_policy(Some(policy("check weights=a:4+b:3+c:1")));
     publish(&mut a, &federation).await;
-    let newer = place.lines();
+    let newer = place.global("");
     b.run(35).await;
     let mut answers = async |words: &str, version, failing: &[&str]| {
         federation.set_policy(Some(policy(words)));
@@ -133,8 +133,7 @@ async fn an_older_policy_is_published_only_if_no_address_is_left() {
         place.global("")
     };
     let older = "check weights=a:1+b:1+c:1";
-    answers(older, 10, &[]).await;
-    assert_eq!(place.lines(), newer);
+    assert_eq!(answers(older, 10, &[]).await, newer);
     assert_eq!(answers(older, 10, &["52.0.0.1"]).await, "2 75%, 3 25%");
     assert_eq!(answers("check weights=a:1+b:1+c:3", 30, &["52.0.0.1"]).await, "2 25%, 3 75%");
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2"]).await, "3 100%");
