@@ -237,8 +237,7 @@ impl Site {
         let etcd = Etcd::start_at(address);
         let mut server = ApiServer::start_beside(name, &etcd, authority);
         let mut values = json!({"hostMember": {"name": name}, "domain": {"name": "galactic", "zone": "example.com"},
-            "log": {"format": "text"},
-            "settings": {"allowLoopbackTargets": true, "sources": {"kubernetes": {"lease": {"duration": "5s"}}}}});
+            "log": {"format": "text"}, "settings": {"allowLoopbackTargets": true}});
         if !is_agent {
             values["advertise"] = json!([address]);
         }

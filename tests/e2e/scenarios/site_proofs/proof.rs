@@ -98,7 +98,7 @@ impl<'a> Proof<'a> {
     fn install(network: &'a Network) -> Self {
         let (destinations, mut settings) = (Destinations::start(), nsupdate::settings(APEX));
         settings["serve"]["zones"][0]["dnssec"] = json!({"enabled": true});
-        settings["sources"]["kubernetes"]["health"]["grace"] = json!("5s");
+        settings["sources"]["kubernetes"]["health"]["grace"] = json!("30s");
         settings["publish"] = destinations.settings();
         let sites = Sites::install(&SERVERS, &[AGENT], &json!({"settings": settings}));
         for site in sites.all() {
