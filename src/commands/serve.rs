@@ -40,7 +40,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
     builder.components.add_source((files, first));
     builder.components.subscribers.push(Box::new(ChangeLog::new(move |findings| output.findings(findings))));
     small_runtime()?.block_on(async {
-        let (runtime, admin) = builder.start(settings).await?;
+        let (runtime, admin) = Box::pin(builder.start(settings)).await?;
         let announce = |state: &State, server: &DnsServer| {
             output.findings(&initial_findings(state, settings));
             for listener in server.describe_listeners(settings) {
