@@ -60,8 +60,10 @@ fn part(key: &StatementKey, statement: &Statement) -> Option<(u32, i64)> {
         Statement::Record(records::Statement::Entry(entry)) if entry.content.is_some() => (serde_json::to_vec(key), 0),
         _ => return None,
     };
-    // FNV-1a, because all releases must compute the same.
-    let hash =
-        text.ok()?.iter().fold(0x811c_9dc5_u32, |hash, &octet| (hash ^ u32::from(octet)).wrapping_mul(0x0100_0193));
-    Some((hash, version))
+    Some((stable_hash(&text.ok()?), version))
+}
+
+/// FNV-1a, because all releases must compute the same.
+pub(crate) fn stable_hash(text: &[u8]) -> u32 {
+    text.iter().fold(0x811c_9dc5, |hash, &octet| (hash ^ u32::from(octet)).wrapping_mul(0x0100_0193))
 }

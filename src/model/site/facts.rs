@@ -82,6 +82,8 @@ pub enum Statement {
     Removals {
         /// How many deletions have taken effect.
         count: u64,
+        /// The hashes of the keys of the last ones, oldest first.
+        recent: Arc<Vec<u32>>,
         /// Whether any other deletion waits or is held.
         pending: bool,
     },
