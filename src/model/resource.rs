@@ -7,6 +7,7 @@ use std::{
 
 use ipnet::IpNet;
 use mcdns_dns::Ttl;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterFact, ClusterName, DomainFact, DomainRules, EndpointEntry, EndpointsFact, HostAddressesFact,
@@ -16,7 +17,6 @@ use crate::{
         FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeAddresses,
         ServiceFact, SliceFact,
     },
-    site::config::Sharing,
     traffic::{Drain, DrainStatus, Policy, PolicyStatus, ReportedPool},
 };
 
@@ -109,6 +109,54 @@ pub struct Object {
     pub ttl: Option<Ttl>,
     /// Set in the configuration objects of linked sites.
     pub sharing: Option<Arc<Sharing>>,
+}
+
+/// How an [`Object`] relates to its copies at other sites.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Sharing {
+    /// The annotation, which is outdated after an edit. With `site`, the stamp of that site's copy.
+    pub stamp: Option<Stamp>,
+    /// When the spec was last written, according to the API server.
+    pub edited: Option<Timestamp>,
+    /// The other site whose spec the object has.
+    pub site: Option<Arc<str>>,
+    /// The copy in this host, if the object has another spec.
+    pub displaced: Option<Content>,
+}
+
+/// The version of a spec.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Stamp {
+    /// The [`Content::hash`] that the stamp is valid for.
+    pub hash: Arc<str>,
+    /// The time of the change in Unix milliseconds, or higher if the site had seen a higher version. It is negative for
+    /// a copy that must yield to all existing ones.
+    pub version: i64,
+    /// Set once a different copy has won.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_to: Option<Winner>,
+}
+
+/// The copy that another has lost to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Winner {
+    /// Its site.
+    pub site: Arc<str>,
+    /// Its version.
+    pub version: i64,
+}
+
+/// A configuration object with all resources that its spec gives.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Content {
+    /// Identifies it.
+    pub key: ObjectKey,
+    /// The object.
+    pub object: Arc<Object>,
+    /// The rules of a Domain.
+    pub rules: Option<Arc<DomainRules>>,
 }
 
 /// The change of one object. An object that could not be read is not observed.

@@ -15,9 +15,10 @@ use mcdns_dns::Ttl;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{
-    Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp, compat,
+    DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
+    compat,
     discovery::{GatewayDetails, HostBackends},
-    site::config::Sharing,
+    resource::{Content, Sharing},
     traffic::TierState,
 };
 
@@ -72,6 +73,28 @@ pub struct StoredObject {
     ipv6_tiers: Vec<(usize, Box<TierState>)>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sharing: Option<Arc<Sharing>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredContent {
+    key: ObjectKey,
+    object: StoredObject,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rules: Option<Arc<DomainRules>>,
+}
+
+impl Serialize for Content {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self { key, object, rules } = self.clone();
+        StoredContent { key, object: object.as_ref().into(), rules }.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Content {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let StoredContent { key, object, rules } = StoredContent::deserialize(deserializer)?;
+        Ok(Self { object: object.open(&key), key, rules })
+    }
 }
 
 impl From<&Observation> for StoredObservation {

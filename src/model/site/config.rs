@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::SiteName;
+pub use crate::resource::{Content, Sharing, Stamp, Winner};
 use crate::{
     DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     stored::StoredObject, traffic::HealthView,
@@ -64,63 +65,6 @@ pub struct SiteCopy {
     pub content: Content,
     /// Its version.
     pub stamp: Stamp,
-}
-
-/// The version of a spec.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Stamp {
-    /// The [`Content::hash`] that the stamp is valid for.
-    pub hash: Arc<str>,
-    /// The time of the change in Unix milliseconds, or higher if the site had seen a higher version. It is negative for
-    /// a copy that must yield to all existing ones.
-    pub version: i64,
-    /// Set once a different copy has won.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lost_to: Option<Winner>,
-}
-
-/// The copy that another has lost to.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Winner {
-    /// Its site.
-    pub site: SiteName,
-    /// Its version.
-    pub version: i64,
-}
-
-/// A configuration object with all resources that its spec gives.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "StoredContent", into = "StoredContent")]
-pub struct Content {
-    /// Identifies it.
-    pub key: ObjectKey,
-    /// The object.
-    pub object: Arc<Object>,
-    /// The rules of a Domain.
-    pub rules: Option<Arc<DomainRules>>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct StoredContent {
-    key: ObjectKey,
-    object: StoredObject,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    rules: Option<Arc<DomainRules>>,
-}
-
-/// How an [`Object`] relates to its copies at other sites.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Sharing {
-    /// The annotation, which is outdated after an edit. With `site`, the stamp of that site's copy.
-    pub stamp: Option<Stamp>,
-    /// When the spec was last written, according to the API server.
-    pub edited: Option<Timestamp>,
-    /// The other site whose spec the object has.
-    pub site: Option<SiteName>,
-    /// The copy in this host, if the object has another spec.
-    pub displaced: Option<Content>,
 }
 
 impl ObjectKey {
@@ -225,17 +169,5 @@ impl Content {
             Arc::make_mut(&mut self.object).created = created;
         }
         self
-    }
-}
-
-impl From<StoredContent> for Content {
-    fn from(StoredContent { key, object, rules }: StoredContent) -> Self {
-        Self { object: object.open(&key), key, rules }
-    }
-}
-
-impl From<Content> for StoredContent {
-    fn from(Content { key, object, rules }: Content) -> Self {
-        Self { key, object: object.as_ref().into(), rules }
     }
 }
