@@ -33,6 +33,8 @@ pub(crate) struct SiteView {
     pub(crate) membership: Membership,
     /// This replica is the leader of a linked site.
     pub(crate) leads: bool,
+    /// Since the start, the Sites and the tokens for the other servers have been read.
+    pub(crate) has_read_links: bool,
     /// For keys: the other servers. One without a report counts as having keys.
     pub(crate) servers: BTreeMap<SiteName, Option<KeyState>>,
     /// For records: what the other servers have stored.
@@ -43,7 +45,7 @@ pub(crate) struct SiteView {
 #[derive(Default)]
 pub(crate) struct SiteViews {
     views: Vec<(Document, OwnerName, watch::Sender<SiteView>)>,
-    last: Option<(Membership, bool)>,
+    last: Option<(Membership, bool, bool)>,
 }
 
 impl Membership {
@@ -89,12 +91,12 @@ impl Subscriber for SiteViews {
     fn commit(&mut self, commit: &Commit, state: &State) {
         let (roster, records) = (&state.sites().roster, &state.sites().records);
         let leads = roster.is_linked() && state.role().leads && !state.is_paused();
-        let membership = Membership::of(roster);
-        if self.last.replace((membership.clone(), leads)) == self.last && !commit.sites {
+        let (membership, has_read_links) = (Membership::of(roster), state.has_read_links());
+        if self.last.replace((membership.clone(), leads, has_read_links)) == self.last && !commit.sites {
             return;
         }
         for (document, apex, sender) in &self.views {
-            let mut view = SiteView { membership: membership.clone(), leads, ..SiteView::default() };
+            let mut view = SiteView { membership: membership.clone(), leads, has_read_links, ..SiteView::default() };
             match document {
                 _ if !roster.is_linked() => {}
                 Document::Records => view.ledgers = records.peer_ledgers(apex),

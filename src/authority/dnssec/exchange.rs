@@ -93,8 +93,8 @@ impl Exchange {
     /// Runs until the runtime stops. A server that does not answer delays no other.
     pub(super) async fn run(&self, host: Client, servers: Servers, views: watch::Receiver<SiteView>) {
         tokio::select! {
-            () = self.receive_all(&host, views) => {}
-            () = self.send_all(servers) => {}
+            () = self.receive_all(&host, views.clone()) => {}
+            () = self.send_all(servers, views) => {}
         }
     }
 
@@ -112,16 +112,19 @@ impl Exchange {
         }
     }
 
-    /// At a start, the clients come before the runtime has the Sites.
-    async fn send_all(&self, mut servers: Servers) {
+    /// At a start, the clients come before their tokens. So a failure counts only once the links have been read.
+    async fn send_all(&self, mut servers: Servers, mut views: watch::Receiver<SiteView>) {
         loop {
+            let has_tokens = views.borrow().has_read_links;
             let targets = servers.borrow_and_update().clone();
             lock(&self.sent).retain(|site, _| targets.contains_key(site));
             self.forget_problems(Direction::Outgoing);
-            let senders = join_all(targets.iter().map(|(site, server)| self.send(site, server)));
+            let senders = join_all(targets.iter().map(|(site, server)| self.send(site, server, has_tokens)));
+            let gets_tokens = async { views.wait_for(|view| view.has_read_links).await.is_ok() };
             tokio::select! {
                 _ = join(senders, pending::<()>()) => {}
                 () = changed(&mut servers) => {}
+                is_running = gets_tokens, if !has_tokens => if !is_running { return },
             }
         }
     }
@@ -159,11 +162,14 @@ impl Exchange {
         Ok(())
     }
 
-    async fn send(&self, site: &SiteName, server: &Server) {
+    async fn send(&self, site: &SiteName, server: &Server, has_token: bool) {
         let (secret, mut outgoing) = (secret_in(&server.client, &server.namespace), self.outgoing.subscribe());
         loop {
             let offer = outgoing.borrow_and_update().clone();
             let result = self.write(site, &secret, offer).await;
+            if has_token && !lock(&self.sent).contains_key(site) {
+                self.note_sent(site, None);
+            }
             self.note(site, Direction::Outgoing, result.clone().err());
             tokio::select! {
                 () = wait_for_change(&secret, result) => {}
@@ -180,24 +186,22 @@ impl Exchange {
         secret: &NamedObject<Secret>,
         offer: Option<Offer>,
     ) -> Result<String, StoreError> {
-        let read = request(secret.read()).await;
-        let known = lock(&self.sent).get(site).cloned();
-        let sent = match &read {
-            // An invalid entry is replaced.
-            Ok((found, _)) => self.offer_in(found.as_ref()).unwrap_or_default(),
-            Err(_) => known.clone().flatten(),
-        };
-        if known.as_ref() != Some(&sent) {
-            lock(&self.sent).insert(Arc::clone(site), sent.clone());
-            self.news.notify_one();
-        }
-        let (found, version) = read?;
+        let (found, version) = request(secret.read()).await?;
+        // An invalid entry is replaced.
+        let sent = self.offer_in(found.as_ref()).unwrap_or_default();
+        self.note_sent(site, sent.clone());
         if let Some(offer) = offer.filter(|offer| sent.is_none_or(|sent| *offer != sent && offer.supersedes(&sent))) {
             let mut object = found.unwrap_or_default();
             object.data.get_or_insert_default().insert(self.data_key.clone(), ByteString(offer.to_text().into_bytes()));
             request(secret.write(object)).await?;
         }
         Ok(version)
+    }
+
+    fn note_sent(&self, site: &SiteName, offer: Option<Offer>) {
+        if lock(&self.sent).insert(Arc::clone(site), offer.clone()) != Some(offer) {
+            self.news.notify_one();
+        }
     }
 
     /// An unreachable server has a finding of its own.

@@ -14,10 +14,10 @@ mod status;
 
 use std::{
     sync::{
-        Arc, Mutex, OnceLock,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use futures::FutureExt as _;
@@ -50,8 +50,6 @@ use signer::Signer;
 
 /// The longest time between two looks at a rollover, in seconds.
 const ROLLOVER_PERIOD: u32 = 60;
-/// How long readiness waits for the other servers. Without its host, a replica has no credentials for them.
-const SITES_LIMIT: Duration = Duration::from_secs(20);
 
 /// A zone that is signed online.
 #[derive(Debug)]
@@ -63,7 +61,6 @@ pub struct SignedZone {
     site_findings: Mutex<Vec<Diagnostic>>,
     /// Since the start, the keys have been compared with those that the other servers have from this site.
     is_compared: AtomicBool,
-    linked_at: OnceLock<Instant>,
     settings: DnssecSettings,
     /// The keys that the runtime has.
     loaded: Mutex<Option<(Keys, Arc<Signer>)>>,
@@ -100,7 +97,6 @@ impl SignedZone {
             key_state,
             site_findings,
             is_compared: AtomicBool::new(false),
-            linked_at: OnceLock::new(),
             settings,
             loaded,
             signatures,
@@ -140,8 +136,7 @@ impl SignedZone {
     pub fn awaits_sites(&self) -> bool {
         self.store().may_write()
             && !self.is_compared.load(Ordering::Relaxed)
-            && self.store().site_view().membership.is_linked()
-            && self.linked_at.get().is_none_or(|at| at.elapsed() < SITES_LIMIT)
+            && !self.store().site_view().servers.is_empty()
     }
 
     /// Fails at a site that leaves rollovers to the coordinator.
@@ -209,11 +204,7 @@ impl SignedZone {
     }
 
     fn update_peers(&self) {
-        let view = self.store().site_view();
-        if view.membership.is_linked() {
-            self.linked_at.get_or_init(Instant::now);
-        }
-        self.keeper.set_peers(self.exchange.peers(view));
+        self.keeper.set_peers(self.exchange.peers(self.store().site_view()));
     }
 
     /// Reads the keys, and advances a rollover.

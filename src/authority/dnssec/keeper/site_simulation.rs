@@ -107,7 +107,7 @@ impl World {
         let membership =
             if *coordinator == own { Membership::Coordinator } else { Membership::Follower(Some(name(*coordinator))) };
         if !keeper.store.is_host_only {
-            let view = SiteView { membership, leads: replica == 0, servers: servers.clone(), ledgers: Vec::new() };
+            let view = SiteView { membership, leads: replica == 0, servers: servers.clone(), ..SiteView::default() };
             keeper.set_peers(Peers { view, offers: inbox.clone(), sent: sent.clone() });
         }
         Rc::clone(keeper)
