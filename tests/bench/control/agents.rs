@@ -71,6 +71,8 @@ pub(super) fn measure_many(setup: &Setup, report: &mut Report) -> anyhow::Result
     for group in agents.chunks(AGENTS_AT_ONCE) {
         let _running = group.iter().map(|&agent| fleet.start_agent(agent)).collect::<anyhow::Result<Vec<_>>>()?;
         group.iter().try_for_each(|&agent| fleet.until_answered(&first, agent))?;
+        // An agent that ended with an unread list would leave the server without denials.
+        e2e::until_equal("the reports are complete", &true, || denies_names(&first));
         progress(format_args!("agents {group:?} have reported"));
     }
     fleet.until_quiet()?;
@@ -92,9 +94,12 @@ pub(super) fn measure_many(setup: &Setup, report: &mut Report) -> anyhow::Result
     let percent = 100.0 * (server.processor_time()? - before) / start.elapsed().as_secs_f64();
     let measured = format!("{percent:.1} %, {:.0} MiB, {} writes", server.resident_memory()?, fleet.writes() - writes);
     report.at_most(format!("{what}, idle"), "at most 5 % of a core", 5.0, percent, measured);
-    let missing = dns::ask(server.address, "missing.example.com").map(|answer| answer.code);
-    ensure!(missing.as_deref() == Ok("NXDOMAIN"), "the server lacks a report: a missing name gets {missing:?}");
+    ensure!(denies_names(&server), "the server lacks a part of a report");
     Ok(())
+}
+
+fn denies_names(server: &Server) -> bool {
+    dns::ask(server.address, "missing.example.com").is_ok_and(|answer| answer.code == "NXDOMAIN")
 }
 
 impl<'a> Fleet<'a> {
@@ -103,7 +108,6 @@ impl<'a> Fleet<'a> {
         let (authority, host) = (Authority::new("sites of a benchmark"), cluster(SERVER));
         let acceptor = TlsAcceptor::from(authority.server().server_settings());
         let address = serve(&runtime, &host, acceptor.clone())?;
-        host.put(domain("galactic", "example.com"));
         host.put(server_site());
         for agent in 0..agents {
             host.put(agent_site(&name(agent)));
@@ -202,6 +206,7 @@ fn cluster(name: &str) -> ApiServer {
     let more = [("v1", "Namespace", "namespaces"), ("v1", "ConfigMap", "configmaps")];
     let more = more.map(|(api_version, kind, plural)| Resource { api_version, kind, plural });
     let cluster = ApiServer::new([host_resources(), member_resources(), more.into()].concat());
+    cluster.put(domain("galactic", "example.com"));
     cluster.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "uid": name}}));
     cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node", "labels":
         {"topology.kubernetes.io/region": "r1", "topology.kubernetes.io/zone": "z1"}}}));
