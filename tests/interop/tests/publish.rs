@@ -290,11 +290,10 @@ async fn the_lease_of_linked_sites_is_in_no_answer() {
     let mut site = TestSite::new(publisher(&etcd), manager(), apex(), "a", &["a", "b"]);
     assert!(site.run(1).await);
     let mut written = Written { zone: site.zone, ..Written::new(&etcd) };
-    written.write(&["@ 60 MX 10 mx.example.net.", "www 60 A 192.0.2.2"]).await;
+    written.write(&["@ 60 TXT \"of the apex\"", "www 60 A 192.0.2.2"]).await;
     let lease = record_name(&manager(), &apex()).expect("a name").to_string().replace(".example.com", "");
     written.check(&[
-        ("@", RecordType::MX, &["example.com. MX 10 mx.example.net."]),
-        ("@", RecordType::TXT, &[]),
+        ("@", RecordType::TXT, &["example.com. TXT of the apex"]),
         ("www", RecordType::A, &["www.example.com. A 192.0.2.2"]),
         (&lease, RecordType::TXT, &[]),
         (&lease, RecordType::A, &[]),
