@@ -131,7 +131,7 @@ impl Roster {
             let is_earlier = |own: &Link| peer.link.epoch < own.epoch || self.coordinator() == Some(*name);
             peer.report.is_none()
                 && self.is_server()
-                && (peer.link.has_reported || self.options.join && self.own_link().is_some_and(is_earlier))
+                && (peer.link.has_reported || self.has_joined() && self.own_link().is_some_and(is_earlier))
         })
     }
 
@@ -216,7 +216,12 @@ impl Roster {
         ended.into_iter().map(|(site, _)| site).collect()
     }
 
-    fn own_header(&self) -> Option<&SiteHeader> {
+    /// Whether the site has `site.join`, which commands and host-only servers know only from its report.
+    pub(crate) fn has_joined(&self) -> bool {
+        self.options.join || self.own_header().is_some_and(|header| header.name_servers.has_joined)
+    }
+
+    pub(crate) fn own_header(&self) -> Option<&SiteHeader> {
         self.own_report()?.site.as_ref()
     }
 }

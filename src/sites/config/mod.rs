@@ -87,7 +87,7 @@ impl LinkState {
         Self {
             name: roster.options().name.clone(),
             shares: roster.own_link().is_some_and(|link| link.role == SiteRole::Server),
-            has_joined: roster.options().join,
+            has_joined: roster.has_joined(),
             servers: roster.servers().map(|(name, _)| name.clone()).collect(),
             unread: roster.is_known().then(|| unread.map(|(name, _)| name.clone()).collect()),
         }

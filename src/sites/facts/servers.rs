@@ -13,7 +13,9 @@ pub fn name_servers(roster: &Roster, engine: &Engine) -> NameServers {
 }
 
 pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
-    let own = name_servers(roster, engine);
+    // Commands and host-only servers have other settings than their site.
+    let own = roster.own_header().map_or_else(|| name_servers(roster, engine), |header| header.name_servers.clone());
+    let keeps_setting = !own.has_joined && !engine.options().advertise.is_empty();
     let peers = roster.peers().iter().filter(|(_, peer)| peer.link.role == SiteRole::Server);
     let peers = peers.filter_map(|(site, peer)| Some((site, &peer.report.as_ref()?.site.as_ref()?.name_servers)));
     let mut all: BTreeMap<&SiteName, &NameServers> = peers.chain([(roster.name(), &own)]).collect();
@@ -23,7 +25,42 @@ pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
     let Some((first, of_first)) = first else { return SiteServers::default() };
     let joined = all.iter().filter(|(site, servers)| servers.has_joined || *site != first);
     SiteServers {
-        first: (*first != roster.name()).then(|| of_first.addresses.clone()),
+        first: (*first != roster.name() || !keeps_setting).then(|| of_first.addresses.clone()),
         joined: joined.map(|(site, servers)| (SiteName::clone(site), servers.addresses.clone())).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{net::IpAddr, sync::Arc};
+
+    use mcdns_engine::Options;
+    use mcdns_model::{
+        report::SiteReport,
+        site::{Link, SiteHeader},
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_host_only_server_has_the_name_servers_of_its_site_whichever_is_the_coordinator() {
+        let addresses = |site| vec![IpAddr::from([192, 0, 2, 1 + u8::from(site == "tokyo")])];
+        let report = |site| {
+            let name_servers = NameServers { addresses: addresses(site), has_joined: site == "tokyo" };
+            let site = Some(SiteHeader { name_servers, ..SiteHeader::default() });
+            Some(Arc::new(SiteReport { site, ..SiteReport::default() }))
+        };
+        for [own, other] in [["ohio", "tokyo"], ["tokyo", "ohio"]] {
+            for coordinator in [own, other] {
+                let mut roster = Roster::default();
+                (roster.options.name, roster.own_report) = (own.into(), report(own));
+                let link = |site| Link { coordinator_term: u64::from(site == coordinator), ..Link::default() };
+                roster.set_links([own, other].map(|site| (SiteName::from(site), link(site))).into());
+                roster.peers.get_mut(other).unwrap().report = report(other);
+                let servers = of_all_sites(&roster, &Engine::new(Options::default()));
+                assert_eq!(servers.first, Some(addresses("ohio")));
+                assert_eq!(servers.joined.into_iter().collect::<Vec<_>>(), [("tokyo".into(), addresses("tokyo"))]);
+            }
+        }
     }
 }
