@@ -204,7 +204,8 @@ impl SharedConfig {
     /// Returns one warning for each conflict.
     pub fn findings(&self) -> Vec<Diagnostic> {
         let findings = self.conflicts().map(|(key, conflict)| {
-            let help = format!("at site {}, change its spec to the one that should apply, or delete it", conflict.site);
+            let help =
+                format!("at site {}, edit or recreate this copy to put it in force, or delete it", conflict.site);
             let finding = Diagnostic::new(Reason::CopySuperseded, conflict.to_string()).with_subject(key);
             finding.with_severity(Severity::Warning).help(help)
         });
