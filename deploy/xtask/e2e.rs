@@ -62,7 +62,7 @@ impl Options {
 
     /// The options of the step `sites`. Each of its tests has four API servers.
     pub(crate) fn site_proofs() -> Self {
-        Self { names: vec![SITE_PROOFS.to_owned()], at_once: Some(3), ..Self::default() }
+        Self { names: vec![SITE_PROOFS.to_owned()], at_once: Some(1), ..Self::default() }
     }
 
     /// The upgrade tests need a build of the last release, so they run only on request.
