@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mcdns_answer::clients::stable_hash;
 use mcdns_engine::EmptyLevels;
 use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector};
 
@@ -76,12 +77,10 @@ fn set<T: ToString>(items: &[T]) -> String {
     sorted.into_iter().collect::<Vec<_>>().join(",")
 }
 
-/// Returns the FNV-1a hash of the lines, each followed by a zero octet.
+/// Returns the hash of the lines, each followed by a zero octet.
 pub(super) fn digest(lines: &Lines) -> String {
-    let bytes = lines.iter().flat_map(|line| line.bytes().chain([0]));
-    let hash =
-        bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
-    format!("{hash:016x}")
+    let text: String = lines.iter().flat_map(|line| [line.as_str(), "\0"]).collect();
+    format!("{:016x}", stable_hash(&text))
 }
 
 #[cfg(test)]

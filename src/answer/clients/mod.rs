@@ -22,4 +22,4 @@ pub use map::{ClientMap, Member};
 pub use options::{ClientNetwork, ClientOptions, Coordinates};
 pub use site::Proximity;
 pub use site::Site;
-pub(crate) use site::stable_hash;
+pub use site::stable_hash;
