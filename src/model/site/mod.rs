@@ -101,6 +101,8 @@ pub struct SiteHeader {
     pub releases: u64,
     /// The thresholds of its deletion guard: the number of objects, and their share in percent.
     pub deletion_guard: (u32, u32),
+    /// The last edit of the cordon annotation of each of its clusters.
+    pub cordons: BTreeMap<ClusterName, operations::AnnotationState>,
 }
 
 /// Whether the heartbeats and reports of a site arrive.

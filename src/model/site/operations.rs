@@ -30,8 +30,10 @@ pub enum Key {
     Order(Subject),
     /// The drain of this name.
     Drain(Arc<str>),
-    /// The cordon annotation of a cluster at a server.
+    /// The cordon annotation of a cluster at a site.
     Annotation(SiteName, ClusterName),
+    /// The deleted Drains of this name at a server.
+    Deletion(SiteName, Arc<str>),
     /// The site's publishers.
     Publications,
 }
@@ -46,6 +48,8 @@ pub enum Statement {
     Drain(Arc<Progress>),
     /// The newest state that any server has seen.
     Annotation(AnnotationState),
+    /// The newest of them.
+    Deletion(Deletion),
     /// Each zone of each publisher.
     Publications(Vec<Publication>),
 }
@@ -62,15 +66,39 @@ pub enum Subject {
     Revision(Arc<str>, i64),
 }
 
-/// One state of the cordon annotation of a KubeFedCluster. The greater is the newer.
+/// The last edit of the cordon annotation of an inventory entry. The greater is the newer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AnnotationState {
-    /// Its time in milliseconds, raised above that of the previous state.
+    /// Its time in milliseconds, raised above that of the previous edit; 0 if its site has seen no edit.
     pub version: i64,
-    /// Whether the annotation cordons.
+    /// How often a server has changed `cordoned` since.
+    pub amendments: u64,
+    /// Whether the cluster is cordoned. After a restore, the annotation may differ.
     pub cordoned: bool,
+    /// The entry that the next change is compared with.
+    pub seen: Sighting,
+}
+
+/// One state of an inventory entry in its API server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Sighting {
     /// When the object was created.
     pub created: Option<Timestamp>,
+    /// Its resource version; 0 if that is no number.
+    pub revision: u64,
+    /// The value of [`RESTORE_LABEL`](crate::RESTORE_LABEL).
+    pub restore: Option<String>,
+    /// Whether its annotation cordons.
+    pub cordoned: bool,
+}
+
+/// The tombstone of a Drain, and of all earlier ones with its name in its host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deletion {
+    /// When it was created.
+    pub created: Option<Timestamp>,
+    /// Its last stamp version.
+    pub version: i64,
 }
 
 /// An operator's change to an object that may be at another site. Of two orders on one subject, the greater wins.
