@@ -167,7 +167,7 @@ reasons! {
         DuplicateDefinition = "duplicate-definition",
     }
     Misplaced {
-        /// An agent leaves objects out of its report, because its Site does not permit them.
+        /// An agent's Site excludes some of its objects, or lists a cluster or a namespace that its report lacks.
         OutsideSite = "outside-site",
         /// A KubeFedCluster or a Drain is outside the system namespace.
         OutsideSystemNamespace = "outside-system-namespace",
