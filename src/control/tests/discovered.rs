@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::support::{
     ApiServer,
-    stage::{ALL, Stage, Wanted, holder},
+    stage::{ALL, Stage, Wanted, holder, key},
 };
 
 const OWN: &str = "multiclusterdns.kubefed.io";
@@ -74,4 +74,32 @@ async fn leftovers_of_ours_are_deleted_once_every_member_is_read() {
     assert_eq!(left().await, [true; 4]);
     set(&stage.wanted, "web", DiscoveredEndpoints::Gone);
     assert_eq!(left().await, [true, true, false, false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dnsendpoint_with_the_name_for_a_remote_record_is_ours_only_with_the_label() {
+    const NAME: &str = "mcdns.servicednsrecord.shop.web";
+    let path = format!("/apis/{OWN}/v1alpha1/namespaces/fed/dnsendpoints/{NAME}");
+    for (labels, is_ours) in [(json!({}), false), (json!({"mcdns.io/remote-record": "true"}), true)] {
+        let (server, desired) = (ApiServer::new(), Arc::<Wanted>::default());
+        let fields = json!([{"manager": "kubectl", "fieldsV1": {"f:spec": {}}}]);
+        let metadata = json!({"namespace": "fed", "labels": labels, "managedFields": fields});
+        server.put(&path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
+        let before = server.get(&path);
+        let endpoints = vec![DnsEndpoint::new(Metadata::named("fed", NAME), vec![EndpointItem::default()])];
+        let endpoints = DiscoveredEndpoints::Wanted { endpoints, unsettled: false };
+        desired.discovered.lock().expect("no panic").insert(NAME.to_owned(), endpoints);
+        let stage = Stage::on(server, WriterOptions::new("fed"), desired, holder());
+        stage.writer.stands_complete(&ALL);
+        let reconciled = async || {
+            stage.writer.touch([key("web")], Urgency::Answers);
+            stage.idle(Duration::from_mins(1)).await;
+            stage.server.get(&path)
+        };
+        let after = reconciled().await;
+        assert_eq!(after != before, is_ours);
+        assert_eq!(after.expect("an object")["metadata"]["labels"], labels);
+        stage.wanted.discovered.lock().expect("no panic").clear();
+        assert_eq!(reconciled().await.is_none(), is_ours);
+    }
 }

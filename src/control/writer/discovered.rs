@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use mcdns_api::{DnsEndpoint, Metadata, StandingKey, StandingKind};
-use mcdns_model::RecordId;
+use mcdns_api::{DnsEndpoint, Metadata, Standing, StandingKey, StandingKind};
+use mcdns_model::{RecordId, site::config::REMOTE_RECORD_LABEL};
 
 use super::{
     jobs::{End, Shared, label, place},
@@ -26,6 +26,23 @@ pub(super) fn name_of(key: &StandingKey, system_namespace: &str) -> Option<Strin
 /// Whether any group has a DNSEndpoint with this name.
 pub(super) fn exists(shared: &Shared, name: &str) -> bool {
     ENDPOINT_KINDS.into_iter().any(|kind| shared.state().ledger.standing(&key(shared, kind, name)).is_some())
+}
+
+/// Whether somebody else's DNSEndpoint has the name for a record at another site. Those names are not reserved.
+pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool, ApiError> {
+    let is_free = RecordId::of_system_endpoint(&key.name).is_none() || {
+        let state = shared.state();
+        state.ledger.standing(key).map_or(state.ledger.is_complete(key.kind), Standing::is_ours_without_owner)
+    };
+    if is_free {
+        return Ok(false);
+    }
+    // An edit or a restore changes the field manager, but keeps the label.
+    let object = match shared.host.read(place(key), shared.permit().await?).await {
+        Err(ApiError::NotFound) => return Ok(false),
+        object => object.inspect_err(|error| shared.report(key, error))?,
+    };
+    Ok(object["metadata"]["labels"][REMOTE_RECORD_LABEL].is_null())
 }
 
 /// Writes or deletes the DNSEndpoints with this name.
@@ -73,7 +90,8 @@ async fn try_amend(
     name: &str,
     metadata: &Metadata,
 ) -> Result<Option<End>, ApiError> {
-    if shared.state().ledger.standing(key).is_none() {
+    let is_missing = shared.state().ledger.standing(key).is_none();
+    if is_missing || is_taken(shared, key).await? {
         return Ok(None);
     }
     let published: DnsEndpoint = match shared.host.read(place(key), shared.permit().await?).await {
@@ -109,7 +127,14 @@ async fn clean_up(shared: &Shared, name: &str, wanted: &DiscoveredEndpoints) -> 
     for kind in ENDPOINT_KINDS {
         let key = key(shared, kind, name);
         let standing = shared.state().ledger.standing(&key).cloned();
-        let Some(standing) = standing.filter(|one| !one.is_going && (was_seen || one.is_ours_without_owner())) else {
+        let is_ours = match &standing {
+            Some(_) if RecordId::of_system_endpoint(name).is_some() => match is_taken(shared, &key).await {
+                Ok(is_taken) => !is_taken,
+                Err(error) => return End::Failed(error),
+            },
+            other => was_seen || other.as_ref().is_some_and(Standing::is_ours_without_owner),
+        };
+        let Some(standing) = standing.filter(|one| !one.is_going && is_ours) else {
             shared.state().ledger.settle(&key);
             continue;
         };

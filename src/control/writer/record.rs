@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_api::{DnsEndpoint, Standing, StandingKey, StandingKind};
-use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester};
+use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester, site::config::REMOTE_RECORD_LABEL};
 use serde_json::{Value, json};
 
 use super::{
@@ -100,6 +100,11 @@ pub(super) async fn reconcile_endpoint(
     let Some(kind) = endpoint_kind(endpoint) else { return End::Done(Duration::ZERO) };
     let (namespace, name) = (endpoint.metadata.namespace.clone(), endpoint.metadata.name.clone());
     let standing = StandingKey { kind, namespace, name };
+    match discovered::is_taken(shared, &standing).await {
+        Ok(false) => {}
+        Ok(true) => return leave_alone(shared, &standing),
+        Err(error) => return End::Failed(error),
+    }
     // The object computed for the whole record is used for the first comparison, which is usually the only one.
     let is_fresh = AtomicBool::new(true);
     let wanted = |before: Option<&Standing>| {
@@ -118,12 +123,27 @@ pub(super) async fn reconcile_endpoint(
     applied.end
 }
 
+fn leave_alone(shared: &Shared, endpoint: &StandingKey) -> End {
+    shared.recorder.tell(Notice {
+        regarding: shared.regarding(endpoint),
+        reason: "NameTaken".to_owned(),
+        about: "".into(),
+        note: "a record at another site gets no DNSEndpoint here, because this one has its name; rename it".to_owned(),
+        is_warning: true,
+    });
+    shared.state().ledger.settle(endpoint);
+    End::Done(Duration::ZERO)
+}
+
 /// The list is present even if it is empty: without it, endpoints of another field manager, such as KubeFed, would
 /// stay.
 fn endpoint_object(endpoint: &DnsEndpoint) -> Option<Value> {
     let mut object = serde_json::to_value(endpoint).ok()?;
     if object["spec"]["endpoints"].is_null() {
         object["spec"]["endpoints"] = json!([]);
+    }
+    if RecordId::of_system_endpoint(&endpoint.metadata.name).is_some() {
+        object["metadata"]["labels"][REMOTE_RECORD_LABEL] = json!("true");
     }
     Some(object)
 }

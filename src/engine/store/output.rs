@@ -1,7 +1,7 @@
 //! Relates records to the DNSEndpoints that mcdns writes for them, which are never input.
 //!
 //! A record object has a DNSEndpoint of its own. All records of a workload share one, which its name alone marks as
-//! output; see [`WorkloadRef::endpoint_name`].
+//! output; see [`WorkloadRef::endpoint_name`]. That of a record at another site has a label, so sources leave it out.
 
 use mcdns_model::{
     EndpointEntry, EndpointFamily, EndpointId, NamespacedName, RecordId, RecordKind, Resource, WorkloadRef,
@@ -17,7 +17,7 @@ impl Model {
         match name.split_once('-') {
             Some(("service", name)) => self.services.get(&record(name)).is_some_and(|all| all.record.is_some()),
             Some(("ingress", name)) => self.ingresses.get(&record(name)).is_some_and(|all| all.record.is_some()),
-            _ => endpoint.family != EndpointFamily::StandIn && RecordId::is_system_endpoint(name),
+            _ => endpoint.family != EndpointFamily::StandIn && WorkloadRef::of_endpoint(name).is_some(),
         }
     }
 

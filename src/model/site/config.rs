@@ -13,11 +13,13 @@ use super::SiteName;
 pub use crate::resource::{Content, Sharing, Stamp, Winner};
 use crate::{
     DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
-    stored::StoredObject, traffic::HealthView,
+    WorkloadRef, stored::StoredObject, traffic::HealthView,
 };
 
 /// The annotation that holds a [`Stamp`].
 pub const STAMP_ANNOTATION: &str = "mcdns.io/version";
+/// The label of a DNSEndpoint that mcdns writes for a record object at another site. Such an object is never input.
+pub const REMOTE_RECORD_LABEL: &str = "mcdns.io/remote-record";
 
 /// What a statement is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -53,7 +55,7 @@ pub enum Statement {
 pub struct ObjectStatement {
     /// The copy in its host.
     pub copy: Option<SiteCopy>,
-    /// Tombstones: the last version that has lost at each site, until that site has a newer one or is unlinked.
+    /// Tombstones: the last version that has lost at each site, until that site has a newer one. They outlast its link.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defeats: BTreeMap<SiteName, Stamp>,
 }
@@ -80,7 +82,7 @@ impl ObjectKey {
                 | Kind::ServicePlacement
                 | Kind::IngressPlacement => true,
                 Kind::DnsEndpoint(EndpointFamily::KubeFed | EndpointFamily::ExternalDns) => {
-                    !RecordId::is_system_endpoint(&self.name)
+                    WorkloadRef::of_endpoint(&self.name).is_none()
                 }
                 _ => false,
             }

@@ -29,7 +29,9 @@ pub(super) fn read(text: &str, kind: StandingKind) -> Option<(Standing, bool)> {
     if let Some(published) = &mut standing.kept.published {
         *published = after_restore(published, &object["metadata"]).unwrap_or_else(|| published.clone());
     }
-    let made = standing.owners.iter().any(|owner| OWNERS.contains(&owner.kind.as_str()))
+    // mcdns gives no owner to the DNSEndpoint of a record at another site.
+    let may_be_owned = object["metadata"]["name"].as_str().and_then(RecordId::of_system_endpoint).is_none();
+    let made = may_be_owned && standing.owners.iter().any(|owner| OWNERS.contains(&owner.kind.as_str()))
         || kind.is_endpoint() && standing.is_ours_without_owner();
     Some((standing, made))
 }

@@ -7,8 +7,9 @@ use std::{
 
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, EndpointEntry, ForeignRrset, IngressRecordFact, LabelOperator,
-    LabelRequirement, LabelSelector, PlacementFact, Resource, Routing, ServiceRecordFact, Unreadable,
+    LabelRequirement, LabelSelector, PlacementFact, RecordId, Resource, Routing, ServiceRecordFact, Unreadable,
     check::{Reason, shorten},
+    site::config::REMOTE_RECORD_LABEL,
 };
 
 use super::{
@@ -155,8 +156,11 @@ pub(super) fn service_status(input: &mut Input<'_>) -> Parsed {
     )))
 }
 
-/// Parses a DNSEndpoint.
+/// Parses a DNSEndpoint, unless mcdns has written it for a record at another site.
 pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
+    if input.label(REMOTE_RECORD_LABEL).is_some() && RecordId::of_system_endpoint(input.name).is_some() {
+        return Ok(None);
+    }
     let object: wire::WithSpec<wire::EndpointSpec> = input.body.read("")?;
     let endpoints = object.spec.unwrap_or_default().endpoints.unwrap_or_default();
     let entries = endpoints.into_iter().enumerate().filter_map(|(index, item)| {
