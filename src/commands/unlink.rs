@@ -1,6 +1,10 @@
 //! `mcdns unlink`.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::future::join_all;
@@ -11,13 +15,17 @@ use mcdns_control::{
 };
 use mcdns_model::{
     ResourceKind,
+    check::suggestion,
     report::SiteReport,
     site::{
         SiteName, Statement, StatementKey,
         config::{self, SiteCopy},
     },
 };
-use mcdns_sites::{Sites, config::sole_copies};
+use mcdns_sites::{
+    Sites,
+    config::{sole_copies, sole_tombstones},
+};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
@@ -74,7 +82,8 @@ impl Unlinking<'_> {
         );
         let (mut remaining, unreached) = self.reach_all(start, known).await?;
         let leaving = remaining.iter().position(|site| site.name == *name).map(|index| remaining.remove(index));
-        if is_server || remaining.iter().any(|site| site.objects.get(name).is_some_and(Site::is_server)) {
+        let is_server = is_server || remaining.iter().any(|site| site.objects.get(name).is_some_and(Site::is_server));
+        if is_server {
             self.hand_over(&remaining).await?;
         }
 
@@ -94,6 +103,10 @@ impl Unlinking<'_> {
             }
         }
 
+        let is_noted = self.arguments.force && remaining.iter().any(|site| site.as_server().is_some());
+        if !has_deleted && !is_noted && leaving.is_none() {
+            self.ensure_was_unlinked(&remaining).await?;
+        }
         for (site, error) in &unreached {
             let cause = error.root_cause();
             self.warn(&format!(
@@ -101,12 +114,41 @@ impl Unlinking<'_> {
                  `mcdns unlink {name} --no-copy --context CONTEXT` with its context"
             ));
         }
-        if !has_deleted {
-            self.output.say(&format!("{name} is not linked; `mcdns sites` lists the sites"));
-        } else if !self.arguments.dry_run {
-            self.output.say(&format!("{name} is unlinked"));
+        match (has_deleted, self.arguments.dry_run) {
+            (true, true) => {}
+            (true, false) => self.output.say(&format!("{name} is unlinked")),
+            (false, false) if is_noted => self.output.say(&format!("{name} has no Site, and is recorded as unlinked")),
+            (false, _) => self.output.say(&format!("{name} is not linked; there is nothing to delete")),
+        }
+        if is_server && !self.arguments.dry_run {
+            self.warn(&format!(
+                "while {name} runs, it still answers queries, and it keeps its DNSSEC keys and provider credentials\n  \
+                 help: remove it from the delegation and uninstall it; if you no longer control it, replace those secrets"
+            ));
         }
         Ok(if unreached.keys().all(|site| site == name) { Outcome::Fine } else { Outcome::Findings })
+    }
+
+    /// Fails for a name without a Site, unless a server remembers that its link has ended.
+    async fn ensure_was_unlinked(&self, reached: &[Reached]) -> Result<()> {
+        let name = self.arguments.site.as_str();
+        let servers: Vec<_> = reached.iter().filter(|site| site.as_server().is_some()).collect();
+        ensure!(
+            !servers.is_empty(),
+            "there is no Site {name}, and no linked server was reached\n  help: name one with --context"
+        );
+        if reached.iter().filter_map(Reached::as_server).flat_map(Site::unlinked).any(|(other, _)| other == name) {
+            return Ok(());
+        }
+        // Reports also have the links that were ended at other servers.
+        let reports = newest_reports(&self.read(&servers).await?);
+        let known: BTreeSet<_> = reached.iter().flat_map(|site| site.objects.keys()).map(String::as_str).collect();
+        ensure!(
+            reports.values().filter_map(|report| report.site.as_ref()).any(|header| header.unlinked.contains_key(name)),
+            "there is no Site {name}; {}\n  help: if a restore has lost that Site, --force records the site as unlinked",
+            suggestion(name, known, "sites")
+        );
+        Ok(())
     }
 
     /// Lets the remaining servers delete the site's published records, which a missing Site alone does not.
@@ -240,12 +282,16 @@ impl Unlinking<'_> {
                 }
             }
         }
+        // Running servers take over tombstones by themselves. Without one, a copy that has lost would apply again.
+        let mut losses = sole_tombstones(name, &newest_reports(views));
         let deadline = Instant::now() + self.arguments.timeout;
-        while !copied.is_empty() {
+        while !self.arguments.dry_run && copied.len() + losses.len() > 0 {
             sleep(PAUSE).await;
-            let pending = only_at(name, &self.read(servers).await?);
+            let views = self.read(servers).await?;
+            let pending = only_at(name, &views);
             copied.retain(|key| pending.iter().any(|copy| copy.content.key == *key));
-            if let Some(key) = copied.first().filter(|_| Instant::now() >= deadline) {
+            losses = sole_tombstones(name, &newest_reports(&views));
+            if let Some(key) = copied.first().or(losses.first()).filter(|_| Instant::now() >= deadline) {
                 return self.unless_forced(&format!("{target} has not reported {key}; check that its Pods run"));
             }
         }

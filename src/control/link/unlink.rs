@@ -13,7 +13,7 @@ const REMEMBERED: usize = 200;
 
 impl Site {
     /// The names and epochs of the links that were ended at this server.
-    pub(super) fn unlinked(&self) -> impl Iterator<Item = (&str, u64)> {
+    pub fn unlinked(&self) -> impl Iterator<Item = (&str, u64)> {
         unlinked(self.metadata.annotations.get(UNLINKED_ANNOTATION).map_or("", String::as_str))
     }
 

@@ -109,8 +109,12 @@ impl Entry {
     ) -> Decision {
         let (links, current) = (&context.links, engine.existing_object(key));
         let local = self.local.clone().map(|object| Content { key: key.clone(), object, rules: self.rules.clone() });
+        // Only the leader remembers tombstones, because those of a follower would never reach a report.
+        let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
+        let mut defeats = rule::tombstones(statements);
         if local.as_ref().is_some_and(|local| local.object.origin.is_some()) {
-            self.statement = Arc::default();
+            rule::apply_defeats(&mut rule::stated_copies(&self.reported), &mut defeats);
+            self.statement = if links.shares { ObjectStatement { copy: None, defeats }.into() } else { Arc::default() };
             return Decision { in_force: local, conflicts: Vec::new(), due: None };
         }
         let mut copies = if links.shares { rule::stated_copies(&self.reported) } else { Copies::new() };
@@ -121,11 +125,6 @@ impl Entry {
         let aged = current.filter(|one| self.is_local(one) || one.is_remote() && local.is_some());
         let objects = copies.values().chain(&reported).map(|copy| &copy.content.object);
         let created = objects.chain(&self.local).chain(aged).filter_map(|object| object.created).min();
-
-        // Only the leader remembers tombstones, because those of a follower would never reach a report.
-        let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
-        let mut defeats = rule::tombstones(statements);
-        defeats.retain(|site, _| *site == links.name || links.servers.contains(site));
 
         let mut is_provisional = false;
         let own = local.as_ref().map(|local| {

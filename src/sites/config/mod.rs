@@ -26,14 +26,14 @@ use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     check::{Diagnostic, Reason, Severity},
     site::{
-        SiteName, SiteRole,
+        SiteName,
         config::{Content, Key, ObjectStatement, Stamp, Statement},
     },
 };
 
 use self::entry::{Decision, Entry, LocalChange, rules_key, rules_of};
 pub use self::{
-    rule::{Conflict, sole_copies},
+    rule::{Conflict, sole_copies, sole_tombstones},
     status::ReportedStatus,
 };
 use crate::Roster;
@@ -72,23 +72,17 @@ struct LinkState {
     /// This site is a linked server.
     shares: bool,
     has_joined: bool,
-    /// The other servers.
-    servers: BTreeSet<SiteName>,
     /// The servers whose statements may be incomplete; `None` until the links are known.
     unread: Option<BTreeSet<SiteName>>,
 }
 
 impl LinkState {
     fn of(roster: &Roster) -> Self {
-        let unread = roster.peers().iter().filter(|(_, peer)| {
-            let header = peer.report.as_ref().and_then(|report| report.site.as_ref());
-            peer.link.role == SiteRole::Server && !header.is_some_and(|header| header.is_complete)
-        });
+        let unread = roster.servers().filter(|(_, peer)| !peer.header().is_some_and(|header| header.is_complete));
         Self {
-            name: roster.options().name.clone(),
-            shares: roster.own_link().is_some_and(|link| link.role == SiteRole::Server),
+            name: roster.name().clone(),
+            shares: roster.is_server(),
             has_joined: roster.has_joined(),
-            servers: roster.servers().map(|(name, _)| name.clone()).collect(),
             unread: roster.is_known().then(|| unread.map(|(name, _)| name.clone()).collect()),
         }
     }
@@ -201,13 +195,20 @@ impl SharedConfig {
         Some((self.entries.get(key)?.local.as_ref()?, conflict))
     }
 
+    /// Returns the spec of one of [`SharedConfig::conflicts`].
+    pub(crate) fn spec_at(&self, key: &ObjectKey, site: &SiteName) -> Option<&Resource> {
+        let entry = self.entries.get(key)?;
+        if *site == self.context.links.name {
+            return Some(&entry.local.as_ref()?.resource);
+        }
+        Some(&entry.reported.get(site)?.copy.as_ref()?.content.object.resource)
+    }
+
     /// Returns one warning for each conflict.
     pub fn findings(&self) -> Vec<Diagnostic> {
         let findings = self.conflicts().map(|(key, conflict)| {
-            let help =
-                format!("at site {}, edit or recreate this copy to put it in force, or delete it", conflict.site);
             let finding = Diagnostic::new(Reason::CopySuperseded, conflict.to_string()).with_subject(key);
-            finding.with_severity(Severity::Warning).help(help)
+            finding.with_severity(Severity::Warning).help(conflict.remedy())
         });
         findings.collect()
     }

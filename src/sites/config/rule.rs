@@ -14,6 +14,9 @@ use mcdns_model::{
 /// The copies of one object.
 pub(super) type Copies = BTreeMap<SiteName, SiteCopy>;
 
+/// What each server states about one object.
+pub(super) type Statements = BTreeMap<SiteName, Arc<ObjectStatement>>;
+
 /// A copy that is not in force.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
@@ -39,6 +42,16 @@ impl Conflict {
             Cause::Invalid => "ValidCopy",
             Cause::WinnerGone => "WinnerGone",
         }
+    }
+
+    /// Says how to end the conflict.
+    pub(crate) fn remedy(&self) -> String {
+        let action = match self.cause {
+            Cause::Older => "edit or recreate this copy to put it in force, or delete it",
+            Cause::Invalid => "correct or delete this copy",
+            Cause::WinnerGone => "edit this copy, or delete and recreate it; applying it unchanged has no effect",
+        };
+        format!("at site {}, {action}", self.site)
     }
 }
 
@@ -104,7 +117,17 @@ pub(super) fn conflicts(copies: &Copies) -> Vec<Conflict> {
 
 /// Returns the objects that would go out of force without a site, given the reports of all servers.
 pub fn sole_copies(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<SiteCopy> {
-    let mut objects: BTreeMap<&ObjectKey, BTreeMap<SiteName, Arc<ObjectStatement>>> = BTreeMap::new();
+    by_object(reports).values().filter_map(|statements| sole_copy(leaving, statements)).collect()
+}
+
+/// Returns the objects with a loss that would be forgotten without a site, given the reports of all servers.
+pub fn sole_tombstones(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<ObjectKey> {
+    let objects = by_object(reports).into_iter();
+    objects.filter(|(_, statements)| has_sole_tombstone(leaving, statements)).map(|(key, _)| key.clone()).collect()
+}
+
+fn by_object(reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> BTreeMap<&ObjectKey, Statements> {
+    let mut objects: BTreeMap<_, Statements> = BTreeMap::new();
     for (site, report) in reports {
         for (key, statement) in report.statements.iter().flat_map(|shard| shard.iter()) {
             if let StatementKey::Config(Key::Object(key)) = key
@@ -114,10 +137,17 @@ pub fn sole_copies(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>)
             }
         }
     }
-    objects.values().filter_map(|statements| sole_copy(leaving, statements)).collect()
+    objects
 }
 
-pub(super) fn sole_copy(leaving: &str, statements: &BTreeMap<SiteName, Arc<ObjectStatement>>) -> Option<SiteCopy> {
+pub(super) fn has_sole_tombstone(leaving: &str, statements: &Statements) -> bool {
+    let mut defeats = tombstones(statements.values());
+    apply_defeats(&mut stated_copies(statements), &mut defeats);
+    let kept = tombstones(statements.iter().filter(|(site, _)| &***site != leaving).map(|(_, statement)| statement));
+    defeats.iter().any(|(site, defeat)| kept.get(site).map(order) < Some(order(defeat)))
+}
+
+pub(super) fn sole_copy(leaving: &str, statements: &Statements) -> Option<SiteCopy> {
     let mut copies = stated_copies(statements);
     let mut defeats = tombstones(statements.values());
     apply_defeats(&mut copies, &mut defeats);
@@ -130,6 +160,6 @@ pub(super) fn sole_copy(leaving: &str, statements: &BTreeMap<SiteName, Arc<Objec
     (!stays).then_some(before)
 }
 
-pub(super) fn stated_copies(statements: &BTreeMap<SiteName, Arc<ObjectStatement>>) -> Copies {
+pub(super) fn stated_copies(statements: &Statements) -> Copies {
     statements.iter().filter_map(|(site, statement)| Some((site.clone(), statement.copy.clone()?))).collect()
 }

@@ -52,7 +52,6 @@ impl Server {
                 name: NAMES[index].into(),
                 shares: false,
                 has_joined: index > 0,
-                servers: NAMES.map(Into::into).into(),
                 unread: Some([].into()),
             },
             host: BTreeMap::new(),
@@ -380,6 +379,72 @@ fn no_restore_revives_a_loser() {
         servers[0].clock = 0;
         servers[0].apply(10);
         assert_eq!(agreed(&mut servers), Some(10), "case {case}: a new object is a change");
+    }
+}
+
+#[test]
+fn a_loss_outlasts_the_link_of_its_site() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    settle(&mut servers, &ALL);
+    let backup = servers[0].host.clone();
+    servers[1].apply(20);
+    settle(&mut servers, &ALL);
+    servers[1].delete();
+    for server in &mut servers[1..] {
+        server.read(0, &Report::new());
+    }
+    settle(&mut servers, &ALL[1..]);
+    servers[0] = Server { host: backup, ..Server::new(0) };
+    for server in &mut servers {
+        server.restart(false);
+    }
+    link(&mut servers);
+    assert_eq!((agreed(&mut servers), servers[0].loss()), (None, Some(("WinnerGone", "tokyo"))));
+    servers[0].apply(11);
+    assert_eq!(agreed(&mut servers), Some(11));
+}
+
+#[test]
+fn a_remaining_server_takes_over_the_tombstones_of_a_leaving_one() {
+    for has_file in [false, true] {
+        let mut servers = linked();
+        servers[0].apply(10);
+        if has_file {
+            let file = Object { origin: Some(Origin { file: "web.yaml".into(), line: 1 }), ..Object::new(record(5)) };
+            servers[2].observe(vec![Observation { key: key("web"), object: Some(file.into()) }]);
+        }
+        settle(&mut servers, &ALL);
+        servers[1].apply(20);
+        settle(&mut servers, &[1]);
+        servers[1].delete();
+        for (reachable, is_sole) in [(&[1][..], true), (&[1, 2], false)] {
+            settle(&mut servers, reachable);
+            assert_eq!(rule::has_sole_tombstone("tokyo", &servers[1].config.entries[&key("web")].reported), is_sole);
+        }
+        servers[2].read(1, &Report::new());
+        settle(&mut servers, &[0, 2]);
+        assert_eq!(servers[0].ttl(), None);
+    }
+}
+
+#[test]
+fn the_explanation_of_a_name_has_the_losers_that_concern_it() {
+    let mut servers = linked();
+    servers[2].apply_domain("example.com", None);
+    for (site, ttl) in [(0, 10), (1, 20)] {
+        servers[site].apply(ttl);
+        settle(&mut servers, &ALL);
+    }
+    servers[1].delete();
+    settle(&mut servers, &ALL);
+    for Server { config, engine, .. } in servers {
+        let mut sites = crate::Sites::default();
+        sites.config = config;
+        let hints = |name: &str| sites.explain(&engine, engine.explain(&name.parse().unwrap())).hints.concat();
+        for words in ["IngressDNSRecord shop/web: no copy is in force", "at site ohio, edit this copy"] {
+            assert!(hints("web.example.com").contains(words) && !hints("blog.example.com").contains(words));
+        }
     }
 }
 
