@@ -153,9 +153,9 @@ pub(crate) async fn explain(
     let store = Arc::clone(admin.runtime.store());
     let explained = admin.view(move |state| {
         let (engine, question) = (state.engine(), Question { name: &name, record_type, client });
+        let explanation = state.sites().explain(engine, engine.explain(&name));
         let findings = state.source_diagnostics();
-        let mut explained =
-            with_answers(question, engine, state.clients(), knows_zones, engine.explain(&name), findings);
+        let mut explained = with_answers(question, engine, state.clients(), knows_zones, explanation, findings);
         // Only the served snapshot withholds the denial of names that may be unread.
         for answered in &mut explained.answers {
             let served = answer(&store.load(), Condition::Ready, &name, answered.asked, client);

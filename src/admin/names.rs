@@ -136,7 +136,8 @@ pub(crate) async fn detail(admin: &Admin, name: OwnerName, client: Option<IpAddr
     admin
         .view(move |state| {
             let engine = state.engine();
-            detail.explanation = Some(explain::with_hints(&name, engine.explain(&name), state.source_diagnostics()));
+            let explanation = state.sites().explain(engine, engine.explain(&name));
+            detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name, state.clients(), client);
             detail.routing = engine.routing(&name, state.clients(), client);
             let changes = state.history().of(&name);

@@ -40,6 +40,10 @@ pub struct SiteSummary {
     pub refusal: Option<String>,
     /// The clusters in its report.
     pub clusters: Vec<String>,
+    /// The namespaces that an agent is limited to.
+    pub namespaces: Option<Vec<String>>,
+    /// The clusters and namespaces that an agent's Site lists and its report lacks.
+    pub unmatched: Vec<String>,
     /// The topics in which its settings differ from those of the local site.
     pub differences: Vec<String>,
     /// Its configuration objects that a newer copy supersedes.
@@ -97,6 +101,8 @@ impl SiteSummary {
         for (name, peer) in roster.peers() {
             all.push(Self {
                 refusal: peer.refusal.clone(),
+                namespaces: peer.link.namespaces.as_ref().map(|names| names.iter().map(ToString::to_string).collect()),
+                unmatched: peer.unmatched_limits(),
                 differences: roster.differences(peer).map(str::to_owned).collect(),
                 ..Self::of(sites, name, &peer.link, peer.contact)
             });
@@ -180,14 +186,16 @@ impl SiteSummary {
             format!("{}{unit} ago", seconds / size)
         });
         let settings = self.differences.iter().map(|topic| format!("{topic} settings"));
+        let unmatched = self.unmatched.iter().map(|limit| format!("nothing in {limit}"));
+        let namespaces = self.namespaces.clone().map(|names| format!(" (namespaces: {})", list(names)));
         [
             format!("{}{}", self.name, if self.local { " (local)" } else { "" }),
             format!("{}{}", self.role, if self.coordinator { ", coordinator" } else { "" }),
             self.problem().map_or("Ready", |(state, _)| state).to_owned(),
-            list(self.clusters.clone()),
+            format!("{}{}", list(self.clusters.clone()), namespaces.unwrap_or_default()),
             list(age.into_iter().collect()),
             list(self.publishes.iter().map(|one| format!("{} to {}", one.zone, one.publisher)).collect()),
-            list(settings.chain(self.superseded.iter().cloned()).collect()),
+            list(settings.chain(unmatched).chain(self.superseded.iter().cloned()).collect()),
         ]
     }
 }

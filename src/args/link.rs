@@ -41,6 +41,9 @@ pub(crate) struct Link {
     /// Let the agents report all namespaces again
     #[arg(long, requires = "agent", conflicts_with = "namespaces")]
     pub(crate) all_namespaces: bool,
+    /// Continue even if the new limits of an agent withdraw what it reports now
+    #[arg(long)]
+    pub(crate) withdraw: bool,
     /// Let a rebuilt cluster replace the linked site with its name, and revoke the old cluster's tokens
     #[arg(long)]
     pub(crate) replace: bool,
@@ -70,7 +73,7 @@ pub(crate) struct Unlink {
     /// Context of any reachable site; the others are found in the kubeconfig [default: the current one]
     #[arg(long, value_name = "CONTEXT")]
     pub(crate) context: Option<String>,
-    /// Continue even if configuration cannot be copied, and is lost
+    /// Continue even if configuration cannot be copied and is lost, or if no host knows the site
     #[arg(long)]
     pub(crate) force: bool,
     /// Copy no configuration, for example because an earlier run has copied it

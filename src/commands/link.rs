@@ -1,6 +1,6 @@
 //! `mcdns link` and `mcdns coordinator`.
 
-use std::{fmt::Write as _, time::Duration};
+use std::{collections::BTreeSet, fmt::Write as _, time::Duration};
 
 use anyhow::{Result, bail, ensure};
 use kube::config::Kubeconfig;
@@ -9,11 +9,11 @@ use mcdns_control::{
     join::MemberEndpoint,
     link::{self, Host, Installation, LinkOptions, Plan, Site, SiteObjects, Step},
 };
-use mcdns_model::{check::OneLine, site::SiteRole};
+use mcdns_model::check::OneLine;
 use mcdns_sites::Roster;
 use tokio::time::{Instant, sleep};
 
-use super::{Outcome, kube_clients, live, small_runtime};
+use super::{Outcome, agent_limits, kube_clients, live, small_runtime};
 use crate::{
     args::link::{Coordinator, Link, SiteHosts},
     output::{Output, Paint},
@@ -80,6 +80,24 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
         for agent in &plan.skipped_agents {
             warn(&format!("{agent} reports only to the earlier servers\n  help: link again, and name it with --agent"));
         }
+        let mut withdrawals = BTreeSet::new();
+        for (host, site) in hosts.iter().zip(&sites) {
+            if plan.sites[&site.name].is_server() {
+                withdrawals.extend(agent_limits::withdrawals(host, site, &plan, settings).await?);
+            } else {
+                for warning in agent_limits::unknown_names(host, site, &options).await? {
+                    warn(&warning);
+                }
+            }
+        }
+        for withdrawal in &withdrawals {
+            warn(withdrawal);
+        }
+        ensure!(
+            withdrawals.is_empty() || arguments.withdraw,
+            "nothing was changed, because answers could lose addresses\n  help: --clusters and --namespaces replace \
+             the earlier lists, so name all that should stay; if the loss is intended, add --withdraw"
+        );
         if arguments.dry_run {
             output.print(&describe(&plan, &sites, &contexts.namespace, arguments.output.is_some())?)?;
             return Ok(Outcome::Fine);
@@ -182,9 +200,7 @@ pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: 
 
 /// Returns a term above all known ones. The clock orders moves on both sides of a partition.
 pub(super) fn next_term(objects: &SiteObjects, roster: &Roster) -> u64 {
-    let servers = roster.peers().values().filter(|peer| peer.link.role == SiteRole::Server);
-    let reports = servers.filter_map(|peer| peer.report.as_ref()).chain(roster.own_report());
-    let reported = reports.filter_map(|report| Some(report.site.as_ref()?.coordinator.as_ref()?.0));
+    let reported = roster.highest_term().map(|(term, _)| term);
     let terms = objects.values().map(|site| site.spec.coordinator_term).chain(reported);
     terms.map(|term| term.saturating_add(1)).fold(unix_time(), u64::max)
 }

@@ -140,7 +140,7 @@ pub(super) fn explain(
     let mut read = read(host, settings, None, output)?;
     let conditions = std::mem::take(&mut read.conditions);
     let loaded = compute(read, host, settings)?;
-    let mut explanation = loaded.engine.explain_from_statuses(name, &conditions);
+    let mut explanation = loaded.sites.explain(&loaded.engine, loaded.engine.explain_from_statuses(name, &conditions));
     if explanation.record.is_none() && lacks_report(&loaded.engine, settings) {
         explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
     }

@@ -2,6 +2,7 @@
 
 mod admin_port;
 mod agent;
+mod agent_limits;
 mod ask;
 mod chain_of_trust;
 mod check;

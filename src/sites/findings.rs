@@ -7,7 +7,7 @@ use mcdns_model::{
     site::Contact,
 };
 
-use crate::Roster;
+use crate::{Roster, limits};
 
 pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
@@ -57,5 +57,6 @@ pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
             add(site, Reason::SiteSettingsDiffer, Severity::Warning, &text, "install all servers with the same values");
         }
     }
+    findings.extend(roster.peers().iter().filter_map(|(site, peer)| limits::finding(site, peer)));
     findings
 }

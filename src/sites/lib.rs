@@ -11,9 +11,11 @@
 
 pub mod config;
 mod digests;
+mod explain;
 pub mod facts;
 mod findings;
 mod hub;
+mod limits;
 pub mod operations;
 pub mod records;
 mod roster;

@@ -1,6 +1,7 @@
-//! The objects that `unlink` recreates from a report.
+//! The objects that `unlink` recreates from a report, and the DNSEndpoints of records at other sites.
 
 use mcdns_control::copies::manifest;
+use mcdns_engine::{Engine, Options};
 use mcdns_model::{
     Resource,
     site::config::{Content, SiteCopy, Stamp},
@@ -70,4 +71,27 @@ fn a_recreated_object_has_the_spec_and_the_stamp_of_the_original() {
 fn a_federated_object_is_not_recreated_without_its_template() {
     let copy = reported(json!({"kind": "FederatedService", "spec": {"placement": {"clusters": [{"name": "ohio"}]}}}));
     assert!(manifest(&copy).expect_err("a refusal").ends_with("FederatedService; apply its manifest there first"));
+}
+
+#[test]
+fn a_dnsendpoint_with_the_name_for_a_remote_record_is_served_unless_it_has_the_label() {
+    let system = Options::default().system_namespace;
+    for name in ["mcdns.servicednsrecord.shop.web", "mcdns.ingressdnsrecord.shop.web"] {
+        for (labels, is_served) in [(json!({}), true), (json!({"mcdns.io/remote-record": "true"}), false)] {
+            let entry = json!({"dnsName": "a.example.com", "recordType": "A", "targets": ["192.0.2.1"]});
+            let mut engine = Engine::new(Options::default());
+            for object in [
+                json!({"kind": "Domain", "metadata": {"namespace": system, "name": "d"}, "domain": "example.com"}),
+                json!({"kind": "DNSEndpoint", "metadata": {"namespace": system, "name": name, "labels": labels},
+                    "spec": {"endpoints": [entry]}}),
+            ] {
+                let row = RESOURCES.iter().find(|row| object["kind"] == row.kind_name()).expect("a known kind");
+                let observations = read_listed(&object.to_string(), row).expect("an object").0;
+                assert!(observations.iter().all(|one| one.key.is_shared(&system)));
+                engine.load(&observations, None);
+            }
+            let verdict = engine.explain(&"a.example.com".parse().expect("a name")).verdict;
+            assert_eq!(verdict.contains(name), is_served, "{verdict}");
+        }
+    }
 }

@@ -13,7 +13,7 @@ use crate::{
     cordon,
     join::{
         ControlError, MemberEndpoint, Place, Planned, api,
-        objects::{identity, namespaced},
+        objects::{identity, namespaced, resource},
         settings_maps,
     },
 };
@@ -38,6 +38,13 @@ impl Host {
     /// Reads the UID of `kube-system`.
     pub async fn identity(&self) -> Result<String, LinkError> {
         identity(&self.client, Place::Host).await.map_err(|error| self.in_context(error))
+    }
+
+    /// Reads the names of all namespaces.
+    pub async fn namespaces(&self) -> Result<Vec<String>, LinkError> {
+        let namespaces = Api::<DynamicObject>::all_with(self.client.clone(), &resource("v1", "Namespace"));
+        let list = namespaces.list(&ListParams::default()).await.map_err(self.failed("list the namespaces"))?;
+        Ok(list.iter().map(ResourceExt::name_any).collect())
     }
 
     /// Reads the Sites.

@@ -25,8 +25,9 @@ pub struct Installation {
     pub(super) lease: String,
     pub(super) pods: Account,
     /// The names of the KubeFedClusters.
-    pub(super) clusters: Vec<String>,
-    pub(super) sites: SiteObjects,
+    pub clusters: Vec<String>,
+    /// The Sites in the host.
+    pub sites: SiteObjects,
 }
 
 impl Installation {

@@ -94,7 +94,8 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     assert_eq!(coordinators(&sites, "ohio"), ["tokyo"]);
     recorder.finish().assert_never_denied(NAME);
 
-    sites.run("unlink tokyo --context tokyo");
+    assert_says(&sites, "unlink tokyo --context tokyo", "still answers queries, and it keeps its DNSSEC keys");
+    assert_says(&sites, "unlink tokyo --context tokyo", "nothing to delete");
     assert_eq!(coordinators(&sites, "ohio"), ["ohio"]);
     assert_eq!(sites["tokyo"].api().list(kinds::SITE).expect("Sites").len(), 0);
 }
@@ -124,6 +125,21 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
     ohio.mcdns.until_code(NAME, "NXDOMAIN");
     sites.run(&format!("{LINK} --all-namespaces"));
     ohio.mcdns.until_data(NAME, &[&factory.address(1)]);
+    for (limit, expected) in [
+        ("--namespaces shpo", "withdraw its addresses in the namespace shop"),
+        ("--namespaces shpo --dry-run", "did you mean `shop`?"),
+        ("--clusters factroy", "withdraw the cluster factory"),
+    ] {
+        assert_refused(&sites, &format!("{LINK} {limit}"), expected);
+    }
+    assert_says(&sites, &format!("{LINK} --namespaces shop,blog"), "has no namespace blog");
+    assert_says(&sites, &format!("{LINK} --namespaces shpo --withdraw"), "withdraw its addresses");
+    ohio.mcdns.until_code(NAME, "NXDOMAIN");
+    until_equal("the limit", &true, || sites.run("sites --context ohio").contains("nothing in namespace shpo"));
+    assert!(sites.run(&format!("explain {NAME} --context ohio")).contains("spec.namespaces [shpo]"));
+    sites.run(&format!("{LINK} --namespaces shop"));
+    ohio.mcdns.until_data(NAME, &[&factory.address(1)]);
+    assert_refused(&sites, "unlink factroy", "there is no Site factroy; did you mean `factory`?");
     assert_refused(&sites, "coordinator factory", "not a linked server");
     for cluster in ["ohio", "factory"] {
         let path = format!("/api/v1/clusters/{cluster}/cordon");
@@ -136,6 +152,14 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
     assert_eq!(factory.api().list(kinds::SITE).expect("Sites").len(), 0);
     assert!(factory.api().read(kinds::SECRET, &format!("{SYSTEM}/mcdns-site-ohio")).is_err());
     assert_eq!(sites.run("unlink factory --dry-run"), "");
+    assert_says(&sites, "unlink factory", "nothing to delete");
+
+    // A restore has lost the Site of this one.
+    sites.run("unlink depot --force --dry-run");
+    assert_refused(&sites, "unlink depot", "--force");
+    assert_refused(&sites, "unlink depot --force --context factory", "no linked server was reached");
+    assert_says(&sites, "unlink depot --force", "recorded as unlinked");
+    assert_says(&sites, "unlink depot", "nothing to delete");
 }
 
 #[test]
@@ -198,4 +222,11 @@ fn coordinators(sites: &Sites, context: &str) -> Vec<Value> {
 fn assert_refused(sites: &Sites, command: &str, expected: &str) {
     let error = sites.try_run(command).expect_err(command);
     assert!(error.contains(expected), "{error}");
+}
+
+#[track_caller]
+fn assert_says(sites: &Sites, command: &str, expected: &str) {
+    let output = sites.command(command).output().expect(command);
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && said.contains(expected), "{said}");
 }

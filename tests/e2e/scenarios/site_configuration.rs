@@ -51,6 +51,8 @@ fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
     assert!(tokyo.api().read(kinds::DNS_ENDPOINT, "shop/ingress-web").is_err());
     let has_remote_endpoint = || tokyo.api().read(kinds::DNS_ENDPOINT, REMOTE_ENDPOINT).is_ok();
     until_equal("a DNSEndpoint in the system namespace", &true, has_remote_endpoint);
+    let endpoint = tokyo.api().read(kinds::DNS_ENDPOINT, REMOTE_ENDPOINT).expect("an object");
+    assert_eq!(endpoint["metadata"]["labels"]["mcdns.io/remote-record"], "true");
 
     apply(tokyo, 22);
     until_ttl(&sites, 22);
@@ -67,6 +69,10 @@ fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
     until_loss(&sites["ohio"], &json!(["WinnerGone", "tokyo"]));
     let records = sites.run("records --context ohio");
     assert!(records.contains(NAME) && !records.contains("www.example.com"), "{records}");
+    for source in ["--context ohio".to_owned(), format!("--admin {}", sites["tokyo"].mcdns.admin)] {
+        let hint = "TrafficPolicy shop/web: no copy is in force: the one at site ohio";
+        until_equal("the hint", &true, || sites.run(&format!("explain {NAME} {source}")).contains(hint));
+    }
 
     apply(&sites["ohio"], 12);
     until_ttl(&sites, 12);

@@ -159,6 +159,27 @@ fn an_agent_leaves_out_what_its_site_does_not_list() {
 }
 
 #[test]
+fn a_server_says_that_a_mistyped_limit_excludes_an_agent() {
+    for typo in ["shpo", "factroy"] {
+        let mut world = World::new();
+        let hints = |world: &World, service| {
+            let state = &world.sites[OHIO].state;
+            state.sites().explain(state.engine(), state.engine().explain(&name(service))).hints.concat()
+        };
+        assert!(!world.has_finding(OHIO, Reason::OutsideSite) && !hints(&world, "web").contains("Site factory"));
+        let link = world.links.get_mut("factory").unwrap();
+        let limit = if typo == "shpo" { link.namespaces.as_mut().unwrap() } else { &mut link.clusters };
+        *limit = [typo.into()].into();
+        for site in [AGENT, OHIO, TOKYO] {
+            world.tell(site, SiteEvent::Links(world.links.clone()));
+        }
+        world.expect(SERVERS, &[1, 2]);
+        assert!(world.has_finding(OHIO, Reason::OutsideSite));
+        assert!(hints(&world, "web").contains(typo) && hints(&world, "missing").contains(typo));
+    }
+}
+
+#[test]
 fn a_report_beyond_the_site_of_an_agent_is_refused() {
     let world = World::new();
     let (link, honest) = (&world.links["factory"], world.report(AGENT).report);

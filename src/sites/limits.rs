@@ -1,0 +1,47 @@
+//! Compares the clusters and namespaces that an agent's Site lists with its report.
+//!
+//! An agent says nothing about what its Site excludes, so a server sees a typo only as a name that matches nothing.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    check::{Diagnostic, Reason, Severity},
+    report::ListState,
+    site::{Link, SiteRole},
+};
+
+use crate::Peer;
+
+pub(crate) const REMEDY: &str = "to change that, repeat `mcdns link --agent` with --clusters or --namespaces";
+
+impl Peer {
+    /// The names in an agent's Site that match nothing in its report, such as `namespace shpo`.
+    pub fn unmatched_limits(&self) -> Vec<String> {
+        let is_known = self.link.role == SiteRole::Agent && self.header().is_some_and(|header| header.is_complete);
+        let Some(report) = self.report.as_ref().filter(|_| is_known) else { return Vec::new() };
+        if report.scopes.values().flat_map(|scope| scope.lists.values()).any(|state| *state == ListState::Unread) {
+            return Vec::new();
+        }
+        let keys = || report.shards.iter().flat_map(|shard| shard.keys());
+        let clusters = self.link.clusters.iter().filter(|name| report.clusters().all(|(other, _)| other != *name));
+        let namespaces = self.link.namespaces.iter().flatten().filter(|name| keys().all(|key| key.namespace != **name));
+        let namespaces = namespaces.map(|name| format!("namespace {name}"));
+        clusters.map(|name| format!("cluster {name}")).chain(namespaces).collect()
+    }
+}
+
+/// Describes what an agent may report.
+pub(crate) fn describe(site: &str, link: &Link) -> String {
+    let list = |names: &BTreeSet<Arc<str>>| names.iter().map(|name| &**name).collect::<Vec<_>>().join(", ");
+    let namespaces = link.namespaces.as_ref().map(|names| format!(" and spec.namespaces [{}]", list(names)));
+    let (clusters, namespaces) = (list(&link.clusters), namespaces.unwrap_or_default());
+    format!("Site {site} excludes everything outside spec.clusters [{clusters}]{namespaces}")
+}
+
+/// Returns the finding about [`Peer::unmatched_limits`], if there are any.
+pub(crate) fn finding(site: &str, peer: &Peer) -> Option<Diagnostic> {
+    let unmatched = Some(peer.unmatched_limits().join(", ")).filter(|text| !text.is_empty())?;
+    let message = format!("{}; the agent reports nothing in {unmatched}", describe(site, &peer.link));
+    let finding = Diagnostic::new(Reason::OutsideSite, message).about(format!("Site {site}"));
+    Some(finding.with_severity(Severity::Warning).help(REMEDY))
+}
