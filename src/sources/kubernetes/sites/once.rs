@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
-use kube::Client;
+use http::{Request, header::DATE};
+use jiff::fmt::rfc2822::DateTimeParser;
+use kube::{Client, client::Body};
 use mcdns_model::{
+    Timestamp,
     check::{Diagnostic, Reason},
     site::SiteRole,
 };
@@ -36,7 +39,11 @@ pub async fn read_sites(client: &Client, namespace: &str, is_linked: bool) -> (V
         let reports = list(client, objects::reports(), objects::parse_report).await;
         let reports = reports.map_err(|finding| findings.push(*finding)).unwrap_or_default();
         let leases = list(client, objects::heartbeats(), |lease| objects::parse_heartbeat(&lease)).await;
-        let leases = leases.map_err(|finding| findings.push(*finding)).unwrap_or_default();
+        let mut leases = leases.map_err(|finding| findings.push(*finding)).unwrap_or_default();
+        let lead = clock_lead(client).await.unwrap_or_default();
+        for lease in leases.values_mut().flat_map(|leases| leases.values_mut()).flatten() {
+            lease.stored = Some(Timestamp(lease.stored.unwrap_or(lease.renewed).0.saturating_add(lead)));
+        }
         let mut collector = Collector::default();
         collector.set_links(&directory.own, &directory.links());
         for namespace in directory.namespaces_since(&Directory::default()) {
@@ -46,6 +53,15 @@ pub async fn read_sites(client: &Client, namespace: &str, is_linked: bool) -> (V
         events.extend(collector.poll(now(), Duration::ZERO));
     }
     (events, findings)
+}
+
+/// Returns the milliseconds by which the local clock is ahead of the API server's, which dates the Leases. Any answer
+/// has the time, even a refusal.
+async fn clock_lead(client: &Client) -> Option<i64> {
+    let request = Request::get("/version").body(Body::empty()).ok()?;
+    let answer = tokio::time::timeout(LIST_TIME, client.send(request)).await.ok()?.ok()?;
+    let date = DateTimeParser::new().parse_timestamp(answer.headers().get(DATE)?).ok()?;
+    Some(now().0.saturating_sub(date.as_millisecond()))
 }
 
 async fn list<T>(client: &Client, resource: Resource, parse: fn(Value) -> T) -> Result<Namespaces<T>, Box<Diagnostic>> {
@@ -62,4 +78,41 @@ async fn list<T>(client: &Client, resource: Resource, parse: fn(Value) -> T) -> 
         objects.entry(namespace).or_default().insert(name, parse(object));
     }
     Ok(objects)
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::site::Contact;
+    use rstest::rstest;
+    use serde_json::json;
+    use support::api_server::ApiServer;
+
+    use super::*;
+
+    #[rstest]
+    #[tokio::test]
+    async fn silence_is_judged_by_the_clock_of_the_api_server(
+        #[values("Sat, 01 Jan 2000", "Fri, 01 Jan 2100")] day: &'static str,
+        #[values(5, 50)] age: u8,
+    ) {
+        let host = ApiServer::host();
+        for (name, role) in [("ohio", "server"), ("factory", "agent")] {
+            host.put(json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "Site",
+                "metadata": {"name": name, "namespace": "system"}, "spec": {"role": role, "epoch": 1, "namespace": name}}));
+        }
+        let renewed = DateTimeParser::new().parse_timestamp(format!("{day} 00:00:00 GMT")).unwrap().to_string();
+        host.put(json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": {"renewTime": renewed},
+            "metadata": {"name": "mcdns-heartbeat", "namespace": "factory", "annotations": {"mcdns.io/epoch": "1"}}}));
+        let service = tower::service_fn(move |request: Request<Body>| {
+            let client = host.client();
+            async move {
+                let mut answer = client.send(request).await?;
+                answer.headers_mut().insert(DATE, format!("{day} 00:00:{age:02} GMT").parse().unwrap());
+                Ok::<_, kube::Error>(answer)
+            }
+        });
+        let (events, findings) = read_sites(&Client::new(service, "default"), "system", true).await;
+        assert!(findings.is_empty(), "{findings:?}");
+        assert_eq!(events.iter().any(|event| matches!(event, SiteEvent::Contact(_, Contact::Silent(_)))), age > 30);
+    }
 }
