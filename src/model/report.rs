@@ -142,6 +142,8 @@ pub struct ScopeReport {
     pub changed: Option<Timestamp>,
     /// The state of each list. The site has no names from a kind that is missing here.
     pub lists: BTreeMap<ResourceKind, ListState>,
+    /// The stale lists that a linked site only repeats, each with the version that its entries are from.
+    pub repeated: BTreeMap<ResourceKind, u64>,
 }
 
 /// Which lists a server takes from the report, and which it does not know at all.
@@ -298,6 +300,12 @@ impl SiteReport {
             // A report from before the site was linked says nothing about the objects behind records.
             scope.lists.get(&list.kind).map_or(!list.kind.is_for_records(), |state| *state != ListState::Unread)
         })
+    }
+
+    /// Returns the version that the entries of a list are from; `None` if the report does not know them.
+    pub fn date(&self, list: &ListId) -> Option<u64> {
+        let scope = self.scopes.get(&list.scope).filter(|_| self.knows(list))?;
+        Some(scope.repeated.get(&list.kind).copied().unwrap_or(scope.sequence))
     }
 
     /// Returns the lists that the site reads.

@@ -6,14 +6,11 @@
 use std::sync::Arc;
 
 use mcdns_api::report::SiteReportSpec;
-use mcdns_model::{
-    report::{ListState, SiteReport},
-    site::SiteHeader,
-};
+use mcdns_model::{report::SiteReport, site::SiteHeader};
 
 use crate::{
     Objects, Reader, Unusable,
-    reader::is_set_back,
+    kept::better_lists,
     wire::{Index, MAX_DATA, Slot, encode},
 };
 
@@ -66,18 +63,16 @@ impl Encoded {
         self.shards.len()
     }
 
+    /// Whether it has later entries than `report` in any list, whatever the sequence numbers are.
+    pub fn completes(&self, report: &SiteReport) -> bool {
+        !better_lists(report, &outline(&self.index)).is_empty()
+    }
+
     /// Returns this version with the entries that the copy in `target` knows better, if there are any. A restored site must
     /// take them over before it replaces that copy.
     pub fn completed_from(&self, target: &Objects) -> Option<Arc<SiteReport>> {
         let (_, found) = Index::read(target, COPY_NAME).ok()?;
-        let before = found.scopes();
-        let is_behind = self.index.scopes().iter().any(|(scope, now)| {
-            let Some(before) = before.get(scope) else { return false };
-            let is_lost = |(kind, state): (_, &ListState)| {
-                *state != ListState::Unread && now.lists.get(kind) == Some(&ListState::Unread)
-            };
-            is_set_back(now, before) || before.lists.iter().any(is_lost)
-        });
+        let is_behind = !better_lists(&outline(&self.index), &outline(&found)).is_empty();
         if !is_behind || found.site?.epoch != self.header()?.epoch {
             return None;
         }
@@ -113,4 +108,9 @@ impl Encoded {
             _ => Ok(writes),
         }
     }
+}
+
+/// Returns what an index says about the lists.
+fn outline(index: &Index) -> SiteReport {
+    SiteReport { scopes: index.scopes(), site: index.site.clone(), ..SiteReport::default() }
 }

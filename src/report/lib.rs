@@ -12,6 +12,7 @@
 
 mod copy;
 pub mod gzip;
+mod kept;
 mod losses;
 mod planner;
 mod reader;
@@ -25,8 +26,9 @@ use mcdns_api::report::SiteReportSpec;
 use thiserror::Error;
 
 pub use copy::{COPY_NAME, Encoded};
+pub use kept::{completed, has_kept_entries};
 pub use losses::take_large_loss;
-pub use planner::{Planner, TooLarge};
+pub use planner::{ENTRIES_PER_SHARD, Planner, TooLarge};
 pub use reader::{Reader, Version};
 pub use wire::{decode_entry, encode_entry};
 

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The number of shards doubles when they have more entries than this on average.
-const ENTRIES_PER_SHARD: usize = 1000;
+pub const ENTRIES_PER_SHARD: usize = 1000;
 /// The shortest time between two writes of a shard for mere numbers of endpoints.
 const COUNTS_PAUSE: Duration = Duration::from_secs(10);
 /// The most shards that a version writes for mere numbers of endpoints, so that urgent changes do not wait for them.
@@ -48,7 +48,7 @@ pub struct Planner {
     /// The losses up to the written version, and its [`SiteHeader::releases`].
     losses: Option<(Losses, u64)>,
     lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
-    dates: BTreeMap<Scope, u64>,
+    dates: BTreeMap<ListId, u64>,
     /// The report in the host is missing, or older than one that this replica has seen.
     is_outdated: bool,
     /// False until the first version with this header. That is written in any case, because other servers may have seen
@@ -110,8 +110,8 @@ impl Planner {
         }
     }
 
-    /// Sets [`ScopeReport::sequence`] for the clusters whose entries are only repeated from an earlier version.
-    pub fn set_dates(&mut self, dates: BTreeMap<Scope, u64>) {
+    /// Sets [`ScopeReport::repeated`].
+    pub fn set_dates(&mut self, dates: BTreeMap<ListId, u64>) {
         self.dates = dates;
     }
 
@@ -197,14 +197,17 @@ impl Planner {
             (part.slot, part.written, part.written_at) = (Some(slot), Some(part.wanted.clone()), Some(elapsed));
             objects.push((slot.object(&self.name, number), spec));
         }
-        let report = |(scope, lists): (&Scope, &BTreeMap<_, _>)| {
+        let report = |(scope, lists): (&Scope, &BTreeMap<ResourceKind, ListState>)| {
+            let date = |&kind: &ResourceKind| Some((kind, *self.dates.get(&ListId { scope: scope.clone(), kind })?));
+            let repeated: BTreeMap<_, _> = lists.keys().filter_map(date).collect();
+            // A reading that equals the one in a restored host may still differ from a later copy at another server.
+            let is_first_reading =
+                self.header.is_some() && !self.has_written && lists.values().any(|state| *state == ListState::Current);
+            let is_new = changed.contains(scope) || self.is_outdated || is_first_reading;
             let before = self.written.as_ref().and_then(|(_, scopes)| scopes.get(scope));
-            let before =
-                before.filter(|before| before.lists == *lists && !changed.contains(scope) && !self.is_outdated);
-            let new = || ScopeReport { sequence, changed: Some(now), lists: lists.clone() };
-            let mut report = before.cloned().unwrap_or_else(new);
-            report.sequence = self.dates.get(scope).copied().unwrap_or(report.sequence);
-            (scope.clone(), report)
+            let before = before.filter(|before| !is_new && before.lists == *lists && before.repeated == repeated);
+            let new = || ScopeReport { sequence, changed: Some(now), lists: lists.clone(), repeated };
+            (scope.clone(), before.cloned().unwrap_or_else(new))
         };
         let wanted = (self.domain.clone(), self.lists.iter().map(report).collect());
         if objects.is_empty() && self.has_written && self.written.as_ref() == Some(&wanted) {

@@ -1,15 +1,13 @@
 //! Assembles versions of a report from its objects, and keeps the last good one.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_api::report::SiteReportSpec;
-use mcdns_model::{
-    Timestamp,
-    report::{ListId, ListState, ScopeReport, Shard, SiteReport},
-};
+use mcdns_model::report::{Shard, SiteReport};
 
 use crate::{
-    Objects, Planner, Unusable,
+    Objects, Unusable,
+    kept::{self, Dates},
     wire::{Index, decode_shard},
 };
 
@@ -21,9 +19,9 @@ pub struct Reader {
     /// The origins of all versions so far.
     origins: BTreeSet<u64>,
     /// The lists of `latest` that come from an earlier version.
-    kept: Vec<ListId>,
-    /// Those lists have displaced entries, so the shards of `latest` differ from their objects.
-    has_displaced: bool,
+    kept: Dates,
+    /// The shards of `latest` before those lists displaced any entries.
+    decoded: Vec<Arc<Shard>>,
     /// The objects of `latest`: the index, and the shards in order.
     index: Option<SiteReportSpec>,
     shards: Vec<(String, SiteReportSpec)>,
@@ -44,8 +42,8 @@ impl Reader {
         Self {
             name: name.to_owned(),
             latest: None,
-            kept: Vec::new(),
-            has_displaced: false,
+            kept: Dates::new(),
+            decoded: Vec::new(),
             origins: BTreeSet::new(),
             index: None,
             shards: Vec::new(),
@@ -78,10 +76,8 @@ impl Reader {
             let is_named = |known: &&(String, SiteReportSpec)| {
                 known.0 == name && known.1.sequence.try_into() == Ok(slot.sequence) && is_unchanged(known)
             };
-            if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref())
-                && !self.has_displaced
-            {
-                shards.push(Arc::clone(&latest.shards[number]));
+            if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref()) {
+                shards.push(Arc::clone(&self.decoded[number]));
                 statements.push(Arc::clone(&latest.statements[number]));
             } else {
                 let contents = decode_shard(objects, &name, slot.sequence)?;
@@ -97,6 +93,7 @@ impl Reader {
         }
         self.shards.resize_with(shards.len(), Default::default);
         self.index = objects.get(&self.name).cloned();
+        self.decoded.clone_from(&shards);
         let mut report = SiteReport {
             sequence,
             domain: index.domain.clone(),
@@ -107,20 +104,13 @@ impl Reader {
             losses: index.losses.unwrap_or_default(),
             statements,
         };
-        // The kept entries are no longer in the host, so a stored copy has them as a report of their own.
-        let name_of_kept = format!("{}.kept", self.name);
-        let previous = self.latest.clone().or_else(|| Some(Self::new(&name_of_kept).read(objects).ok()??.report));
-        let kept = previous.map(|previous| keep_unread(&mut report, &previous)).unwrap_or_default();
-        self.has_displaced = report.site.is_some() && remove_lists(&mut report.shards[..index.shards.len()], &kept);
+        let stored = || Some(Self::new(&self.name_of_kept()).read(objects).ok()??.report);
+        let previous = self.latest.clone().or_else(stored);
+        let lists = previous.map(|previous| kept::complete(&mut report, &previous)).unwrap_or_default();
         let mut objects = Vec::new();
-        if kept != self.kept {
-            let mut copy = Planner::resume(&name_of_kept, &Objects::new(), 0);
-            copy.set_lists(report.domain.clone(), kept.iter().map(|list| (list.clone(), ListState::Stale)));
-            copy.set_dates(report.scopes.iter().map(|(scope, one)| (scope.clone(), one.sequence)).collect());
-            for (key, entry) in report.shards[index.shards.len()..].iter().flat_map(|shard| shard.iter()) {
-                copy.set(key.clone(), Some(Arc::clone(entry)));
-            }
-            (objects, self.kept) = (copy.plan(Timestamp(0), Duration::ZERO).unwrap_or_default(), kept);
+        // Only the report of a linked site keeps the dates.
+        if !lists.keys().eq(self.kept.keys()) || report.site.is_some() && lists != self.kept {
+            (objects, self.kept) = (kept::encode(&report, &lists, &self.name_of_kept()), lists);
         }
         for (number, name, spec) in changed {
             self.shards[number] = (name.clone(), spec.clone());
@@ -129,51 +119,17 @@ impl Reader {
         objects.extend(self.index.clone().map(|index| (self.name.clone(), index)));
         Ok(Some(Version { report: Arc::clone(self.latest.insert(Arc::new(report))), objects }))
     }
-}
 
-/// Whether a site that cannot read a cluster knows less of it than it has reported before, as after a restore.
-pub(crate) fn is_set_back(scope: &ScopeReport, before: &ScopeReport) -> bool {
-    let has = |scope: &ScopeReport, state| scope.lists.values().any(|one| *one == state);
-    scope.sequence < before.sequence
-        && !has(scope, ListState::Current)
-        && (has(before, ListState::Current) || has(before, ListState::Stale))
-}
+    /// Completes the latest version with the lists that a skipped version knows better.
+    pub fn complete(&mut self, skipped: &SiteReport) -> Option<Version> {
+        let name = self.name_of_kept();
+        let latest = self.latest.as_mut()?;
+        self.kept.extend(kept::complete(Arc::make_mut(latest), skipped));
+        Some(Version { report: Arc::clone(latest), objects: kept::encode(latest, &self.kept, &name) })
+    }
 
-/// Removes the entries of these sorted lists, and returns whether there were any.
-fn remove_lists(shards: &mut [Arc<Shard>], lists: &[ListId]) -> bool {
-    let is_listed = |key: &_, entry: &Arc<_>| lists.binary_search(&ListId::of_entry(key, entry)).is_ok();
-    let mut has_removed = false;
-    for shard in shards {
-        if !lists.is_empty() && shard.iter().any(|(key, entry)| is_listed(key, entry)) {
-            Arc::make_mut(shard).retain(|key, entry| !is_listed(key, entry));
-            has_removed = true;
-        }
+    /// The kept entries are no longer in the host, so a stored copy has them as a report of their own.
+    fn name_of_kept(&self) -> String {
+        format!("{}.kept", self.name)
     }
-    has_removed
-}
-
-/// Keeps the previous entries of the lists that a new leader has not read, or has only in an older version, in an extra
-/// shard. Returns those lists.
-fn keep_unread(report: &mut SiteReport, previous: &SiteReport) -> Vec<ListId> {
-    let mut set_back = BTreeSet::new();
-    for (scope, now) in report.scopes.iter_mut().filter(|_| report.site.is_some()) {
-        if let Some(before) = previous.scopes.get(scope).filter(|before| is_set_back(now, before)) {
-            now.sequence = before.sequence;
-            set_back.insert(scope.clone());
-        }
-    }
-    let unread = report.lists().filter(|(list, state)| {
-        (*state == ListState::Unread || set_back.contains(&list.scope)) && previous.knows(list)
-    });
-    let kept: Vec<ListId> = unread.map(|(list, _)| list).collect();
-    if kept.is_empty() {
-        return kept;
-    }
-    let entries = previous.shards.iter().flat_map(|shard| shard.iter());
-    let entries = entries.filter(|(key, entry)| kept.binary_search(&ListId::of_entry(key, entry)).is_ok());
-    report.shards.push(Arc::new(entries.map(|(key, entry)| (key.clone(), Arc::clone(entry))).collect::<Shard>()));
-    for ListId { scope, kind } in &kept {
-        report.scopes.entry(scope.clone()).or_default().lists.insert(*kind, ListState::Stale);
-    }
-    kept
 }

@@ -83,6 +83,8 @@ struct WireScope {
     sequence: u64,
     changed: Option<Timestamp>,
     lists: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    repeated: BTreeMap<String, u64>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -217,11 +219,13 @@ impl Index {
             let (_, state) = STATES.iter().find(|(other, _)| other == state)?;
             Some((kind.reported_name()?.to_owned(), (*state).to_owned()))
         };
+        let date = |(kind, date): (&ResourceKind, &u64)| Some((kind.reported_name()?.to_owned(), *date));
         let scopes = scopes.iter().map(|(scope, report)| WireScope {
             member: member(scope),
             sequence: report.sequence,
             changed: report.changed,
             lists: report.lists.iter().filter_map(list).collect(),
+            repeated: report.repeated.iter().filter_map(date).collect(),
         });
         Self { origin, domain, scopes: scopes.collect(), shards, site: None, written: None, losses: None }
     }
@@ -241,9 +245,11 @@ impl Index {
             let state = STATES.iter().find(|(_, name)| name == state).map_or(ListState::Unread, |(state, _)| *state);
             Some((ResourceKind::from_reported_name(kind)?, state))
         };
+        let date = |(kind, date): (&String, &u64)| Some((ResourceKind::from_reported_name(kind)?, *date));
         let scope = |one: &WireScope| {
+            let repeated = one.repeated.iter().filter_map(date).collect();
             let lists = one.lists.iter().filter_map(list).collect();
-            (scope(one.member.clone()), ScopeReport { sequence: one.sequence, changed: one.changed, lists })
+            (scope(one.member.clone()), ScopeReport { sequence: one.sequence, changed: one.changed, lists, repeated })
         };
         self.scopes.iter().map(scope).collect()
     }

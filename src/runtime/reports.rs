@@ -34,6 +34,12 @@ use crate::SourceId;
 pub(crate) struct Reports {
     sources: BTreeMap<SourceId, Lists>,
     report: Option<Arc<SiteReport>>,
+    /// That report is from another server, so the host may have an earlier version.
+    is_copy: bool,
+    /// This replica led when it got that report.
+    leads: bool,
+    /// The lists that have been current since the start.
+    read: BTreeSet<ListId>,
     /// The sequence number at the last own change in each cluster.
     changed_at: BTreeMap<Scope, u64>,
     /// The same for clusters without a change since the start.
@@ -88,19 +94,20 @@ impl Reports {
         self.sources.values().any(|lists| lists.is_host_only)
     }
 
-    /// Dates what a linked site knows of each cluster that it has not read since the start.
-    pub(crate) fn dates(&self) -> BTreeMap<Scope, u64> {
-        let mut dates = BTreeMap::new();
-        for (list, saved_at) in &self.behind {
-            let report = self.report.as_ref().filter(|report| report.knows(list));
-            let reported_at = report.and_then(|report| Some(report.scopes.get(&list.scope)?.sequence));
-            // Saved state may have a change that was never reported.
-            let date = saved_at.map(|at| at.saturating_add(1)).max(reported_at).max(dates.get(&list.scope).copied());
-            if self.link.is_some() && !self.changed_at.contains_key(&list.scope) {
-                dates.extend(date.map(|date| (list.scope.clone(), date)));
-            }
-        }
-        dates
+    /// Dates the stale lists that a linked site has not read since the start.
+    pub(crate) fn dates(&self) -> BTreeMap<ListId, u64> {
+        let is_stale = |list| self.states.get(list) == Some(&ListState::Stale);
+        let repeated = self.behind.iter().filter(|(list, _)| self.is_repeated(list) && is_stale(*list));
+        let dates = repeated.map(|(list, saved_at)| {
+            let reported_at = self.report.as_ref().and_then(|report| report.date(list));
+            (list.clone(), saved_at.map(date_of_saved).max(reported_at).unwrap_or_default())
+        });
+        dates.collect()
+    }
+
+    /// Whether a linked site knows a list at most from before the start, and so perhaps from a backup.
+    fn is_repeated(&self, list: &ListId) -> bool {
+        self.link.is_some() && !self.read.contains(list)
     }
 
     /// Sets the site's own link, once the Sites are known.
@@ -127,6 +134,7 @@ impl Reports {
         let was_current = |list| before.and_then(|before| before.states.get(list)) == Some(&ListState::Current);
         for (list, _) in lists.states.iter().filter(|(list, state)| **state == ListState::Current && !was_current(list))
         {
+            self.read.insert(list.clone());
             if self.counts(list) {
                 self.changed_at.insert(list.scope.clone(), self.sequence());
             }
@@ -135,19 +143,32 @@ impl Reports {
         self.is_dirty = true;
     }
 
+    /// Returns the latest entries of a version and of the report so far. After a restore, either may be the older one.
+    pub(crate) fn merge(&mut self, version: Arc<SiteReport>, is_copy: bool) -> Arc<SiteReport> {
+        let known = self.report.clone().unwrap_or_default();
+        let is_of_link = known.site.as_ref().zip(self.link.as_ref()).is_some_and(|(of, link)| of.epoch == link.epoch);
+        let (newest, other) = if known.sequence > version.sequence && is_of_link && (is_copy || self.is_copy) {
+            (known, version)
+        } else {
+            self.is_copy = is_copy;
+            (version, known)
+        };
+        newest.site.as_ref().and_then(|_| mcdns_report::completed(&newest, &other)).unwrap_or(newest)
+    }
+
     /// The leader's own report is never newer than what it knows. The exception is saved state at a linked site, because
     /// other sites may have a later copy of the report than a restored host.
     pub(crate) fn set_report(&mut self, report: Arc<SiteReport>, leads: bool) {
         if leads {
             self.changed_at.values_mut().for_each(|at| *at = report.sequence);
-            let is_saved = |list: &ListId| self.link.is_some() && !self.changed_at.contains_key(&list.scope);
+            let is_saved = |list: &ListId| self.link.is_some() && !self.read.contains(list);
             for (_, at) in
                 self.behind.iter_mut().filter(|(list, _)| !self.substituted.contains(list) && !is_saved(list))
             {
                 *at = at.map(|_| report.sequence);
             }
         }
-        (self.report, self.is_dirty) = (Some(report), true);
+        (self.report, self.leads, self.is_dirty) = (Some(report), leads, true);
     }
 
     pub(crate) fn note_observed(&mut self, observations: &[Observation]) {
@@ -156,10 +177,7 @@ impl Reports {
             one.key.kind.is_discovered() || self.link.is_some() && matches!(one.key.scope, Scope::Member(_))
         };
         for Observation { key, .. } in observations.iter().filter(is_reported) {
-            // The first batch repeats saved objects, which are no news.
-            if self.link.is_none() || self.changed_at.contains_key(&key.scope) {
-                self.changed_at.insert(key.scope.clone(), sequence);
-            }
+            self.changed_at.insert(key.scope.clone(), sequence);
         }
     }
 
@@ -228,7 +246,9 @@ impl Reports {
         if !self.counts(&list) {
             return;
         }
-        let changed_at = || self.changed_at.get(&list.scope).copied().unwrap_or(self.recovered_at);
+        let is_repeated = self.is_repeated(&list);
+        let changed_at =
+            || self.changed_at.get(&list.scope).filter(|_| !is_repeated).copied().unwrap_or(self.recovered_at);
         let known_at = match state {
             ListState::Current => {
                 let sequence = self.sequence();
@@ -239,11 +259,18 @@ impl Reports {
             ListState::Stale => known_before.get(&list).copied().unwrap_or_else(|| Some(changed_at())),
             ListState::Unread => None,
         };
-        let reported_at = result.report.scopes.get(&list.scope).filter(|_| result.report.knows(&list));
-        let reported_at = reported_at.map(|scope| scope.sequence);
+        let reported_at = result.report.date(&list);
         // The health in these entries comes from this server's own probes, which go on while the inventory is stale.
         let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
-        if reported_at > known_at && !(is_probed && known_at.is_some()) {
+        let prefers_own = if is_repeated {
+            // The report only repeats the leader's saved state, whose readable inputs the leader still follows.
+            let repeated_at = result.report.scopes.get(&list.scope).and_then(|scope| scope.repeated.get(&list.kind));
+            let is_echo = known_at.is_some_and(|at| repeated_at == Some(&date_of_saved(at)));
+            self.leads && is_echo && !self.substituted.contains(&list)
+        } else {
+            is_probed && known_at.is_some()
+        };
+        if reported_at > known_at && !prefers_own {
             result.lists.insert(list.clone());
         }
         let is_unknown = reported_at.or(known_at).is_none();
@@ -253,4 +280,9 @@ impl Reports {
         self.states.insert(list.clone(), if is_unknown { ListState::Unread } else { ListState::Stale });
         self.behind.insert(list, known_at);
     }
+}
+
+/// Saved state may have a change that was never reported.
+fn date_of_saved(sequence: u64) -> u64 {
+    sequence.saturating_add(1)
 }

@@ -415,7 +415,7 @@ impl State {
         } else if self.is_new && self.sources.lack_names() {
             // The file may have the primary or the policy of any name, so this server must not replace another.
             Some(if self.unread().any(|part| part == crate::internal::LINKED_SITES) {
-                "the Sites of this linked site have never been read"
+                "the Sites or the latest report of this linked site have never been read"
             } else {
                 "a file of the federation directory has never been read"
             })
@@ -569,13 +569,8 @@ impl State {
             Change::Lists(lists) => self.reports.set_lists(source, lists),
             Change::Site(event) => self.handle_site_event(event, now, commit),
             Change::Report(version) => {
-                self.sites.set_own_report(Arc::clone(&version.report));
-                if self.sites.roster.is_linked() {
-                    commit.sites = true;
-                    self.schedule_review(now);
-                }
                 self.journal.record_report(&version);
-                self.reports.set_report(version.report, self.role.leads);
+                self.set_own_report(version.report, false, now, commit);
             }
             Change::Probes(results, held_down) => {
                 self.compute(now, commit, |engine| engine.apply_probes(results, &held_down, Some(now)));

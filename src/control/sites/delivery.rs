@@ -4,14 +4,15 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use kube::Client;
 use mcdns_api::{heartbeat, site::HEARTBEAT_LEASE};
+use mcdns_model::site::SiteName;
 use mcdns_publish::Leadership;
 use mcdns_report::{COPY_NAME, Version};
 use mcdns_runtime::{
-    RuntimeHandle, SourceId, error_chain,
+    RuntimeHandle, SourceId, State, error_chain,
     internal::{Change, Input, SourceEvent},
     now,
 };
-use mcdns_sites::transport::HEARTBEAT_PERIOD;
+use mcdns_sites::transport::{HEARTBEAT_PERIOD, Seen};
 use serde_json::json;
 use tokio::{
     sync::watch,
@@ -55,6 +56,7 @@ pub(super) struct Context {
 /// The writes to one server. They share nothing with those to others, so a dead server delays no other.
 pub(super) struct Delivery {
     pub(super) context: Context,
+    pub(super) site: SiteName,
     pub(super) server: Server,
     pub(super) epoch: u64,
     /// The sequence number of the report there, while this replica keeps it current.
@@ -80,10 +82,16 @@ impl Delivery {
     pub(super) async fn send_heartbeats(&self) {
         let (api, mut sequence, mut failures) = (Host::new(self.server.client.clone()), self.sequence.subscribe(), 0);
         let place = Place::object(LEASES, &self.server.namespace, HEARTBEAT_LEASE);
+        let site = self.site.clone();
+        let view = move |state: &State| state.sites().roster.peers().get(&site)?.report.as_deref().map(Seen::of);
         // A replica whose runtime hangs must fall silent.
-        while self.context.runtime.view(|_| ()).await.is_some() {
+        while let Some(seen) = self.context.runtime.view(view.clone()).await {
             let (started, time) = (Instant::now(), time::precisely_now());
             let mut annotations = json!({heartbeat::EPOCH: self.epoch.to_string()});
+            if let Some(seen) = seen {
+                annotations[heartbeat::SEEN_SEQUENCE] = json!(seen.sequence.to_string());
+                annotations[heartbeat::KEEPS_ENTRIES] = json!(seen.keeps_entries.to_string());
+            }
             let confirmed = sequence.borrow().filter(|_| self.context.leadership.holds());
             if let Some(sequence) = confirmed {
                 annotations[heartbeat::REPORT_SEQUENCE] = json!(sequence.to_string());

@@ -106,15 +106,22 @@ fn reconcile(mut running: Deliveries, objects: &SiteObjects, context: &Context) 
         let site = objects.sites.get(&name).filter(|_| name != objects.own);
         let secret = site.map(|(spec, _)| spec.secret_ref.as_ref().map(|one| one.name.clone()).unwrap_or_default());
         let key = (name, own.epoch, server.namespace.clone(), secret.clone());
-        let delivery = running.remove(&key).unwrap_or_else(|| start(context, server, own.epoch, secret));
+        let delivery = running.remove(&key).unwrap_or_else(|| start(context, key.0.clone(), server, own.epoch, secret));
         (key, delivery)
     });
     deliveries.collect()
 }
 
-fn start(context: &Context, server: Server, epoch: u64, secret: Option<String>) -> (Arc<Delivery>, JoinSet<()>) {
+fn start(
+    context: &Context,
+    site: SiteName,
+    server: Server,
+    epoch: u64,
+    secret: Option<String>,
+) -> (Arc<Delivery>, JoinSet<()>) {
     let sequence = if secret.is_some() { watch::Sender::default() } else { context.changes.written() };
-    let delivery = Delivery { context: context.clone(), server, epoch, sequence, errors: watch::Sender::default() };
+    let delivery =
+        Delivery { context: context.clone(), site, server, epoch, sequence, errors: watch::Sender::default() };
     let (delivery, mut task) = (Arc::new(delivery), JoinSet::new());
     let this = Arc::clone(&delivery);
     task.spawn(async move {

@@ -1,8 +1,12 @@
 //! The part of the state machine that follows linked sites.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_model::{Scope, Timestamp, site::SiteRole};
+use mcdns_model::{
+    Timestamp,
+    report::{ListId, SiteReport},
+    site::SiteRole,
+};
 use mcdns_sites::{SiteEvent, Sites};
 
 use super::{Commit, State, report};
@@ -23,12 +27,32 @@ impl State {
 
     /// The argument for [`mcdns_report::Planner::set_dates`].
     #[doc(hidden)]
-    pub fn report_dates(&self) -> BTreeMap<Scope, u64> {
+    pub fn report_dates(&self) -> BTreeMap<ListId, u64> {
         self.reports.dates()
+    }
+
+    /// Takes a version of the own report from the host, or a copy from another server.
+    pub(super) fn set_own_report(
+        &mut self,
+        version: Arc<SiteReport>,
+        is_copy: bool,
+        now: Timestamp,
+        commit: &mut Commit,
+    ) {
+        let report = self.reports.merge(version, is_copy);
+        self.sites.set_own_report(Arc::clone(&report));
+        if self.sites.roster.is_linked() {
+            commit.sites = true;
+            self.schedule_review(now);
+        }
+        self.reports.set_report(report, self.role.leads);
     }
 
     pub(super) fn handle_site_event(&mut self, event: SiteEvent, now: Timestamp, commit: &mut Commit) {
         if let SiteEvent::Report(site, version) = &event {
+            if site == self.sites.roster.name() {
+                return self.set_own_report(Arc::clone(&version.report), true, now, commit);
+            }
             self.journal.record_site_report(site, version);
         }
         let changes_links = matches!(event, SiteEvent::Links(_));

@@ -1,15 +1,12 @@
-//! Chooses the newest acceptable copy of one site's report.
+//! Chooses the newest acceptable copy of one site's report, and completes it from the other copies.
 
 use std::{cmp::Reverse, collections::BTreeMap, mem::take, sync::Arc};
 
 use mcdns_api::site::{AGENT_SHARDS, SERVER_SHARDS};
 use mcdns_model::site::{Link, Links, SiteName, SiteRole};
-use mcdns_report::{COPY_NAME, Encoded, Objects, Reader, Version};
+use mcdns_report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Version};
 
 use crate::{SiteEvent, facts::admit};
-
-/// The most entries for each permitted shard. A writer splits its shards at this average.
-const ENTRIES_PER_SHARD: usize = 1000;
 
 /// The copies of one report in one epoch.
 #[derive(Debug)]
@@ -32,12 +29,18 @@ struct Accepted {
     reader: Reader,
 }
 
+impl Accepted {
+    fn new(objects: Objects) -> Self {
+        Self { objects, reader: Reader::new(COPY_NAME) }
+    }
+}
+
 impl Copies {
     pub(super) fn new(author: &SiteName, link: &Link, saved: Objects) -> Self {
-        let mut accepted = Accepted { objects: saved, reader: Reader::new(COPY_NAME) };
+        let mut accepted = Accepted::new(saved);
         let version = accepted.reader.read(&accepted.objects).ok().flatten();
         if version.and_then(|version| Some(version.report.site.as_ref()?.epoch)) != Some(link.epoch) {
-            accepted = Accepted { objects: Objects::new(), reader: Reader::new(COPY_NAME) };
+            accepted = Accepted::new(Objects::new());
         }
         Self {
             author: author.clone(),
@@ -52,6 +55,10 @@ impl Copies {
 
     pub(super) fn epoch(&self) -> u64 {
         self.link.epoch
+    }
+
+    pub(super) fn is_of_server(&self) -> bool {
+        self.link.role == SiteRole::Server
     }
 
     /// The sequence number of the accepted version.
@@ -88,7 +95,7 @@ impl Copies {
         let (mut version, mut failure, mut is_intact) = (None, None, false);
         for (server, (sequence, copy)) in copies {
             let result = match copy {
-                Ok(copy) if Some(*sequence) > self.sequence() => self.accept(copy),
+                Ok(copy) if Some(*sequence) > self.sequence() => self.accept(copy, self.accepted.clone()),
                 Ok(_) => {
                     is_intact |= Some(*sequence) == self.sequence();
                     continue;
@@ -100,6 +107,7 @@ impl Copies {
                 Err(why) => failure = failure.or_else(|| Some((*sequence, format!("{why} (the copy at {server})")))),
             }
         }
+        self.complete(&mut version);
         let failure = failure.filter(|(sequence, _)| !is_intact || Some(*sequence) > self.sequence());
         let mut refusal = failure.map(|(_, why)| why);
         if (take(&mut self.is_link_changed) || self.refusal.is_some())
@@ -116,17 +124,32 @@ impl Copies {
         self.refusal = refusal;
     }
 
-    /// Checks a newer copy. A refused one leaves no trace.
-    fn accept(&self, copy: &Encoded) -> Result<(Accepted, Version), String> {
+    /// Adds the entries that a restored author has forgotten, and that are still in a copy with a lower number.
+    fn complete(&mut self, version: &mut Option<Version>) {
+        for copy in self.by_server.values().filter_map(|(_, copy)| copy.as_ref().ok()) {
+            if let Some(latest) = self.accepted.reader.latest()
+                && copy.sequence() < latest.sequence
+                && copy.completes(latest)
+                && admit(&self.link, latest).is_ok()
+                && let Ok((_, skipped)) = self.accept(copy, Accepted::new(Objects::new()))
+                && let Some(Version { report, objects }) = self.accepted.reader.complete(&skipped.report)
+            {
+                let earlier = version.take().into_iter().flat_map(|version| version.objects);
+                *version = Some(Version { report, objects: earlier.chain(objects).collect() });
+            }
+        }
+    }
+
+    /// Checks a copy, and advances `next` to it. A refused one leaves no trace.
+    fn accept(&self, copy: &Encoded, mut next: Accepted) -> Result<(Accepted, Version), String> {
         if copy.header().is_none_or(|header| header.name != self.author) {
             return Err("it has the name of another site".to_owned());
         }
-        let shards = if self.link.role == SiteRole::Server { SERVER_SHARDS } else { AGENT_SHARDS };
+        let shards = if self.is_of_server() { SERVER_SHARDS } else { AGENT_SHARDS };
         if copy.shard_count() > shards {
             return Err(format!("it has more than {shards} shards"));
         }
-        let mut next = self.accepted.clone();
-        next.objects.extend(copy.plan_copy(&self.accepted.objects).unwrap_or_default());
+        next.objects.extend(copy.plan_copy(&next.objects).unwrap_or_default());
         let version = next.reader.read(&next.objects).map_err(|error| error.to_string())?.ok_or("it is outdated")?;
         if version.report.shards.iter().map(|shard| shard.len()).sum::<usize>() > shards * ENTRIES_PER_SHARD {
             return Err(format!("it has more than {} entries", shards * ENTRIES_PER_SHARD));

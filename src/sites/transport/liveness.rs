@@ -105,6 +105,10 @@ impl Liveness {
         (self.contact.replace(contact) != Some(contact)).then_some(contact)
     }
 
+    pub(super) fn is_silent(&self) -> bool {
+        matches!(self.contact, Some(Contact::Silent(_)))
+    }
+
     /// Whether only the next renewal, or its absence, can tell the contact.
     pub(super) fn is_in_doubt(&self, elapsed: Duration) -> bool {
         self.contact.is_none() && self.renewed.is_some() && self.is_on_probation(millis(elapsed))

@@ -7,20 +7,24 @@
 
 mod copies;
 mod liveness;
+mod own;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
     Timestamp,
+    report::SiteReport,
     site::{Links, SiteName},
 };
-use mcdns_report::Objects;
+use mcdns_report::{Objects, Version};
 
 use crate::SiteEvent;
 use copies::Copies;
 use liveness::{Liveness, Moment};
+use own::OwnReport;
+pub use own::Seen;
 
 /// The time between two renewals of a site's Lease by one replica.
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
@@ -40,11 +44,16 @@ pub struct Heartbeat {
     pub reported: Option<(u64, Timestamp)>,
     /// When the API server stored it, by that server's clock.
     pub stored: Option<Timestamp>,
+    /// What the site has of that server's report.
+    pub seen: Seen,
 }
 
 /// What one replica has read of the other sites. `elapsed` is always from a monotonic clock.
 #[derive(Debug, Default)]
 pub struct Collector {
+    /// The name and epoch of the own site, if it is linked.
+    own: Option<(SiteName, u64)>,
+    own_report: OwnReport,
     /// The copies from the state directory, until the links are known.
     saved: BTreeMap<SiteName, Objects>,
     authors: BTreeMap<SiteName, (Copies, Liveness)>,
@@ -62,6 +71,7 @@ impl Collector {
 
     /// Sets which sites exist. The copies and heartbeats of a new or relinked site must be set afterwards.
     pub fn set_links(&mut self, own: &str, links: &Links) {
+        self.own = links.get_key_value(own).map(|(name, link)| (name.clone(), link.epoch));
         let (mut before, mut saved) = (std::mem::take(&mut self.authors), std::mem::take(&mut self.saved));
         for (name, link) in links.iter().filter(|(name, _)| ***name != *own && links.contains_key(own)) {
             let known = before.remove(name).filter(|(copies, _)| copies.epoch() == link.epoch);
@@ -78,6 +88,34 @@ impl Collector {
         if let Some((copies, _)) = self.authors.get_mut(author) {
             copies.set(server, objects, name);
         }
+    }
+
+    /// Notes a version of the own report from the host or the state directory.
+    pub fn note_own_report(&mut self, report: &SiteReport) {
+        self.own_report.note(report);
+    }
+
+    /// Takes what another server has of the own report when it is first reached. Returns the event for the runtime.
+    pub fn set_own_copy(&mut self, server: &SiteName, copy: Option<Arc<SiteReport>>) -> Option<SiteEvent> {
+        self.own_report.read_at.insert(server.clone());
+        let (own, epoch) = self.own.clone()?;
+        let report = copy.filter(|copy| copy.site.as_ref().is_some_and(|header| header.epoch == epoch))?;
+        self.own_report.note(&report);
+        Some(SiteEvent::Report(own, Version { report, objects: Vec::new() }))
+    }
+
+    /// Returns a running server that may have later entries of the own site than this replica has read since its start.
+    /// Call it once the host and the servers have been tried, after a poll.
+    pub fn server_ahead(&mut self) -> Option<SiteName> {
+        let own = self.own.as_ref().filter(|_| !self.own_report.is_confirmed).map(|(name, _)| name);
+        let ahead = self.authors.iter().find(|(name, (copies, liveness))| {
+            let heartbeat = own.and_then(|own| self.heartbeats.get(&(own.clone(), SiteName::clone(name))));
+            heartbeat.is_some_and(|one| one.epoch == copies.epoch() && self.own_report.may_lag(name, one.seen))
+                && copies.is_of_server()
+                && !liveness.is_silent()
+        });
+        self.own_report.is_confirmed = ahead.is_none();
+        ahead.map(|(name, _)| name.clone())
     }
 
     /// Sets the Lease that `server` has of an author, who may be the own site.

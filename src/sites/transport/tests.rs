@@ -53,7 +53,7 @@ fn at(second: i64) -> Timestamp {
 
 /// A renewal by the leader, who confirms version 5.
 fn heartbeat(time: Timestamp) -> Heartbeat {
-    Heartbeat { epoch: 1, renewed: time, reported: Some((5, time)), stored: None }
+    Heartbeat { epoch: 1, renewed: time, reported: Some((5, time)), stored: None, seen: Seen::default() }
 }
 
 impl Replica {

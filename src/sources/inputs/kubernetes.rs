@@ -6,7 +6,6 @@ use futures::future::{BoxFuture, OptionFuture};
 use mcdns_api::StandingKind;
 use mcdns_config::Settings;
 use mcdns_model::{ClusterName, ResourceKind};
-use mcdns_report::Version;
 use mcdns_runtime::{
     InitialSync, Published, SourceId, changed,
     internal::{Change, Source, SourceEvent, SourceStatus},
@@ -120,9 +119,9 @@ impl KubernetesSource {
     /// Also reports the other sites. `first` is the first event of this source.
     #[doc(hidden)]
     pub fn add_sites(&mut self, mut sites: SiteReader, first: &mut SourceEvent) {
-        for change in &mut first.changes {
+        for change in &first.changes {
             if let Change::Report(saved) = change {
-                sites.note_own_report(saved);
+                sites.note_own_report(&saved.report);
             }
         }
         self.sites = Some(sites);
@@ -174,15 +173,11 @@ impl KubernetesSource {
     async fn turn(&mut self) -> Option<SourceEvent> {
         if let Some((sites, wait)) = self.sites.as_mut().zip(self.delayed.as_ref().map(|(_, wait)| *wait)) {
             sites.catch_up(wait).await;
-            let (mut batch, _) = self.delayed.take()?;
-            if let Some(report) = sites.newer_own_report() {
-                let objects = batch.report.take().map(|version| version.objects).unwrap_or_default();
-                batch.report = Some(Version { report, objects });
-            }
+            let (batch, _) = self.delayed.take()?;
             let event = self.event(Some(batch));
             return Some(self.with_site_events(event));
         }
-        let mut batch = tokio::select! {
+        let batch = tokio::select! {
             batch = receive(&mut self.batches) => batch,
             () = changed(&mut self.reports) => return Some(self.event(None)),
             Some(()) = OptionFuture::from(self.sites.as_mut().map(SiteReader::changed)) => {
@@ -191,7 +186,7 @@ impl KubernetesSource {
             }
         };
         if let Some(sites) = &mut self.sites {
-            batch.report.iter_mut().for_each(|version| sites.note_own_report(version));
+            batch.report.iter().for_each(|version| sites.note_own_report(&version.report));
             if batch.first || batch.has_host && !self.has_read_host {
                 self.has_read_host = batch.has_host;
                 self.delayed = Some((batch, sites.begin_catch_up(self.has_read_host)));

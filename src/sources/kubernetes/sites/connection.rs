@@ -12,11 +12,14 @@ use kube::{Client, client::Body};
 use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{report::SiteReport, site::SiteName};
 use mcdns_report::COPY_NAME;
-use mcdns_sites::transport::{Collector, HEARTBEAT_PERIOD, Heartbeat, ISOLATION};
+use mcdns_sites::{
+    SiteEvent,
+    transport::{Collector, HEARTBEAT_PERIOD, Heartbeat, ISOLATION},
+};
 use tokio::{
-    sync::{Notify, mpsc, watch},
+    sync::{Notify, mpsc, oneshot, watch},
     task::JoinSet,
-    time::{Instant, timeout},
+    time::{Instant, sleep},
 };
 use tower::BoxError;
 
@@ -35,6 +38,8 @@ use crate::kubernetes::{
 
 /// The time limit for a server's first answer.
 const FIRST_ANSWER: Duration = Duration::from_secs(5);
+/// The pause between attempts to read the own report there.
+const RETRY: Duration = Duration::from_secs(2);
 
 /// The client and the watches of one API server.
 pub(super) struct Connection {
@@ -42,6 +47,9 @@ pub(super) struct Connection {
     reach: watch::Sender<Reach>,
     signals: Arc<Signals>,
     progress: watch::Sender<Progress>,
+    opened: Instant,
+    /// This site's own report, as another server has it when it is first reached.
+    own_copy: Option<oneshot::Receiver<Option<Arc<SiteReport>>>>,
     /// `None` at an agent.
     watches: Option<(Mirror<SiteReportSpec>, Mirror<Option<Heartbeat>>)>,
     /// When the watches reconnect, unless a Lease changes first.
@@ -55,9 +63,6 @@ struct Progress {
     /// What is wrong with the Site or its Secret.
     misconfigured: Option<String>,
     awaits_answer: bool,
-    has_timed_out: bool,
-    /// This site's own report, as the server had it at first.
-    own_report: Option<Arc<SiteReport>>,
 }
 
 impl Connection {
@@ -67,6 +72,8 @@ impl Connection {
             reach: watch::Sender::default(),
             signals: Arc::default(),
             progress: watch::Sender::default(),
+            opened: Instant::now(),
+            own_copy: None,
             watches: None,
             reconnect_at: Instant::now() + ISOLATION,
             is_quiet: false,
@@ -90,16 +97,21 @@ impl Connection {
             }
         });
         let (progress, mut link) = (this.progress.clone(), this.link.subscribe());
+        let (sender, own_copy) = oneshot::channel();
+        this.own_copy = Some(own_copy);
         this.tasks.spawn(async move {
-            let read = timeout(FIRST_ANSWER, async {
-                let client = link.wait_for(|link| link.client.is_some()).await.ok()?.client.clone()?;
-                read_report(&client, &inbox, COPY_NAME).await.ok()?
-            });
-            let read = read.await;
-            progress.send_modify(|progress| {
-                (progress.awaits_answer, progress.has_timed_out) = (false, read.is_err());
-                progress.own_report = read.ok().flatten();
-            });
+            let end_wait = || progress.send_modify(|progress| progress.awaits_answer = false);
+            let copy = loop {
+                let client = link.wait_for(|link| link.client.is_some()).await.map(|link| link.client.clone());
+                let Ok(Some(client)) = client else { return };
+                if let Ok(copy) = read_report(&client, &inbox, COPY_NAME).await {
+                    break copy;
+                }
+                end_wait();
+                sleep(RETRY).await;
+            };
+            let _ = sender.send(copy);
+            end_wait();
         });
         this
     }
@@ -121,13 +133,13 @@ impl Connection {
     pub(super) fn is_tried(&self) -> bool {
         let progress = self.progress.borrow();
         let is_listed = self.watches.as_ref().is_none_or(|(reports, leases)| reports.is_tried() && leases.is_tried());
-        progress.misconfigured.is_some() || progress.has_timed_out || is_listed && !progress.awaits_answer
+        progress.misconfigured.is_some()
+            || if progress.awaits_answer { self.opened.elapsed() >= FIRST_ANSWER } else { is_listed }
     }
 
-    pub(super) fn take_own_report(&self) -> Option<Arc<SiteReport>> {
-        let mut report = None;
-        self.progress.send_modify(|progress| report = progress.own_report.take());
-        report
+    /// Gives the collector the own report at this `server`, once it has been read.
+    pub(super) fn collect_own(&mut self, server: &SiteName, collector: &mut Collector) -> Option<SiteEvent> {
+        collector.set_own_copy(server, self.own_copy.as_mut()?.try_recv().ok()?)
     }
 
     /// Why the server cannot be read.

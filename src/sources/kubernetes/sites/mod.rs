@@ -27,7 +27,7 @@ use mcdns_model::{
     report::SiteReport,
     site::{Links, SiteName, SiteRole},
 };
-use mcdns_report::{Objects, Version};
+use mcdns_report::Objects;
 use mcdns_runtime::internal::{LINKED_SITES, SourceStatus};
 use mcdns_sites::{SiteEvent, transport::Collector};
 use tokio::{
@@ -53,6 +53,7 @@ const TICK: Duration = Duration::from_secs(1);
 type Listener = dyn Fn(&SiteName, BTreeMap<SiteName, (SiteSpec, SiteStatus)>, BTreeMap<SiteName, Client>) + Send + Sync;
 
 /// Follows the Sites in the host, and the reports and heartbeats at every server.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteReader {
     common: Arc<Common>,
     is_host_only: bool,
@@ -75,8 +76,10 @@ pub struct SiteReader {
     has_saved_links: bool,
     /// Those stay until the host's other objects are read, because new links let the site be ready and report.
     awaits_host: bool,
-    /// The newest version of this site's own report, and whether it is from another server.
-    own_report: Option<(Arc<SiteReport>, bool)>,
+    /// The last version of the own report is that of a linked site.
+    has_linked_report: bool,
+    /// See [`Collector::server_ahead`].
+    server_ahead: Option<SiteName>,
     findings: Vec<Diagnostic>,
 }
 
@@ -132,7 +135,8 @@ impl SiteReader {
             listed_at: None,
             has_saved_links: !saved.0.is_empty(),
             awaits_host: !saved.0.is_empty(),
-            own_report: None,
+            has_linked_report: false,
+            server_ahead: None,
             findings: Vec::new(),
         }
     }
@@ -175,23 +179,10 @@ impl SiteReader {
         }
     }
 
-    /// Notes a version of the own report in the host. A newer one from another server takes its place.
-    pub(crate) fn note_own_report(&mut self, version: &mut Version) {
-        match &self.own_report {
-            Some((copy, true)) if copy.sequence > version.report.sequence => version.report = Arc::clone(copy),
-            _ => self.own_report = Some((Arc::clone(&version.report), false)),
-        }
-    }
-
-    /// Returns the own report from another server if that is newer than the host's, as after a restore.
-    pub(crate) fn newer_own_report(&mut self) -> Option<Arc<SiteReport>> {
-        let epoch = self.directory.as_ref()?.own_site()?.link.epoch;
-        let known = self.own_report.as_ref().map(|(report, _)| report.sequence);
-        let copies = self.connections.values().filter_map(Connection::take_own_report);
-        let copies = copies.filter(|copy| copy.site.as_ref().is_some_and(|header| header.epoch == epoch));
-        let newest = copies.max_by_key(|copy| copy.sequence).filter(|copy| Some(copy.sequence) > known)?;
-        self.own_report = Some((Arc::clone(&newest), true));
-        Some(newest)
+    /// Notes a version of the own report in the host.
+    pub(crate) fn note_own_report(&mut self, report: &SiteReport) {
+        self.has_linked_report = report.site.is_some();
+        self.collector.note_own_report(report);
     }
 
     /// Returns what has changed, and whether the status has.
@@ -200,6 +191,15 @@ impl SiteReader {
             return (Vec::new(), false);
         }
         self.events.extend(self.collector.poll(now(), self.started.elapsed()));
+        if self.directory.is_some() {
+            self.server_ahead = self.collector.server_ahead();
+        }
+        let outdated = self.server_ahead.iter().map(|site| {
+            format!(
+                "site {site} may have a later report of this site than the host; check that the leader runs and \
+                 reaches that site"
+            )
+        });
         let unreadable = self.sites.problem().filter(|_| match &self.directory {
             Some(directory) => directory.own_site().is_some(),
             None => self.was_linked(),
@@ -208,7 +208,7 @@ impl SiteReader {
         let of_servers =
             self.connections.iter().filter_map(|(site, one)| Some(format!("site {site}: {}", one.problem()?)));
         let warning = |message| Diagnostic::new(Reason::SiteUnreachable, message).with_severity(Severity::Warning);
-        let mut findings: Vec<_> = unreadable.into_iter().chain(of_servers).map(warning).collect();
+        let mut findings: Vec<_> = unreadable.into_iter().chain(of_servers).chain(outdated).map(warning).collect();
         findings.extend(self.directory.iter().flat_map(|directory| directory.findings.iter().cloned()));
         let has_links = self.events.iter().any(|event| matches!(event, SiteEvent::Links(_)));
         (take(&mut self.events), std::mem::replace(&mut self.findings, findings) != self.findings || has_links)
@@ -217,14 +217,15 @@ impl SiteReader {
     /// Adds what cannot be read to the status of the host.
     pub(crate) fn amend(&self, status: &mut SourceStatus) {
         status.findings.extend(self.findings.iter().cloned());
-        if !self.awaits_host && (self.listed_at.is_some() || self.directory.is_none() && self.was_linked()) {
+        let is_unread = self.listed_at.is_some() || self.directory.is_none() && self.was_linked();
+        if !self.awaits_host && is_unread || self.server_ahead.is_some() {
             status.unknown.push(LINKED_SITES.to_owned());
         }
     }
 
     /// Whether something else than the Sites shows that this site is linked.
     fn was_linked(&self) -> bool {
-        self.has_saved_links || self.own_report.as_ref().is_some_and(|(report, _)| report.site.is_some())
+        self.has_saved_links || self.has_linked_report
     }
 
     /// Takes what the watches have read.
@@ -236,6 +237,7 @@ impl SiteReader {
             .listed_at
             .is_some_and(|at| at.elapsed() >= CATCH_UP_LIMIT || self.connections.values().all(Connection::is_tried));
         for (server, connection) in &mut self.connections {
+            self.events.extend(connection.collect_own(server, &mut self.collector));
             connection.collect(server, directory, &added, &mut self.collector, self.started.elapsed());
         }
         if is_tried {
