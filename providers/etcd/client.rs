@@ -7,7 +7,7 @@ use mcdns_etcd_client::{Cluster, Error, Options, Password};
 use mcdns_publish::PublishError;
 use tokio::sync::mpsc;
 
-use crate::{settings::Settings, site_lease::is_lease_key};
+use crate::{settings::Settings, site_lease::is_site_lease};
 
 /// Time limit for a connection and for a request: twice that of CoreDNS and external-dns, since a transaction may have
 /// to wait behind others.
@@ -148,7 +148,8 @@ impl Connection {
     /// applying it.
     pub(crate) async fn commit(&self, transaction: &Transaction, lease: i64) -> Result<Option<i64>, Trouble> {
         let put = |(key, value): &(Vec<u8>, String)| {
-            let options = (lease != 0 && !is_lease_key(key)).then(|| PutOptions::new().with_lease(lease));
+            let options =
+                (lease != 0 && !is_site_lease(key, value.as_bytes())).then(|| PutOptions::new().with_lease(lease));
             TxnOp::put(key.clone(), value.clone(), options)
         };
         let puts = transaction.puts.iter().map(put);

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Content, CurrentZone, Group, Mark, Ownership, RecordSet, Standing};
-use mcdns_publish::ownership::TxtRegistry;
+use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 
 use crate::{
     client::Stored,
     names::Names,
-    site_lease::is_lease_key,
+    site_lease::is_site_lease,
     wire::{Bad, Place, Read, Record, Wire},
 };
 
@@ -48,7 +48,11 @@ impl<'a> Reader<'a> {
 
     /// Adds some keys.
     pub(crate) fn take(&mut self, keys: Vec<Stored>) {
-        for stored in keys.into_iter().filter(|stored| !is_lease_key(&stored.key)) {
+        // The own lease may be damaged.
+        let own = record_name(&self.wire.manager, &self.apex).and_then(|name| self.wire.prefix.key(&name));
+        for stored in
+            keys.into_iter().filter(|one| own.as_ref() != Some(&one.key) && !is_site_lease(&one.key, &one.value))
+        {
             match self.wire.read(&self.apex, &stored.key, &stored.value) {
                 Ok(Read { owner, ownership, record }) if self.is_here(&owner) => {
                     self.items.entry(owner).or_default().push(Item { ownership, record, stored });

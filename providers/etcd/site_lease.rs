@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_publish::{
     Batch, PublishError,
-    lease::{LeaseStore, Swap, Write, is_lease_label, no_record_name, record_name},
+    lease::{LeaseRecord, LeaseStore, Swap, Write, is_lease_label, no_record_name, record_name},
 };
 
 use crate::{
@@ -15,9 +15,9 @@ use crate::{
     client::{Transaction, Trouble},
 };
 
-/// Whether this is the key of any manager's lease.
-pub(crate) fn is_lease_key(key: &[u8]) -> bool {
-    key.rsplit(|octet| *octet == b'/').next().is_some_and(is_lease_label)
+/// Whether this is any manager's lease. A user's record may have a similar key.
+pub(crate) fn is_site_lease(key: &[u8], value: &[u8]) -> bool {
+    key.rsplit(|octet| *octet == b'/').next().is_some_and(is_lease_label) && LeaseRecord::parse(value).is_some()
 }
 
 impl Etcd {

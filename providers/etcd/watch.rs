@@ -23,7 +23,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{Etcd, site_lease::is_lease_key};
+use crate::{Etcd, site_lease::is_site_lease};
 
 /// Changes that wait to be processed.
 const WAITING: usize = 64;
@@ -135,7 +135,7 @@ impl Watcher {
         drop(quiet);
         let mut names = BTreeSet::new();
         for pair in events.iter().filter_map(Event::kv) {
-            if !own.contains(&pair.mod_revision()) && !is_lease_key(pair.key()) {
+            if !own.contains(&pair.mod_revision()) && !is_site_lease(pair.key(), pair.value()) {
                 names.extend(self.names_of(pair.key()));
             }
         }

@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_publish::{
     Batch, PublishError,
-    lease::{Fence, LeaseRecord, LeaseStore, Swap, Write, from_txt, is_reserved, no_record_name, record_name, to_txt},
+    lease::{Fence, LeaseRecord, LeaseStore, Swap, Write, from_txt, no_record_name, record_name, to_txt},
 };
 
 use crate::{
@@ -51,7 +51,11 @@ impl Route53 {
             Err(Trouble::Refused(texts)) => {
                 write.check().await.map_err(Trouble::Lease)?;
                 // Somebody has changed only its TTL or spelling, which the next request knows.
-                if complaints(texts).iter().any(|one| matches!(&one.about, About::Name(name) if is_reserved(name))) {
+                let lease = record_name(&self.manager, &batch.apex);
+                if complaints(texts)
+                    .iter()
+                    .any(|one| matches!(&one.about, About::Name(name) if lease.as_ref() == Some(name)))
+                {
                     return Err(Trouble::Lease(PublishError::Conflict { words: texts.join("; ") }));
                 }
             }

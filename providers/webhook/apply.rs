@@ -210,11 +210,7 @@ impl Webhook {
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
-        let listing = self.listing().await?;
-        if let Some(fence) = batch.leadership.fence() {
-            fence.check_mark(self.coordinator_in(&batch.apex, &listing).map(|(value, _)| value).as_deref());
-        }
-        let held = self.held(&batch.apex, listing);
+        let held = self.held(&batch.apex, self.begin_request(batch).await?);
         let mut outcomes = BTreeMap::new();
         let (mut edited, mut sent) = (Vec::new(), Vec::new());
         for change in changes_of {
@@ -236,8 +232,7 @@ impl Webhook {
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
-        let body = serde_json::to_vec(&changes(edited)).unwrap_or_default();
-        let answer = self.client.post("/records", body).await?;
+        let answer = self.post_changes(&changes(edited)).await?;
         let answer = if answer.status == StatusCode::NO_CONTENT { Ok(()) } else { Err(Self::refusal(&answer)) };
         Ok(Attempt { outcomes, sent, answer })
     }

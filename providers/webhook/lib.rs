@@ -24,8 +24,8 @@
 mod adjust;
 mod apply;
 mod client;
-mod coordinator;
 mod filter;
+mod lease;
 mod settings;
 mod wire;
 
@@ -37,7 +37,7 @@ use std::{
     time::Instant,
 };
 
-use client::Client;
+use client::{Answer, Client};
 use filter::Filter;
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
@@ -49,7 +49,7 @@ use mcdns_publish::{
 };
 use serde_json::Value;
 use settings::Settings;
-use wire::{Listing, MEDIA_TYPE, read_listing};
+use wire::{Changes, Listing, MEDIA_TYPE, read_listing};
 
 /// Most groups in one call: with its ownership record, a group has about 500 octets, and providers expect bodies of a
 /// few megabytes.
@@ -81,6 +81,8 @@ pub struct Webhook {
     state: Mutex<State>,
     /// Allows one change at a time, so that compared records are still the same when they are changed.
     writing: tokio::sync::Mutex<()>,
+    /// Keeps the writes of leases apart from other changes, because a peer may expect one request at a time.
+    posting: tokio::sync::Mutex<()>,
 }
 
 /// The known state of the peer.
@@ -111,6 +113,7 @@ impl Webhook {
             client,
             state: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
+            posting: tokio::sync::Mutex::default(),
         })
     }
 
@@ -161,6 +164,11 @@ impl Webhook {
             );
         }
         Ok(listing)
+    }
+
+    async fn post_changes(&self, changes: &Changes) -> Result<Answer, PublishError> {
+        let _one_at_a_time = self.posting.lock().await;
+        self.client.post("/records", serde_json::to_vec(changes).unwrap_or_default()).await
     }
 
     /// One zone of what the peer holds, without names that belong to another published zone below it.
@@ -248,7 +256,7 @@ impl Publisher for Webhook {
         Box::pin(async { self.noted(self.apply_now(batch).await) })
     }
 
-    fn coordinator_store(&self) -> Option<&dyn LeaseStore> {
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
         Some(self)
     }
 }

@@ -33,7 +33,7 @@ use tracing::{Instrument, info, warn};
 use crate::{
     Drift, PublishError, PublishedZone, Publisher, Retry, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
     inbox::{Ends, Inbox, Informed, Pending},
-    lease::{Fence, Knowledge, LeaseStatus},
+    lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
 };
 
 /// Times between comparisons and after errors.
@@ -60,6 +60,8 @@ impl Default for Timing {
     }
 }
 
+/// The time between the first two comparisons of a new lease holder.
+const FIRST_RECHECK: Duration = Duration::from_secs(10);
 /// Cause of a retry.
 const RETRY: &str = "a refused change is tried again";
 /// Cause of a check that a watch has triggered.
@@ -526,11 +528,14 @@ impl Driver {
     }
 
     /// The time between comparisons, give or take a tenth, so that zones do not all compare at once.
+    ///
+    /// For a new lease holder it starts short and doubles: an earlier writer's request without a condition may still arrive.
     fn jittered(&self) -> Duration {
         let mut hasher = DefaultHasher::new();
         (self.zone.publisher().name(), self.zone.apex(), self.rounds).hash(&mut hasher);
         let share = u32::try_from(hasher.finish() % 201).unwrap_or_default();
-        self.timing.compare_every * (900 + share) / 1000
+        let held = self.zone.lease().and_then(ZoneLease::held_for).unwrap_or(Duration::MAX);
+        self.timing.compare_every.min(held.max(FIRST_RECHECK)) * (900 + share) / 1000
     }
 
     /// Milliseconds since the start: a clock that does not jump.

@@ -8,7 +8,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
-use mcdns_model::steering::Target;
+use mcdns_model::{NamespacedName, steering::Target};
 use mcdns_plan::{Plan, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -146,6 +146,7 @@ pub(crate) struct Informed {
     pub(crate) inbox: Arc<Inbox>,
 }
 
+#[warn(clippy::missing_trait_methods, reason = "a default would hide the answer of the source")]
 impl WantedSource for Informed {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
         self.source.wanted_names(apex)
@@ -173,6 +174,10 @@ impl WantedSource for Informed {
 
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         self.source.known_targets(owners)
+    }
+
+    fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
+        self.source.policies_newer_than(version, policies)
     }
 
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {

@@ -145,16 +145,9 @@ pub trait Publisher: Send + Sync + 'static {
         None
     }
 
-    /// The lease of linked sites, if the system has conditional writes. Without it, only the coordinator publishes.
+    /// The lease of linked sites, if the system stores one. Without it, only the coordinator publishes.
     #[doc(hidden)]
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
-        None
-    }
-
-    /// Where a system without conditional writes stores which site is the coordinator. Such a publisher calls
-    /// [`Fence::check_mark`] before each request.
-    #[doc(hidden)]
-    fn coordinator_store(&self) -> Option<&dyn LeaseStore> {
         None
     }
 }

@@ -15,14 +15,16 @@ pub struct Digests(BTreeMap<SiteName, Digest>);
 struct Digest {
     /// The hash of each statement and, for a policy that has not lost, its version.
     parts: BTreeMap<StatementKey, (u32, i64)>,
-    sum: u32,
+    objects: u32,
+    records: u32,
     newest_policy: i64,
 }
 
 impl Digests {
-    /// The digest of a site, and the highest version that any of its policies has had.
-    pub fn of(&self, site: &str) -> (u32, i64) {
-        self.0.get(site).map(|digest| (digest.sum, digest.newest_policy)).unwrap_or_default()
+    /// The digest of a site's objects and cordons, the highest version that any of its policies has had, and the digest of
+    /// its dynamic records.
+    pub fn of(&self, site: &str) -> (u32, i64, u32) {
+        self.0.get(site).map(|digest| (digest.objects, digest.newest_policy, digest.records)).unwrap_or_default()
     }
 
     /// The highest version of a policy at any site.
@@ -39,7 +41,8 @@ impl Digests {
     pub(crate) fn set(&mut self, site: &SiteName, key: &StatementKey, statement: Option<&Statement>) {
         let (digest, part) = (self.0.entry(site.clone()).or_default(), statement.and_then(|one| part(key, one)));
         let (before, (hash, version)) = (digest.parts.remove(key).unwrap_or_default().0, part.unwrap_or_default());
-        digest.sum = digest.sum.wrapping_sub(before).wrapping_add(hash);
+        let sum = if matches!(key, StatementKey::Record(_)) { &mut digest.records } else { &mut digest.objects };
+        *sum = sum.wrapping_sub(before).wrapping_add(hash);
         digest.newest_policy = digest.newest_policy.max(version);
         digest.parts.extend(part.map(|part| (key.clone(), part)));
     }

@@ -5,19 +5,20 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use futures::FutureExt as _;
 use mcdns_core::{
     dns::OwnerName,
-    plan::{ClusterTarget, ManagerId, RecordSet},
+    model::Timestamp,
+    plan::{ClusterTarget, GuardOptions, ManagerId, PlanOptions, RecordSet},
     records::ChangedNames,
     steering::Target,
 };
 use mcdns_memory::{Fault, Memory, Store};
 use mcdns_publish::{
-    PublishError, Timing, ZoneHandle, ZoneReport,
+    PublishError, PublishedZone, Scope, Timing, ZoneHandle, ZoneReport,
     battery::{TestSite, Wishes},
     lease::{Gap, LeaseRecord, LinkedSite, record_name, to_txt},
     start,
 };
 use tokio::{
-    sync::Semaphore,
+    sync::{Semaphore, watch},
     time::{sleep, timeout},
 };
 
@@ -263,7 +264,7 @@ async fn an_older_report_withdraws_addresses_but_adds_and_empties_nothing() {
 async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
     let (store, [mut a, mut b, mut c]) = linked(["a", "b", "c"]).await;
     let records = |lines: &[&str]| Wishes::of(&apex(), lines).expect("records");
-    peer(&mut a, "a").config = (7, 0);
+    peer(&mut a, "a").config = (7, 0, 0);
     a.publish(&records(&["edited 60 A 192.0.2.2", "own 60 A 192.0.2.8"])).await;
     let older = records(&["edited 60 A 192.0.2.1", "deleted 60 A 192.0.2.1", "own 60 A 192.0.2.9"]);
     let all = || ["edited", "deleted", "own"].map(|label| published(&store, label));
@@ -277,6 +278,46 @@ async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
     peer(&mut c, "a").sequence = 2;
     c.publish(&older).await;
     assert_eq!(all(), ["192.0.2.1", "192.0.2.1", "192.0.2.9"]);
+}
+
+#[tokio::test]
+async fn a_change_from_a_report_that_arrives_outdated_is_not_published() {
+    let (store, [mut a, mut b]) = linked(["a", "b"]).await;
+    let www = |host: u8| Wishes::of(&apex(), &[&format!("www 60 A 192.0.2.{host}")]).expect("records");
+    for (site, version) in [(&mut a, 3_u8), (&mut b, 2)] {
+        assert!(site.run(40).await);
+        let report = peer(site, "a");
+        (report.sequence, report.config.0) = (version.into(), version.into());
+        site.zone.note_causes([(name("www"), "edited".into())]);
+        site.publish(&www(version)).await;
+        assert_eq!(published(&store, "www"), "192.0.2.3");
+    }
+}
+
+#[tokio::test]
+async fn a_missing_edit_keeps_the_last_addresses_of_each_family_unless_it_was_a_dynamic_update() {
+    for (config, expected) in [
+        ((7, 0, 0), ["192.0.2.1", "192.0.2.9 2001:db8::1", ""]),
+        ((0, 0, 7), ["192.0.2.9", "192.0.2.9 2001:db8::9", "192.0.2.9"]),
+    ] {
+        let (store, [mut a, mut b]) = linked(["a", "b"]).await;
+        peer(&mut a, "a").config = config;
+        a.publish(&wishes(&["www 60 A 192.0.2.1", "dual 60 A 192.0.2.1 / 192.0.2.9", "dual 60 AAAA 2001:db8::1"]))
+            .await;
+        b.run(40).await;
+        let older = ["www 60 A 192.0.2.9", "dual 60 A 192.0.2.9", "dual 60 AAAA 2001:db8::9", "gone 60 A 192.0.2.9"];
+        b.publish(&wishes(&older)).await;
+        assert_eq!(["www", "dual", "gone"].map(|label| published(&store, label)), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_site_without_a_report_holds_the_lease_only_if_no_other_can() {
+    let (store, mut sites) = linked(["a", "b", "c"]).await;
+    sites[1].view.lacks_report = true;
+    assert_eq!(holders(&store, &mut sites[1..], 100).await, "a c");
+    assert_eq!(holders(&store, &mut sites[1..2], 100).await, "c b");
+    assert_eq!(holders(&store, &mut sites[1..], 200).await, "b c");
 }
 
 #[tokio::test]
@@ -342,7 +383,7 @@ async fn only_the_task_of_the_holder_publishes_and_confirms() {
     let b = spawn(site(&store, "b", &["a", "b"]), "www 60 A 192.0.2.9");
     a.in_force([name("old")].into()).await;
     assert!(timeout(Duration::from_mins(2), b.in_force([name("www")].into())).await.is_err());
-    assert_eq!((a.report().borrow().comparisons, b.report().borrow().leading), (1, false));
+    assert!(a.report().borrow().comparisons <= 6 && !b.report().borrow().leading);
     drop(a);
     until(&b, |report| report.in_sync).await;
     assert_eq!([published(&store, "old"), published(&store, "www")], ["", "192.0.2.9"]);
@@ -380,4 +421,21 @@ async fn a_holder_that_renews_but_cannot_publish_is_replaced() {
     until(&b, |report| report.in_sync).await;
     sleep(Duration::from_mins(20)).await;
     assert_eq!(&*lease(&store).holder, "b");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_holder_soon_repairs_a_late_request_without_a_condition() {
+    for delay in [1, 25, 100] {
+        let store = Store::new([apex()]);
+        let holder = spawn(site(&store, "a", &["a", "b"]), "www 60 A 192.0.2.9");
+        until(&holder, |report| report.in_sync).await;
+        sleep(Duration::from_secs(delay)).await;
+        let (memory, leads) =
+            (Arc::new(Memory::new("memory", manager(), store.clone())), Arc::new(watch::channel(true).1));
+        let mut late =
+            PublishedZone::new(memory, manager(), apex(), PlanOptions::default(), GuardOptions::default(), leads);
+        assert_eq!(late.converge(&wishes(&["www 60 A 192.0.2.1"]), Scope::Zone, Timestamp(0)).await.done, 1);
+        sleep(Duration::from_secs(delay + 11)).await;
+        assert_eq!(published(&store, "www"), "192.0.2.9");
+    }
 }

@@ -2,7 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::{dns::OwnerName, model::NamespacedName, plan::WantedName};
+use mcdns_core::{
+    dns::OwnerName,
+    model::NamespacedName,
+    plan::WantedName,
+    traffic::{ExternalTarget, TrafficPolicy},
+};
 use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
 use support::route53::{Action, Fault};
 
@@ -118,9 +123,9 @@ impl WantedSource for Versioned {
 }
 
 #[tokio::test]
-async fn an_older_policy_is_published_only_if_no_address_is_left() {
+async fn an_older_policy_only_withdraws_addresses() {
     let (place, federation, [mut a, mut b]) = setup().await;
-    a.view.sites.get_mut("a").expect("a site").config = (1, 20);
+    a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     a.run(10).await;
     federation.set_policy(Some(policy("check weights=a:4+b:3+c:1")));
     publish(&mut a, &federation).await;
@@ -137,7 +142,25 @@ async fn an_older_policy_is_published_only_if_no_address_is_left() {
     assert_eq!(answers(older, 10, &["52.0.0.1"]).await, "2 75%, 3 25%");
     assert_eq!(answers("check weights=a:1+b:1+c:3", 30, &["52.0.0.1"]).await, "2 25%, 3 75%");
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2"]).await, "3 100%");
+    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "3 100%");
     // Route 53 runs the checks itself.
-    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
+    assert_eq!(answers(older, 30, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
     place.assert_no_gap(&[GLOBAL]);
+}
+
+#[tokio::test]
+async fn an_external_target_of_an_older_policy_is_withheld() {
+    let (place, federation, [mut a, mut b]) = setup().await;
+    a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
+    federation.set_policy(Some(policy("check")));
+    publish(&mut a, &federation).await;
+    b.run(35).await;
+    let target = ExternalTarget { name: "old".into(), addresses: vec![[52, 0, 0, 7].into()], ..Default::default() };
+    federation.set_policy(Some(TrafficPolicy { external_targets: vec![target], ..policy("check") }));
+    let all = ["52.0.0.1", "52.0.0.2", "52.0.0.3"];
+    for (version, failing) in [(10, 0), (10, 1), (10, 3), (30, 3)] {
+        federation.fail(&all[..failing]);
+        assert_eq!(b.publish(&Versioned(federation.source(), version)).await.error, None);
+        assert_eq!(place.lines().concat().contains("52.0.0.7"), version > 20, "{:?}", place.lines());
+    }
 }

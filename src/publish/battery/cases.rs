@@ -9,7 +9,10 @@ use mcdns_plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipR
 use super::{
     Subject, Trouble,
     random::random_zone,
-    sites::{only_one_site_publishes, the_lease_survives_faults_and_damage, unlinked_and_restored_writers_yield},
+    sites::{
+        a_successor_publishes_no_older_report, names_like_that_of_the_lease_are_published, only_one_site_publishes,
+        the_lease_survives_faults_and_damage, unlinked_and_restored_writers_yield,
+    },
     world::{Wishes, Writer, wish},
 };
 use crate::{Batch, Outcome, PublishError, Scope};
@@ -51,6 +54,8 @@ cases![
     only_one_site_publishes,
     unlinked_and_restored_writers_yield,
     the_lease_survives_faults_and_damage,
+    a_successor_publishes_no_older_report,
+    names_like_that_of_the_lease_are_published,
 ];
 
 async fn an_empty_zone_plans_nothing(subject: &dyn Subject) -> Verdict {

@@ -1,4 +1,4 @@
-//! Linked sites with a simulated clock, and the cases for providers with a [`LeaseStore`](crate::lease::LeaseStore).
+//! Linked sites with a simulated clock, and the cases for providers with a [`LeaseStore`].
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     PublishError, PublishedZone, Publisher, Scope, Step, WantedSource,
-    lease::{LinkedSite, SiteView, Swap, ZoneLease, record_name},
+    lease::{Arbiter, LeaseStore, LinkedSite, SiteView, Swap, ZoneLease, record_name},
 };
 
 /// The leader of one site in a test. This type is no interface.
@@ -42,12 +42,13 @@ impl TestSite {
             let clusters = vec![(*name).into()];
             (
                 (*name).into(),
-                LinkedSite { is_server: true, epoch: 1, sequence: 1, config: (0, 0), is_heard: true, clusters },
+                LinkedSite { is_server: true, epoch: 1, sequence: 1, config: (0, 0, 0), is_heard: true, clusters },
             )
         };
         let view = SiteView {
             name: name.into(),
             is_active: true,
+            lacks_report: false,
             coordinator: servers.first().map(|first| (*first).into()),
             is_coordinator: servers.first().is_none_or(|first| *first == name),
             coordinator_term: 1,
@@ -101,7 +102,7 @@ fn appoint(TestSite { view, .. }: &mut TestSite, term: u64) {
 
 pub(super) async fn unlinked_and_restored_writers_yield(subject: &dyn Subject) -> Verdict {
     let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
-    if observer.publisher().lease_store().or(observer.publisher().coordinator_store()).is_none() {
+    if observer.publisher().lease_store().is_none() {
         return Ok(());
     }
     let (mut a, mut b) = (site(&observer, "a", &[]), site(&observer, "b", &["a", "b"]));
@@ -139,13 +140,15 @@ pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {
     publishes(&mut a, &first).await?;
     b.run(25).await;
     is_refused(&mut b, &late).await?;
-    if observer.publisher().lease_store().is_none() {
+    let arbiter = observer.publisher().lease_store().map(LeaseStore::arbiter);
+    if arbiter.is_some() {
+        is_refused(&mut site(&observer, "unlinked", &[]), &late).await?;
+    }
+    if arbiter != Some(Arbiter::Destination) {
         ensure(!b.run(60).await, || "a site that is not the coordinator publishes".to_owned())?;
         appoint(&mut b, 2);
-        // A provider that stores the coordinator needs no contact between the sites.
-        a.view.is_coordinator = observer.publisher().coordinator_store().is_some();
-    } else {
-        is_refused(&mut site(&observer, "unlinked", &[]), &late).await?;
+        // A provider that stores the lease needs no contact between the sites.
+        a.view.is_coordinator = arbiter.is_some();
     }
     b.run(10).await;
     // More names than fit in one request of etcd or Route 53.
@@ -184,4 +187,38 @@ pub(super) async fn the_lease_survives_faults_and_damage(subject: &dyn Subject) 
         publishes(&mut a, &wishes(host)?).await?;
     }
     same(&observer.values(&www).await, &["A 192.0.2.5"])
+}
+
+pub(super) async fn a_successor_publishes_no_older_report(subject: &dyn Subject) -> Verdict {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+    if observer.publisher().lease_store().is_none() {
+        return Ok(());
+    }
+    let [mut a, mut b] = ["a", "b"].map(|name| site(&observer, name, &["a", "b"]));
+    let older = Wishes::of(&apex, &["www 60 A 192.0.2.1"])?;
+    a.run(1).await;
+    a.view.sites.entry("a".into()).and_modify(|site| (site.sequence, site.config) = (2, (1, 0, 0)));
+    publishes(&mut a, &Wishes::of(&apex, &["www 60 A 192.0.2.2", "new 60 A 192.0.2.2"])?).await?;
+    appoint(&mut b, 2);
+    ensure(b.run(35).await && b.publish(&older).await.done == 0, || format!("{:?}", b.lease))?;
+    b.view.sites.entry("a".into()).and_modify(|site| site.sequence = 3);
+    ensure(b.publish(&older).await.done == 2, || format!("{:?}", b.lease))
+}
+
+pub(super) async fn names_like_that_of_the_lease_are_published(subject: &dyn Subject) -> Verdict {
+    let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
+    if writer.publisher().lease_store().is_none() {
+        return Ok(());
+    }
+    let lines = ["_mcdns-lease-0123abcd 60 CNAME example.net.", "www._mcdns-lease-x 60 A 192.0.2.1"];
+    let wishes = Wishes::of(&apex, &lines)?;
+    for wanted in [&wishes, &Wishes::default()] {
+        publishes(&mut site(&writer, "a", &[]), wanted).await?;
+        writer.converge(wanted).await?;
+        for owner in wishes.0.keys() {
+            let values = writer.values(owner).await;
+            ensure(values.is_empty() == wanted.0.is_empty(), || format!("{owner}: {values:?}"))?;
+        }
+    }
+    Ok(())
 }

@@ -13,17 +13,17 @@ use mcdns_dns::OwnerName;
 use mcdns_model::site::SiteName;
 
 use super::{
-    Gap, Knowledge, LeaseRecord, LeaseStatus, LinkedSite, OtherAgents, ReportVersion, SiteView, Swap, coordinator::Mark,
+    Arbiter, Gap, Knowledge, LeaseRecord, LeaseStatus, LinkedSite, OtherAgents, ReportVersion, SiteView, Swap,
 };
-use crate::PublishError;
+use crate::{PublishError, Retry};
 
 const RENEW_PERIOD: Duration = Duration::from_secs(10);
 /// The time between the reads of a standby, and before a failed call is repeated.
 const POLL_PERIOD: Duration = Duration::from_secs(5);
 /// The time between the reads of an idle installation that has no link and has found no lease.
 const UNLINKED_POLL_PERIOD: Duration = Duration::from_mins(10);
-/// The time between the reads of a coordinator that does not find its own [`Mark`]. Each one lists all records.
-const MARK_POLL_PERIOD: Duration = Duration::from_mins(1);
+/// The time between the calls of a coordinator that waits for an operator. Each one lists all records.
+const BLOCKED_POLL_PERIOD: Duration = Duration::from_mins(1);
 /// A lease that has not changed for this long may be taken.
 const EXPIRY: Duration = Duration::from_secs(30);
 /// How long a site must outrank a silent holder. Sites notice a partition up to one heartbeat apart.
@@ -47,14 +47,15 @@ const MAX_AGENTS: usize = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Term {
     number: u64,
-    /// False without a link, and at a provider without conditional writes.
+    /// False without a link, and at a provider that stores no lease.
     pub(super) is_leased: bool,
 }
 
 /// What one process knows of one lease. Times are those of [`Election::advance`].
 #[derive(Debug, Default)]
 pub(super) struct Election {
-    has_store: bool,
+    /// `None` at a provider that stores no lease.
+    store: Option<Arbiter>,
     writer: u32,
     pub(super) view: Arc<SiteView>,
     pub(super) term: Option<Term>,
@@ -73,15 +74,14 @@ pub(super) struct Election {
     is_leased: bool,
     /// The highest counter read or sent.
     counter: u64,
-    holder_counter: u64,
     error: Option<PublishError>,
     /// Names that this site has wanted or changed. It may delete them although it is behind.
     pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
+    /// Some of those changes may come from a report that was outdated when it arrived.
+    pub(super) has_older_edit: bool,
     /// The [`OtherAgents`] of another writer whose reports may be older here, each with the sequence number that would
     /// disprove that, and the time of the reading.
     doubted: BTreeMap<SiteName, (u64, Duration)>,
-    /// The coordinator that a provider without conditional writes names.
-    mark: Option<Mark>,
     now: Duration,
     last_read: Duration,
     next_call: Duration,
@@ -99,8 +99,17 @@ pub(super) struct Election {
 }
 
 impl Election {
-    pub(super) fn new(has_store: bool, writer: u32) -> Self {
-        Self { has_store, writer, ..Self::default() }
+    pub(super) fn new(store: Option<Arbiter>, writer: u32) -> Self {
+        Self { store, writer, ..Self::default() }
+    }
+
+    fn arbiter(&self) -> Arbiter {
+        self.store.unwrap_or(Arbiter::Coordinator)
+    }
+
+    /// Whether the view lets this site publish here.
+    fn is_candidate(&self) -> bool {
+        self.view.is_active && (self.arbiter() == Arbiter::Destination || self.view.is_coordinator)
     }
 
     pub(super) fn set_view(&mut self, view: Arc<SiteView>) {
@@ -112,9 +121,16 @@ impl Election {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             self.unchanged_since = None;
         }
-        if !self.has_store && Mark::of(&before) != Mark::of(&self.view) {
+        if (before.coordinator_term, before.linked_epoch()) != (self.view.coordinator_term, self.view.linked_epoch())
+            && self.arbiter() == Arbiter::Coordinator
+        {
             self.next_call = Duration::ZERO;
         }
+        let has_older_edit = self.missing_edits().any(|(name, _)| {
+            self.has_older_edit
+                || before.sites.get(name).is_some_and(|site| site.config != self.view.sites[name].config)
+        });
+        self.has_older_edit = has_older_edit;
         self.settle_doubts();
         self.settle_term();
     }
@@ -126,10 +142,10 @@ impl Election {
         let heard = self.view.servers().filter(|(_, site)| site.is_heard);
         self.heard_since =
             heard.map(|(name, _)| (name.clone(), self.heard_since.get(name).copied().unwrap_or(now))).collect();
-        if !leads || self.has_passed(self.renewed, EXPIRY) {
+        if !leads || self.arbiter() == Arbiter::Destination && self.has_passed(self.renewed, EXPIRY) {
             self.term.take_if(|term| term.is_leased);
         }
-        if !leads || !self.view.is_active {
+        if !leads || !self.is_candidate() || self.store.is_none() {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             (self.record, self.outranks_since) = (None, None);
             self.own_names.clear();
@@ -140,19 +156,16 @@ impl Election {
         } else if self.behind().next().is_none() {
             self.own_names.clear();
         }
-        if !self.has_store {
-            self.own_names.clear();
-            let is_due = self.view.is_coordinator && self.mark != Mark::of(&self.view) && now >= self.next_call;
-            if is_due {
-                self.next_call = now + MARK_POLL_PERIOD;
-            }
-            return is_due;
-        }
         self.settle_doubts();
         if self.is_certain {
             self.unchanged_since.get_or_insert(now);
         }
         let is_due = now >= self.next_call;
+        if is_due && self.arbiter() == Arbiter::Coordinator {
+            let is_blocked = self.is_excluded() || self.error.as_ref().is_some_and(|one| one.retry() == Retry::Slowly);
+            self.next_call = now + if is_blocked { BLOCKED_POLL_PERIOD } else { POLL_PERIOD };
+            return self.term.is_none_or(|term| term.is_leased && self.has_news());
+        }
         if is_due {
             let expiry = self.unchanged_since.map(|since| since + EXPIRY).filter(|expiry| now < *expiry);
             self.next_call = match self.term {
@@ -163,25 +176,25 @@ impl Election {
         is_due
     }
 
-    pub(super) fn note_mark(&mut self, value: Option<&[u8]>) {
-        self.mark = value.and_then(Mark::parse);
-        self.settle_term();
-    }
-
-    /// The mark that this site has to write.
-    pub(super) fn missing_mark(&self) -> Option<Mark> {
-        Mark::of(&self.view).filter(|own| self.term.is_some() && self.mark.as_ref() != Some(own))
+    /// Whether a lease without renewals must be written although no record changes: the links or the coordinator's term
+    /// differ, or unreported facts have been reported since.
+    fn has_news(&self) -> bool {
+        let (Some(old), new) = (&self.record, self.draft(false)) else { return true };
+        (&old.sites, old.linked_epoch, old.coordinator_term) != (&new.sites, new.linked_epoch, new.coordinator_term)
+            || old.reports.iter().any(|(site, version)| version.2 && new.reports.get(site) != Some(version))
     }
 
     /// The coordinator that has replaced this site without its knowledge.
     fn successor(&self) -> Option<&SiteName> {
-        self.mark.as_ref().filter(|mark| self.view.is_coordinator && mark.supersedes(&self.view)).map(|mark| &mark.site)
+        let (record, view) = (self.record.as_ref().filter(|_| self.arbiter() == Arbiter::Coordinator)?, &self.view);
+        let is_later = (record.coordinator_term?, &record.holder) > (view.coordinator_term, &view.name);
+        (!view.is_linked() || is_later && record.holder != view.name).then_some(&record.holder)
     }
 
     /// Whether the lease must be read before a request. Route 53 cannot require that there is none, so a site without a
     /// link looks for it, at most once per tick.
     pub(super) fn must_read(&self) -> bool {
-        !self.is_certain || !self.holds_lease() && self.last_read < self.now
+        !self.is_certain || self.arbiter() == Arbiter::Coordinator || !self.holds_lease() && self.last_read < self.now
     }
 
     /// Takes over a value that was read. Any change but our own ends the term.
@@ -205,7 +218,7 @@ impl Election {
     fn note_record(&mut self, record: LeaseRecord, is_ours: bool) {
         self.counter = self.counter.max(record.counter);
         if record.holder != self.known.holder {
-            (self.holder_counter, self.outranks_since) = (record.counter, None);
+            self.outranks_since = None;
         }
         let own = self.view.own().map(LinkedSite::version);
         if record.holder != self.view.name && record.reports.get(&self.view.name).copied() >= own {
@@ -270,13 +283,20 @@ impl Election {
         self.term.is_some_and(|term| term.is_leased)
     }
 
+    pub(super) fn held_for(&self) -> Option<Duration> {
+        self.holds_lease().then(|| self.now.saturating_sub(self.acquired))
+    }
+
     /// Whether this site should write the lease now, given the value that was just read.
     pub(super) fn should_claim(&mut self) -> bool {
         let view = self.view.clone();
-        if !view.is_linked() || self.is_excluded() {
+        if !view.is_linked() || !self.is_candidate() || self.is_excluded() {
             return false;
         }
         let has_verdicts = self.probes_since.is_none_or(|since| self.has_passed(since, PROBES_LIMIT));
+        if self.arbiter() == Arbiter::Coordinator {
+            return has_verdicts || self.record.as_ref().is_none_or(|record| record.holder == view.name);
+        }
         let Some(record) = &self.record else {
             let is_first = self.known.sites.is_empty();
             if self.stored.is_none() && (self.known.holder == view.name || is_first && view.is_coordinator) {
@@ -287,8 +307,8 @@ impl Election {
             let is_agreed = !is_first || view.is_coordinator || coordinator.is_some_and(|site| site.sequence > 0);
             return is_agreed && has_verdicts && self.is_expired();
         };
-        // Any site that has all links goes first.
-        if self.lacks_link() && !self.holds_lease() {
+        // Any site that has all links and reports goes first.
+        if (self.lacks_link() || view.lacks_report) && !self.holds_lease() {
             return has_verdicts
                 && self.unchanged_since.is_some_and(|since| self.has_passed(since, EXPIRY + RENEW_PERIOD));
         }
@@ -312,6 +332,22 @@ impl Election {
     pub(super) fn propose(&mut self, is_batch: bool, retired: Option<BTreeSet<String>>) -> Swap {
         // Even a write that fails uses up its number, because it may still arrive.
         self.counter = self.counter.wrapping_add(1);
+        if is_batch {
+            self.last_batch = self.now;
+        }
+        let draft = self.draft(is_batch);
+        let after = LeaseRecord { retired: retired.unwrap_or(draft.retired), ..draft }.encode();
+        (self.attempt, self.is_certain) = (Some(after.clone()), false);
+        Swap { before: self.stored.clone(), after }
+    }
+
+    /// Begins the write of the lease that precedes a request without a condition, unless it would change nothing.
+    pub(super) fn announce(&mut self) -> Option<Swap> {
+        self.last_batch = self.now;
+        (self.holds_lease() && self.record != Some(self.draft(true))).then(|| self.propose(true, None))
+    }
+
+    fn draft(&self, is_batch: bool) -> LeaseRecord {
         let leaving = self.unlinked.iter().filter(|(_, (_, at))| !self.has_passed(*at, UNLINK_DELAY));
         let mut sites: BTreeMap<_, _> = leaving.map(|(name, (epoch, _))| (name.clone(), *epoch)).collect();
         sites.extend(self.view.servers().map(|(name, site)| (name.clone(), site.epoch)));
@@ -328,26 +364,24 @@ impl Election {
         });
         let configs = configs.collect();
         if is_batch {
-            self.last_batch = self.now;
             reports.entry(self.view.name.clone()).or_default().2 = true;
         }
-        let record = LeaseRecord {
+        let term = (self.arbiter() == Arbiter::Coordinator).then_some(self.view.coordinator_term);
+        LeaseRecord {
             holder: self.view.name.clone(),
             counter: self.counter,
             writer: self.writer,
+            coordinator_term: term.max(self.record.as_ref().and_then(|record| record.coordinator_term)),
             hears: self.hears(),
-            failing: self.failed.is_some() || lacks_link,
+            failing: self.failed.is_some() || lacks_link || self.view.lacks_report,
             newest_epoch: sites.values().copied().fold(self.known.newest_epoch, u64::max),
             sites,
             reports,
             configs,
             other_agents,
             linked_epoch: if lacks_link { self.known.linked_epoch } else { self.view.linked_epoch() },
-            retired: retired.unwrap_or_else(|| self.known.retired.clone()),
-        };
-        let after = record.encode();
-        (self.attempt, self.is_certain) = (Some(after.clone()), false);
-        Swap { before: self.stored.clone(), after }
+            retired: self.known.retired.clone(),
+        }
     }
 
     fn reports(&self) -> (BTreeMap<SiteName, ReportVersion>, Option<OtherAgents>) {
@@ -384,17 +418,27 @@ impl Election {
     }
 
     pub(super) fn gap(&self) -> Option<Gap> {
-        if (self.record.is_some() || self.mark.is_some()) && self.lacks_link() {
-            return Some(Gap::Link);
+        if self.record.is_some() && self.lacks_link() {
+            Some(Gap::Link)
+        } else if self.view.lacks_report {
+            self.term.map(|_| Gap::Report)
+        } else {
+            self.missing_edits().map(|(_, gap)| gap).max().filter(|_| self.holds_lease())
         }
-        let changed =
-            self.behind().filter_map(|(name, site)| self.known.configs.get(name).filter(|one| one.0 != site.config.0));
-        changed.map(|(_, newest_policy)| *newest_policy).max().map(Gap::Configuration)
+    }
+
+    /// The other servers whose published report has another configuration than their older one here.
+    fn missing_edits(&self) -> impl Iterator<Item = (&SiteName, Gap)> {
+        self.view.servers().filter_map(|(name, site)| {
+            let is_older = *name != self.view.name && site.version() < self.published(name);
+            let &(objects, newest_policy, records) = self.known.configs.get(name).filter(|_| is_older)?;
+            let gap = (objects != site.config.0).then_some(Gap::Configuration(newest_policy));
+            Some((name, gap.or((records != site.config.2).then_some(Gap::Records))?))
+        })
     }
 
     fn lacks_link(&self) -> bool {
-        let published = self.mark.as_ref().map_or(self.known.linked_epoch, |mark| mark.linked_epoch);
-        self.view.is_linked() && published > self.view.known_epoch()
+        self.view.is_linked() && self.known.linked_epoch > self.view.known_epoch()
     }
 
     /// A server whose published report has not arrived does not count: this replica's watches may hang.
@@ -405,7 +449,7 @@ impl Election {
 
     fn is_excluded(&self) -> bool {
         match self.view.own() {
-            _ if !self.has_store => self.successor().is_some(),
+            _ if self.successor().is_some() => true,
             Some(own) => self.record.as_ref().is_some_and(|record| !record.admits(&self.view.name, own.epoch)),
             None => self.is_leased && self.is_certain,
         }
@@ -421,14 +465,10 @@ impl Election {
 
     /// Ends a term that the view no longer allows, and begins one that needs no lease.
     fn settle_term(&mut self) {
-        let view = &self.view;
-        let needs_no_lease = if self.has_store {
-            !view.is_linked() && !self.is_leased
-        } else {
-            view.is_coordinator && !self.is_excluded() && !self.lacks_link()
-        };
-        self.term.take_if(|term| !view.is_active || if term.is_leased { !view.is_linked() } else { !needs_no_lease });
-        if self.term.is_none() && view.is_active && needs_no_lease {
+        let (is_candidate, is_linked) = (self.is_candidate(), self.view.is_linked());
+        let needs_no_lease = self.store.is_none() || !is_linked && !self.is_leased;
+        self.term.take_if(|term| !is_candidate || if term.is_leased { !is_linked } else { !needs_no_lease });
+        if self.term.is_none() && is_candidate && needs_no_lease {
             self.begin_term(false);
         }
     }
@@ -439,15 +479,14 @@ impl Election {
     }
 
     pub(super) fn status(&self) -> LeaseStatus {
-        let holder = self.record.as_ref().map(|record| &record.holder);
+        let holder = match self.arbiter() {
+            Arbiter::Destination => self.record.as_ref().map(|record| &record.holder),
+            Arbiter::Coordinator => self.successor().or(self.view.coordinator.as_ref()),
+        };
         LeaseStatus {
-            holder: if self.has_store {
-                holder.cloned()
-            } else {
-                self.successor().or(self.view.coordinator.as_ref()).cloned()
-            },
+            arbiter: self.arbiter(),
+            holder: holder.cloned(),
             is_held: self.term.is_some(),
-            counter: self.holder_counter,
             behind: self.behind().map(|(name, _)| name.clone()).collect(),
             gap: self.gap(),
             is_excluded: self.is_excluded(),

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, future::pending, sync::Arc};
 use futures::future::BoxFuture;
 
 use super::{
-    LeaseStatus, Swap, ZoneLease,
+    Arbiter, LeaseStatus, Swap, ZoneLease,
     election::{Election, Term},
 };
 use crate::{Leadership, PublishError};
@@ -45,16 +45,13 @@ impl Fence {
         self.term.is_some_and(|term| term.is_leased)
     }
 
-    /// Takes the value just read from a [coordinator store](crate::Publisher::coordinator_store). The fence no longer
-    /// holds if it names a later coordinator or an unknown link.
-    pub fn check_mark(&self, value: Option<&[u8]>) {
-        self.lease.update(|election| election.note_mark(value));
-    }
-
     /// Proves by a write that the term still lasts, and returns the receipt. `retired` replaces
-    /// [`LeaseRecord::retired`](super::LeaseRecord::retired).
+    /// [`LeaseRecord::retired`](super::LeaseRecord::retired). A coordinator only reads the lease.
     pub async fn renew(&self, retired: Option<BTreeSet<String>>) -> Result<Option<String>, PublishError> {
         let Some(store) = self.lease.0.publisher.lease_store() else { return Ok(None) };
+        if store.arbiter() == Arbiter::Coordinator {
+            return Write { fence: self.is_leased().then_some(self), swap: None }.check().await.map(|()| None);
+        }
         let write = self.begin(false, retired).await?;
         let Some(swap) = write.swap() else { return Ok(None) };
         let result = store.replace_lease(&self.lease.0.apex, swap).await;
@@ -119,7 +116,23 @@ impl<'a> Write<'a> {
         }
     }
 
-    /// The replacement that the request must include.
+    /// Like [`Write::begin`], for [`Arbiter::Coordinator`]. `read` returns the lease, and whatever was read with it.
+    pub async fn begin_after<T>(
+        leadership: &'a dyn Leadership,
+        read: impl Future<Output = Result<(Option<Vec<u8>>, T), PublishError>>,
+    ) -> Result<(Self, T), PublishError> {
+        let Some(fence) = leadership.fence() else { return Ok((Self::default(), read.await?.1)) };
+        let turn = fence.lease.0.turn.lock().await;
+        let (value, rest) = read.await?;
+        fence.lease.update(|election| election.note_read(value));
+        if !fence.holds() {
+            return Err(PublishError::NotLeader);
+        }
+        let swap = fence.lease.election().announce();
+        Ok((Self { fence: Some(fence), swap: swap.map(|swap| (swap, turn)) }, rest))
+    }
+
+    /// The replacement that the request must include or, without conditional writes, follow.
     pub fn swap(&self) -> Option<&Swap> {
         self.swap.as_ref().map(|(swap, _)| swap)
     }

@@ -8,8 +8,9 @@
 //! Every request replaces the lease on the condition that it still has the writer's last value. The request of a deposed
 //! writer therefore fails as a whole, however late it arrives. A plan belongs to one term, so it is not continued even
 //! if its writer has regained the lease meanwhile.
+//!
+//! A provider without conditional writes has the same record, but only the coordinator takes it; see [`Arbiter`].
 
-mod coordinator;
 mod election;
 mod fence;
 mod record;
@@ -30,14 +31,33 @@ use tracing::{info, warn};
 use self::election::{Election, Term};
 pub use self::{
     fence::{Fence, Write},
-    record::{LeaseRecord, OtherAgents, ReportVersion, from_txt, is_lease_label, is_reserved, record_name, to_txt},
+    record::{
+        ConfigDigest, LeaseRecord, OtherAgents, ReportVersion, from_txt, from_txt_parts, is_lease_label, record_name,
+        to_txt, to_txt_parts,
+    },
 };
 use crate::{Leadership, PublishError, Publisher};
 
 const TICK: Duration = Duration::from_secs(1);
 
-/// A provider with conditional writes. It makes each request of [`Publisher::apply`] within a [`Write`].
+/// What decides which site publishes at a destination.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Arbiter {
+    /// Its conditional writes.
+    #[default]
+    Destination,
+    /// The role of the coordinator. The lease is read and written ahead of each request, and never expires. This cannot
+    /// stop a request that is already on its way.
+    Coordinator,
+}
+
+/// A provider that stores the lease. It makes each request of [`Publisher::apply`] within a [`Write`].
 pub trait LeaseStore: Send + Sync {
+    /// Whether the provider has conditional writes.
+    fn arbiter(&self) -> Arbiter {
+        Arbiter::Destination
+    }
+
     /// Reads the current value of a zone's lease; `None` if there is no lease.
     fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>>;
 
@@ -60,11 +80,14 @@ pub struct Swap {
 
 /// What a replica knows of the sites. With the default, it publishes nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteView {
     /// The replica's own site.
     pub name: SiteName,
     /// False while the site waits for its link.
     pub is_active: bool,
+    /// Another server may have configuration that this process has never known.
+    pub lacks_report: bool,
     /// The coordinator of linked sites.
     pub coordinator: Option<SiteName>,
     /// The term of that coordinator.
@@ -88,8 +111,8 @@ pub struct LinkedSite {
     pub epoch: u64,
     /// The sequence number of its report; 0 without one.
     pub sequence: u64,
-    /// The digest of its configuration, and the highest version of its policies.
-    pub config: (u32, i64),
+    /// Its configuration.
+    pub config: ConfigDigest,
     /// Its heartbeats and reports arrive.
     pub is_heard: bool,
     /// The clusters whose addresses come from its report.
@@ -99,12 +122,12 @@ pub struct LinkedSite {
 /// Who publishes a zone. Only the leader of a site reads leases.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaseStatus {
-    /// The site that the lease names or, at a provider without leases, the coordinator.
+    /// What decides the holder.
+    pub arbiter: Arbiter,
+    /// The site that the lease names, or the newest known coordinator.
     pub holder: Option<SiteName>,
     /// This site may publish.
     pub is_held: bool,
-    /// The lease's counter when this holder was first seen.
-    pub counter: u64,
     /// The sites of which this holder has an older report than was published.
     pub behind: BTreeSet<SiteName>,
     /// What this site lacks beside the addresses of those sites.
@@ -115,11 +138,15 @@ pub struct LeaseStatus {
     pub error: Option<PublishError>,
 }
 
-/// Something that was published and may have changed any name, but that this site does not have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Something that may have changed any published name, but that this site does not have. Later variants allow less.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gap {
+    /// A change of dynamic records, which does not affect the names of workloads.
+    Records,
     /// A change of configuration. It included no policy above this version.
     Configuration(i64),
+    /// Any report of a server.
+    Report,
     /// A link, as after a restore.
     Link,
 }
@@ -186,7 +213,7 @@ impl ZoneLease {
     /// A lease that allows no write before [`ZoneLease::set_view`]. `local` is the leadership within the site.
     pub fn new(publisher: Arc<dyn Publisher>, apex: OwnerName, local: Arc<dyn Leadership>) -> Self {
         let writer = u32::try_from(RandomState::new().hash_one(&apex) >> 32).unwrap_or_default();
-        let election = Mutex::new(Election::new(publisher.lease_store().is_some(), writer));
+        let election = Mutex::new(Election::new(publisher.lease_store().map(LeaseStore::arbiter), writer));
         let (turn, state) = Default::default();
         Self(Arc::new(Shared { publisher, apex, local, election, turn, state }))
     }
@@ -208,11 +235,6 @@ impl ZoneLease {
         if let Some(store) = self.0.publisher.lease_store().filter(|_| is_due) {
             let result = self.claim(store).await;
             self.update(|election| election.note_error(result.err()));
-        } else if let Some(store) = self.0.publisher.coordinator_store().filter(|_| is_due)
-            && let Err(error) = self.renew_mark(store).await
-        {
-            let (publisher, zone) = (self.0.publisher.name(), &self.0.apex);
-            warn!(publisher, %zone, %error, "the record that names the coordinator cannot be read or written");
         }
     }
 
@@ -228,7 +250,7 @@ impl ZoneLease {
 
     async fn claim(&self, store: &dyn LeaseStore) -> Result<(), PublishError> {
         let _turn = self.0.turn.lock().await;
-        if self.update(|election| !election.holds_lease() || !election.is_certain) {
+        if self.update(|election| !election.holds_lease() || election.must_read()) {
             self.read().await?;
         }
         let leads = self.0.local.holds();
@@ -240,7 +262,12 @@ impl ZoneLease {
         };
         self.read().await?;
         // It is no error that another site was faster.
-        if self.election().stored == swap.before { Err(error) } else { Ok(()) }
+        let stored = self.election().stored.clone();
+        if stored == swap.before || stored.is_some_and(|value| LeaseRecord::parse(&value).is_none()) {
+            Err(error)
+        } else {
+            Ok(())
+        }
     }
 
     /// The caller has the turn.
@@ -277,7 +304,13 @@ impl ZoneLease {
     }
 
     pub(crate) fn knowledge_of(&self, name: &OwnerName) -> Option<Knowledge> {
-        self.election().own_names.get(name).copied()
+        let election = self.election();
+        election.own_names.get(name).map(|known| if election.has_older_edit { Knowledge::Wanted } else { *known })
+    }
+
+    /// How long this process has held the lease.
+    pub(crate) fn held_for(&self) -> Option<Duration> {
+        self.election().held_for()
     }
 
     fn election(&self) -> MutexGuard<'_, Election> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use mcdns_dns::{OwnerName, RecordType, Ttl};
 use mcdns_model::site::SiteName;
 use mcdns_plan::{Content, ManagerId, RecordSet};
@@ -12,6 +12,11 @@ use sha2::{Digest, Sha256};
 /// Starts the label of every lease record.
 const LABEL_PREFIX: &str = "_mcdns-lease-";
 const TTL: Ttl = 10;
+/// The octets in one record of [`to_txt_parts`].
+const PART: usize = 180;
+
+/// The digest of a server's configuration, the highest version of its policies, and the digest of its dynamic records.
+pub type ConfigDigest = (u32, i64, u32);
 
 /// The content of a lease, stored as JSON. No member has a name that SkyDNS knows, so CoreDNS serves nothing for it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,9 +28,12 @@ pub struct LeaseRecord {
     pub counter: u64,
     /// Distinguishes the holder's processes, so that no two write the same value.
     pub writer: u32,
+    /// The holder's term as coordinator, where that decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub coordinator_term: Option<u64>,
     /// The number of servers that the holder hears, including itself.
     pub hears: usize,
-    /// The holder can write the lease, but cannot publish, or lacks a link.
+    /// The holder can write the lease, but cannot publish, or lacks a link or report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failing: bool,
     /// The sites that may hold the lease, with the epochs of their links.
@@ -34,9 +42,9 @@ pub struct LeaseRecord {
     pub newest_epoch: u64,
     /// The newest reports that may have been published.
     pub reports: BTreeMap<SiteName, ReportVersion>,
-    /// The configuration of each server that goes with `reports`; see [`LinkedSite::config`](super::LinkedSite::config).
+    /// The configuration of each server that goes with `reports`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub configs: BTreeMap<SiteName, (u32, i64)>,
+    pub configs: BTreeMap<SiteName, ConfigDigest>,
     /// The agents for which `reports` has no room.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_agents: Option<OtherAgents>,
@@ -114,14 +122,9 @@ pub fn record_name(manager: &ManagerId, apex: &OwnerName) -> Option<OwnerName> {
     apex.child(format!("{LABEL_PREFIX}{hash}").as_bytes()).ok()
 }
 
-/// Whether this is the label of any manager's lease record.
+/// Whether this may be the label of any manager's lease record.
 pub fn is_lease_label(label: &[u8]) -> bool {
     label.starts_with(LABEL_PREFIX.as_bytes())
-}
-
-/// Whether a name is that of a lease record, or below one.
-pub fn is_reserved(name: &OwnerName) -> bool {
-    name.labels().any(is_lease_label)
 }
 
 /// A value as one TXT record.
@@ -146,18 +149,37 @@ pub fn from_txt(set: &RecordSet) -> Vec<u8> {
     value
 }
 
+/// A value as numbered TXT records, for providers that may not preserve quotes or records of several strings.
+pub fn to_txt_parts(value: &[u8]) -> RecordSet {
+    let parts = value.chunks(PART).enumerate().map(|(index, part)| {
+        let text = format!("{index:02}:{}", BASE64.encode(part));
+        [u8::try_from(text.len()).unwrap_or(u8::MAX)].into_iter().chain(text.into_bytes()).collect()
+    });
+    RecordSet::data(RecordType::TXT, TTL, parts)
+}
+
+/// The inverse of [`to_txt_parts`]. Other text is kept, and so damages the value.
+pub fn from_txt_parts(set: &RecordSet) -> Vec<u8> {
+    let Content::Data(records) = &set.content else { return Vec::new() };
+    let parts: BTreeSet<&[u8]> = records.iter().filter_map(|record| record.get(1..)).collect();
+    let decode = |part: &[u8]| BASE64.decode(part.get("00:".len()..)?).ok();
+    parts.into_iter().flat_map(|part| decode(part).unwrap_or_else(|| part.to_vec())).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn the_stored_format_is_stable_and_may_grow() {
-        let text = r#"{"holder":"a","counter":7,"writer":1,"hears":2,"sites":{"a":3},"newestEpoch":4,"reports":{"a":[3,9,true]},"configs":{"a":[5,6]},"otherAgents":{"sequence":8,"digest":1},"linkedEpoch":3}"#;
+        let text = r#"{"holder":"a","counter":7,"writer":1,"hears":2,"sites":{"a":3},"newestEpoch":4,"reports":{"a":[3,9,true]},"configs":{"a":[5,6,2]},"otherAgents":{"sequence":8,"digest":1},"linkedEpoch":3}"#;
         let newer = text.replacen('{', r#"{"more":[],"#, 1);
         assert_eq!(LeaseRecord::parse(newer.as_bytes()).unwrap().encode(), text);
         let name = record_name(&"prod".parse().unwrap(), &"example.com".parse().unwrap()).unwrap();
         assert_eq!(name.to_string(), "_mcdns-lease-6754af96.example.com");
         let long = text.repeat(9);
         assert_eq!(from_txt(&to_txt(long.as_bytes())), long.as_bytes());
+        assert_eq!(from_txt_parts(&to_txt_parts(long.as_bytes())), long.as_bytes());
+        assert_eq!(from_txt(&to_txt_parts(b"{}")), b"00:e30=");
     }
 }

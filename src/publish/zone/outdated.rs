@@ -4,7 +4,7 @@
 //! of them, and deletes no name that may come from the newer report.
 //!
 //! With a [`Gap`], the published form of any name may be newer than the wanted one. Names then only lose targets, and
-//! are replaced when none is left.
+//! stay as they are when none would be left.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,15 +44,21 @@ impl<'a> Outdated<'a> {
         let (sites, gap) = lease.outdated();
         let reason = match gap {
             Some(Gap::Link) => "the name may come from a site whose link is missing here".to_owned(),
+            Some(Gap::Report) => "the name may depend on a server whose report is missing here".to_owned(),
             _ => format!("site {} may have newer facts than its last report here", sites.keys().next()?),
         };
         Some(Self { lease, clusters: sites.into_values().flatten().collect(), gap, writable: BTreeSet::new(), reason })
     }
 
+    /// False if any name may have targets of a site of which nothing is known.
+    pub(super) fn knows_all_sites(&self) -> bool {
+        self.gap < Some(Gap::Report)
+    }
+
     pub(super) fn allows(&self, change: &Change) -> bool {
         match change.after() {
             Some(_) => self.gap.is_none() || self.writable.contains(change.owner()),
-            None => self.gap != Some(Gap::Link) && self.lease.knowledge_of(change.owner()).is_some(),
+            None => self.knows_all_sites() && self.lease.knowledge_of(change.owner()).is_some(),
         }
     }
 
@@ -62,6 +68,7 @@ impl<'a> Outdated<'a> {
         zone: &PublishedZone,
         source: &dyn WantedSource,
         names: &mut [RoutedName],
+        known: &BTreeMap<OwnerName, BTreeSet<Target>>,
         current: &CurrentZone,
     ) -> BTreeMap<OwnerName, Desired> {
         self.lease.note_names(names.iter().map(|name| &name.wanted.owner), Knowledge::Wanted);
@@ -73,53 +80,71 @@ impl<'a> Outdated<'a> {
             _ => BTreeSet::new(),
         };
         let mut reduced = BTreeMap::new();
+        // A name with known targets that is not wanted only loses those.
+        self.writable = known.keys().cloned().collect();
         for name in names {
-            let is_current = self.gap.is_none() || name.policy.as_ref().is_some_and(|one| newer.contains(&one.source));
             let owner = name.wanted.owner.clone();
             let standing = current.names.get(&owner);
-            self.restrict(name, standing.map(|one| one.group.sets()).unwrap_or_default(), is_current);
-            let published = standing.filter(|one| one.ownership == Ownership::Ours).map(|one| &one.group);
-            if is_current || name.wanted.unsettled.is_some() {
-                self.writable.insert(owner);
-            } else if name.wanted.record.is_none() && name.wanted.targets.is_empty() {
+            let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
+            let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
+            let is_writable = if !is_workload {
                 // A link that vanishes changes names too.
-                let is_changed =
-                    self.gap != Some(Gap::Link) && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed);
-                self.writable.extend(is_changed.then_some(owner));
+                self.knows_all_sites() && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed)
+            } else if self.gap <= Some(Gap::Records) || has_newer_policy {
+                self.restrict(name, standing.map(|one| one.group.sets()).unwrap_or_default());
+                true
+            } else if let Some(published) = standing.filter(|one| one.ownership == Ownership::Ours) {
+                let left = self.remainder(zone, name, known.get(&owner), &published.group);
+                let reason = format!("addresses are only withdrawn: {}", self.reason);
+                reduced.extend(left.map(|group| (owner.clone(), Desired::Group { group, reason })));
+                // An emptied level refers to the one above, which adds no address.
+                let is_emptied = name.wanted.targets.is_empty() && has_target(zone, &published.group);
+                reduced.contains_key(&owner) || is_emptied && self.knows_all_targets(name)
             } else {
-                let left = published.and_then(|group| self.remainder(zone, name, group));
-                if left.is_none() || left.as_ref() != published {
-                    let reason = format!("addresses are only withdrawn: {}", self.reason);
-                    reduced.extend(left.map(|group| (owner.clone(), Desired::Group { group, reason })));
-                    self.writable.insert(owner);
-                }
+                false
+            };
+            if is_writable {
+                self.writable.insert(owner);
+            } else {
+                self.writable.remove(&owner);
             }
         }
         reduced
     }
 
-    /// The published sets without the targets to withdraw; `None` if that would leave clients without an address.
-    fn remainder(&self, zone: &PublishedZone, name: &RoutedName, published: &Group) -> Option<Group> {
-        let healthy: BTreeSet<_> = healthy_targets(name).iter().filter_map(in_wire_format).collect();
-        let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
-        let candidates: BTreeSet<_> = candidates.flat_map(forms).collect();
-        let left = zone.retaining(published, |target| {
-            healthy.contains(target)
-                || self.gap == Some(Gap::Link) && !candidates.contains(target)
-                || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(zone.apex()))
-        });
-        let has = |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
-        let loses_type = name.wanted.rrsets.iter().any(|wanted| has(published, wanted) && !has(&left, wanted));
-        (!loses_type && left.sets().iter().any(|set| zone.leads_to_target(set))).then_some(left)
+    fn knows_all_targets(&self, name: &RoutedName) -> bool {
+        self.knows_all_sites() && name.wanted.unsettled.is_none()
     }
 
-    /// Removes the unpublished targets of the outdated clusters, and those that an outdated policy lists itself.
-    fn restrict(&self, RoutedName { wanted, policy, .. }: &mut RoutedName, sets: &[RecordSet], is_current: bool) {
-        let external = policy.iter().filter(|_| !is_current).flat_map(|policy| &policy.spec.external_targets);
-        let external: BTreeSet<_> = external.map(|target| target.name.clone()).collect();
-        let is_allowed = |one: &ClusterTarget| {
-            !self.clusters.contains(&one.cluster) && !external.contains(&one.cluster) || is_published(one, sets)
-        };
+    /// The published sets without the targets to withdraw; `None` if there are none, or no others.
+    fn remainder(
+        &self,
+        zone: &PublishedZone,
+        name: &RoutedName,
+        known: Option<&BTreeSet<Target>>,
+        published: &Group,
+    ) -> Option<Group> {
+        let healthy: BTreeSet<_> = healthy_targets(name).iter().filter_map(in_wire_format).collect();
+        let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
+        let known: BTreeSet<_> =
+            candidates.flat_map(forms).chain(known.into_iter().flatten().filter_map(in_wire_format)).collect();
+        let left = zone.retaining(published, |target| {
+            healthy.contains(target)
+                || !self.knows_all_targets(name) && !known.contains(target)
+                || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(zone.apex()))
+        });
+        // An address family that is still wanted keeps its last addresses.
+        let emptied = published.sets().iter().filter(|set| {
+            name.wanted.rrsets.iter().any(|wanted| wanted.record_type == set.record_type)
+                && left.sets().iter().all(|other| other.record_type != set.record_type)
+        });
+        let group = Group::new(published.owner().clone(), left.sets().iter().chain(emptied).cloned());
+        (group != *published && has_target(zone, &left)).then_some(group)
+    }
+
+    /// Removes the unpublished targets of the outdated clusters.
+    fn restrict(&self, RoutedName { wanted, policy, .. }: &mut RoutedName, sets: &[RecordSet]) {
+        let is_allowed = |one: &ClusterTarget| !self.clusters.contains(&one.cluster) || is_published(one, sets);
         if let Some(policy) = policy.as_mut().map(Arc::make_mut) {
             for pools in [&mut policy.active, &mut policy.healthy, &mut policy.candidates] {
                 pools.retain_mut(|pool| {
@@ -142,6 +167,10 @@ impl<'a> Outdated<'a> {
             (wanted.unsettled, *policy) = (Some(self.reason.clone()), None);
         }
     }
+}
+
+fn has_target(zone: &PublishedZone, group: &Group) -> bool {
+    group.sets().iter().any(|set| zone.leads_to_target(set))
 }
 
 /// The addresses of targets as RDATA.

@@ -10,10 +10,10 @@ use std::{collections::BTreeSet, future::Future};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
-use mcdns_plan::{CurrentZone, Plan};
+use mcdns_plan::{CurrentZone, ManagerId, Plan};
 
 use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed};
-use crate::{PublishError, Publisher, ReadName, Retry, lease::is_reserved};
+use crate::{PublishError, Publisher, ReadName, Retry, lease::record_name};
 
 /// More names than this are not read one by one: the zone is read instead.
 const READ_SINGLY: usize = 16;
@@ -56,7 +56,8 @@ impl PublishedZone {
 
     fn reading(&self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
         let (publisher, apex, below) = (self.publisher.clone(), self.apex.clone(), self.below.clone());
-        async move { read_own(&*publisher, &apex, &below).await }
+        let manager = self.manager.clone();
+        async move { read_own(&*publisher, &manager, &apex, &below).await }
     }
 
     /// Like [`PublishedZone::preview`], from the last reading started by [`PublishedZone::begin_preview`].
@@ -145,7 +146,7 @@ impl PublishedZone {
 
     /// Reads the zone as it is now.
     pub(super) async fn read_zone(&self) -> Result<CurrentZone, PublishError> {
-        read_own(&*self.publisher, &self.apex, &self.below).await
+        read_own(&*self.publisher, &self.manager, &self.apex, &self.below).await
     }
 }
 
@@ -171,11 +172,14 @@ fn renewed(mut read: CurrentZone, known: Option<&CurrentZone>, since: &BTreeSet<
 )]
 async fn read_own(
     publisher: &dyn Publisher,
+    manager: &ManagerId,
     apex: &OwnerName,
     below: &[Neighbour],
 ) -> Result<CurrentZone, PublishError> {
     let mut read = publisher.read(apex).await?.of(apex);
-    read.names.retain(|owner, _| !is_reserved(owner));
+    if let Some(lease) = record_name(manager, apex) {
+        read.names.remove(&lease);
+    }
     let others = others(publisher, apex, below).await?;
     if !others.is_empty() {
         read.names.retain(|owner, _| !is_theirs(&others, owner));

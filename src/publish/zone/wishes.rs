@@ -18,7 +18,7 @@ use super::{
     reading::{is_theirs, others},
 };
 use crate::{
-    Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, lease::is_reserved,
+    Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, lease::record_name,
     ownership::parse_labels,
 };
 
@@ -119,12 +119,12 @@ impl PublishedZone {
         let wanted = source.routed_names(&self.apex, names);
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         let mut wanted = wanted.unwrap_or_default();
-        let reduced = outdated.as_mut().map(|outdated| outdated.review(self, source, &mut wanted, current));
         let known =
             if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
+        let reduced = outdated.as_mut().map(|outdated| outdated.review(self, source, &mut wanted, &known, current));
         let routed = self.amend(&mut wanted, &known, current);
         self.translate(wanted, current, &mut wishes).await?;
-        wishes.desired.extend(reduced.into_iter().flatten().chain(routed));
+        wishes.desired.extend(routed.into_iter().chain(reduced.into_iter().flatten()));
         self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
         let Wishes { desired, omissions, .. } = &wishes;
         let names: BTreeSet<&OwnerName> = match names {
@@ -135,7 +135,7 @@ impl PublishedZone {
         let plan = plan_with_omissions(publisher, &self.apex, current, desired, omissions, names, self.options);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
         let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
-        if !deleted.is_empty() {
+        if !deleted.is_empty() && outdated.as_ref().is_none_or(Outdated::knows_all_sites) {
             wishes.withdrawn = source.withdrawn_names(&deleted);
         }
         let mut kept = if incomplete.is_some() { deleted } else { BTreeSet::new() };
@@ -182,9 +182,10 @@ impl PublishedZone {
         };
         let others = others(&*self.publisher, &self.apex, &self.below).await?;
         let ours = names.into_iter().filter(|name| !is_theirs(&others, &name.wanted.owner));
+        let lease = record_name(&self.manager, &self.apex);
         for RoutedName { wanted, routed, policy } in ours.filter_map(without_marks) {
             let owner = wanted.owner.clone();
-            if is_reserved(&owner) {
+            if lease.as_ref() == Some(&owner) {
                 let why = "the name is reserved for the lease of linked sites; choose another one";
                 wishes.desired.insert(owner, Desired::Unpublishable(why.to_owned()));
                 continue;

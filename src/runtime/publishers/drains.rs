@@ -11,7 +11,7 @@ use mcdns_model::{
     site::operations::{Delivery, Publication},
     traffic::Confirmation,
 };
-use mcdns_publish::{Leadership, Publishing};
+use mcdns_publish::{Leadership, Publishing, lease::Arbiter};
 use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::task::AbortHandle;
 
@@ -75,7 +75,7 @@ impl Confirmations {
         let publications = publishing.leases().into_iter().map(|(publisher, zone, lease)| Publication {
             publisher,
             zone,
-            has_lease: lease.holder.is_none() || lease.counter > 0,
+            has_lease: lease.arbiter == Arbiter::Destination,
             holder: lease.holder,
         });
         let publications: Vec<_> = publications.collect();

@@ -3,10 +3,10 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Diagnostic, Reason, shorten},
-    site::{Contact, Link, SiteRole},
+    site::{Contact, Link},
 };
 use mcdns_plan::ManagerId;
-use mcdns_publish::lease::{Gap, LeaseStatus, LinkedSite, SiteView, record_name};
+use mcdns_publish::lease::{Arbiter, Gap, LeaseStatus, LinkedSite, SiteView, record_name};
 
 use crate::State;
 
@@ -22,7 +22,8 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     let roster = &state.sites().roster;
     let mut view = SiteView {
         name: roster.name().clone(),
-        is_active: !state.lacks_configuration() && roster.own_link().is_none_or(|link| link.role == SiteRole::Server),
+        is_active: if roster.is_linked() { roster.is_server() } else { !state.lacks_configuration() },
+        lacks_report: state.lacks_configuration(),
         coordinator: roster.coordinator().filter(|_| roster.is_linked()).cloned(),
         is_coordinator: roster.is_coordinator(),
         ..SiteView::default()
@@ -31,7 +32,7 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     view.unlinked_epoch = roster.unlinked_epoch();
     view.coordinator_term = roster.highest_term().map_or(0, |(term, _)| term);
     let site = |name: &str, link: &Link, sequence, is_heard| LinkedSite {
-        is_server: link.role == SiteRole::Server,
+        is_server: false,
         epoch: link.epoch,
         sequence,
         config: state.sites().digests.of(name),
@@ -43,6 +44,9 @@ pub(super) fn without_probes(state: &State) -> SiteView {
         let sequence = peer.report.as_ref().map(|report| report.sequence);
         let is_heard = sequence.is_some() && peer.contact == Contact::Heard;
         view.sites.insert(name.clone(), site(name, &peer.link, sequence.unwrap_or_default(), is_heard));
+    }
+    for name in roster.servers().map(|(name, _)| name).chain(roster.is_server().then(|| roster.name())) {
+        view.sites.entry(name.clone()).and_modify(|site| site.is_server = true);
     }
     for (name, cluster) in state.engine().cluster_states() {
         if let Some(site) = cluster.site.as_ref().and_then(|site| view.sites.get_mut(site)) {
@@ -60,7 +64,7 @@ pub(super) fn finding(
 ) -> Option<Diagnostic> {
     if lease.is_excluded {
         let holder = lease.holder.as_ref().map_or("another site".to_owned(), |name| format!("site {}", shorten(name)));
-        let (problem, command) = if lease.counter == 0 && state.sites().roster.is_linked() {
+        let (problem, command) = if lease.arbiter == Arbiter::Coordinator && state.sites().roster.is_linked() {
             ("has become the coordinator", "coordinator")
         } else {
             ("has the lease, which does not admit this site", "link")
@@ -77,21 +81,22 @@ pub(super) fn finding(
             "run `mcdns link` for all sites; if the Site was deleted on purpose, run `mcdns unlink SITE --force`";
         return Some(Diagnostic::new(Reason::LeaseLinkMissing, message).help(help));
     }
-    if !lease.behind.is_empty() {
+    if lease.gap.is_some() || !lease.behind.is_empty() {
         let sites = shorten(&lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", "));
-        let message = if lease.gap.is_some() {
-            format!(
-                "{zone} at {publisher}: names only lose addresses; the last report of {sites} lacks a published edit"
-            )
-        } else {
-            format!("{zone} at {publisher}: no address of {sites} is added; the last report may be outdated")
+        let mut help = "this ends with the next report; if the site is gone for good, run `mcdns unlink`".to_owned();
+        let problem = match lease.gap {
+            Some(Gap::Report | Gap::Link) => "names only lose addresses; the report of a server is missing".to_owned(),
+            Some(Gap::Configuration(_)) => {
+                help += "; to publish a TrafficPolicy now, edit it here";
+                format!("names only lose addresses; the last report of {sites} lacks a published edit")
+            }
+            Some(Gap::Records) | None => format!("no address of {sites} is added; the last report may be outdated"),
         };
-        let help = "this ends with the next report; if the site is gone for good, run `mcdns unlink`";
+        let message = format!("{zone} at {publisher}: {problem}");
         return Some(Diagnostic::new(Reason::LeaseBehind, message).help(help));
     }
-    // A provider without leases has no counter.
-    let coordinator = lease.holder.as_ref().filter(|_| lease.counter == 0)?;
-    let header = state.sites().roster.peers().get(coordinator)?.report.as_ref()?.site.as_ref()?;
+    let coordinator = lease.holder.as_ref().filter(|_| lease.arbiter == Arbiter::Coordinator)?;
+    let header = state.sites().roster.peers().get(coordinator)?.header()?;
     (!header.publishers.contains(publisher)).then(|| {
         let message = format!(
             "{zone} at {publisher}: only the coordinator, {coordinator}, may publish, and lacks this publisher"

@@ -125,7 +125,7 @@ impl State {
         commit.statements.extend(self.sites.take_changed());
     }
 
-    /// True while another server may have policies that this process has never known. Nothing is published meanwhile.
+    /// True while another server may have policies that this process has never known. Published names only lose targets.
     #[doc(hidden)]
     pub fn lacks_configuration(&self) -> bool {
         self.site_unready_reason().is_some() || self.unread().any(|part| part == LINKED_SITES)

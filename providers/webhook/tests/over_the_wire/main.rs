@@ -2,5 +2,6 @@
 
 mod bad_peers;
 mod battery;
+mod lease;
 mod peer;
 mod routing;

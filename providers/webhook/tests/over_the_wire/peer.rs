@@ -67,6 +67,8 @@ struct Inner {
     poisoned: BTreeSet<String>,
     /// Its back end is away: 500 without a word to every change.
     away: bool,
+    /// Stores only the first target of each endpoint.
+    truncates: bool,
     filter: Value,
     /// Bodies of the changes that were made.
     log: Vec<Value>,
@@ -108,6 +110,10 @@ impl Peer {
 
     pub(crate) fn set_away(&self, away: bool) {
         self.lock().away = away;
+    }
+
+    pub(crate) fn set_truncates(&self, truncates: bool) {
+        self.lock().truncates = truncates;
     }
 
     pub(crate) fn calls(&self) -> usize {
@@ -234,6 +240,9 @@ impl Inner {
             if record_type == "CNAME" && others.count() > 1 {
                 return Err(format!("{name} is a CNAME and something else"));
             }
+        }
+        for endpoint in store.values_mut().filter(|_| self.truncates) {
+            endpoint["targets"] = json!([endpoint["targets"][0]]);
         }
         self.store = store;
         self.changes += 1;

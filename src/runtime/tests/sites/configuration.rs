@@ -105,13 +105,15 @@ fn no_name_is_denied_before_a_complete_report_of_every_server() {
 }
 
 #[test]
-fn a_server_without_the_policies_of_another_publishes_nothing() {
+fn a_server_without_the_policies_of_another_only_withdraws_addresses() {
     let mut sites = Federation::new();
-    let before = sites.published("tokyo");
+    let before = SITES.map(|service| sites.published(service));
     sites.run(&[Step::Lose(OHIO), Step::Lose(PARIS)]);
     sites.world.hosts[TOKYO].reports[PARIS].clear();
     sites.run(&[NEW_POD, Step::Move(TOKYO), Step::Wait(SETTLE)]);
     assert!(sites.state(TOKYO).unready_reason().is_some());
-    assert_eq!((sites.holder(), sites.published("tokyo")), (Some(OHIO), before));
+    assert_eq!((sites.holder(), SITES.map(|service| sites.published(service))), (Some(TOKYO), before));
+    // Ohio fails its check, Tokyo's former address has gone, and nothing is known of Paris.
+    assert_eq!(sites.published("web"), [PARIS, super::AGENT].map(|site| sites.world.address(site)).into());
     sites.heal();
 }

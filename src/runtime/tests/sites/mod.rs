@@ -267,10 +267,10 @@ impl Federation {
         let runs = |site: &usize| !self.blocked.contains(site) && self.runs(*site);
         let is_able =
             |site: &usize| runs(site) && self.established.contains(site) && self.world.has_current_links(*site);
-        if (0..AGENT).any(|site| is_able(&site) && !self.state(site).lacks_configuration()) {
+        if (0..AGENT).any(|site| is_able(&site)) {
             let holder = self.holder().filter(runs).expect("a running site has the lease");
             let is_published = self.published(SITES[holder]).contains(&self.world.address(holder));
-            // Without the report of another server, a holder lacks its policies and changes no published name.
+            // Without the report of another server, a holder lacks its policies and only withdraws addresses.
             let is_informed = self.processes[holder].as_ref().unwrap().state.unread().next().is_none();
             assert!(is_published || !is_informed, "{} does not publish", SITES[holder]);
         }

@@ -106,7 +106,7 @@ fn a_holder_notices_an_edit_that_was_published_but_never_arrived() {
     let mut sites = Federation::new();
     sites.run(&[Step::Isolate(OHIO), Step::EditPolicy(OHIO), Step::Wait(10), Step::Lose(OHIO), Step::Wait(45)]);
     assert!(!sites.published("web").contains(&sites.world.address(OHIO)));
-    let (digest, version) = sites.provider.lease(&super::manager(), &super::apex()).unwrap().configs["ohio"];
+    let (digest, version, _) = sites.provider.lease(&super::manager(), &super::apex()).unwrap().configs["ohio"];
     for is_edited in [false, true] {
         let digests = &sites.processes[PARIS].as_ref().unwrap().state.sites().digests;
         assert_ne!(digests.of("ohio").0, digest);
