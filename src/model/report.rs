@@ -127,6 +127,9 @@ pub struct SiteReport {
     pub site: Option<SiteHeader>,
     /// When a linked site wrote this version, by its own clock.
     pub written: Option<Timestamp>,
+    /// The sequence numbers that the leaders of a linked site have skipped at their starts. If a version had one of them,
+    /// the site has forgotten it, as after a restore.
+    pub skipped: Vec<std::ops::Range<u64>>,
     /// How entries have left the report of a linked site.
     pub losses: Losses,
     /// The statements in each shard.

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash, Hasher},
+    ops::Range,
     sync::Arc,
     time::Duration,
 };
@@ -26,6 +27,8 @@ pub const ENTRIES_PER_SHARD: usize = 1000;
 const COUNTS_PAUSE: Duration = Duration::from_secs(10);
 /// The most shards that a version writes for mere numbers of endpoints, so that urgent changes do not wait for them.
 const COUNT_SHARDS: usize = 2;
+/// The most ranges of skipped numbers in an index. The earliest ones are joined.
+const MAX_SKIPPED: usize = 8;
 
 /// The report does not fit into its objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -39,6 +42,7 @@ pub struct Planner {
     sequence: u64,
     /// [`Index::origin`]; `None` until a lost report is written again.
     origin: Option<u64>,
+    skipped: Vec<Range<u64>>,
     parts: Vec<Part>,
     entries: usize,
     /// What the index in the host says; `None` if there is no valid one.
@@ -89,6 +93,7 @@ impl Planner {
             name: name.to_owned(),
             sequence: shards.chain(index.iter().map(|(sequence, _)| *sequence)).fold(seen, u64::max),
             origin: index.as_ref().map(|(_, index)| index.origin),
+            skipped: index.iter().flat_map(|(_, index)| index.skipped.clone()).collect(),
             is_outdated: index.as_ref().is_none_or(|(sequence, _)| *sequence < seen),
             losses: index.as_ref().and_then(|(_, index)| Some((index.losses?, index.site.as_ref()?.releases))),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
@@ -218,6 +223,13 @@ impl Planner {
             Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
         (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
         index.losses = self.losses.map(|(losses, _)| losses);
+        if self.header.is_some() {
+            self.skipped.extend((!self.has_written).then_some(self.sequence.saturating_add(1)..sequence));
+            if self.skipped.len() > MAX_SKIPPED {
+                self.skipped[0].start = self.skipped.remove(0).start;
+            }
+            index.skipped.clone_from(&self.skipped);
+        }
         let summary = format!("index of {} entries in {} shards", self.entries, self.parts.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
         (self.sequence, self.written, self.is_outdated, self.has_written) = (sequence, Some(wanted), false, true);

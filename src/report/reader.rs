@@ -101,6 +101,7 @@ impl Reader {
             shards,
             site: index.site.clone(),
             written: index.written,
+            skipped: index.skipped.clone(),
             losses: index.losses.unwrap_or_default(),
             statements,
         };

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::Arc,
 };
 
@@ -59,6 +60,8 @@ pub(crate) struct Index {
     pub(crate) written: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) losses: Option<Losses>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) skipped: Vec<Range<u64>>,
 }
 
 /// The contents of a shard.
@@ -227,7 +230,16 @@ impl Index {
             lists: report.lists.iter().filter_map(list).collect(),
             repeated: report.repeated.iter().filter_map(date).collect(),
         });
-        Self { origin, domain, scopes: scopes.collect(), shards, site: None, written: None, losses: None }
+        Self {
+            origin,
+            domain,
+            scopes: scopes.collect(),
+            shards,
+            site: None,
+            written: None,
+            losses: None,
+            skipped: Vec::new(),
+        }
     }
 
     /// Reads the index of a report, with its sequence number.

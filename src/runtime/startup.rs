@@ -34,6 +34,8 @@ pub(crate) struct Startup {
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
     pub(crate) has_other_servers: bool,
+    /// The links are read, but show that the saved state or the host is behind the other sites.
+    pub(crate) lags: bool,
     is_starting: bool,
 }
 
@@ -79,7 +81,7 @@ impl Startup {
             self.awaits_names = false;
             self.probes.take_if(|_| !self.awaits_probes);
         }
-        let awaits_host = self.has_other_servers && (self.awaits_links || self.awaits_zones);
+        let awaits_host = self.lags || self.has_other_servers && (self.awaits_links || self.awaits_zones);
         self.is_starting &= awaits_host || self.awaits_probes || self.sources.is_some() || !(has_zones || sync.zones);
     }
 
