@@ -266,7 +266,9 @@ impl Driver {
     fn note_lease(&mut self, leads: bool) {
         let Some(lease) = self.zone.lease() else { return };
         let before = std::mem::replace(&mut self.lease, lease.status());
-        self.stale |= before.behind != self.lease.behind || before.gap != self.lease.gap;
+        self.stale |= before.behind != self.lease.behind
+            || before.gap != self.lease.gap
+            || before.repeated != self.lease.repeated;
         self.told.send_if_modified(|report| {
             if !leads {
                 report.last_error = self.lease.error.as_ref().map(|error| format!("the lease record: {error}"));

@@ -281,6 +281,20 @@ async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
 }
 
 #[tokio::test]
+async fn repeated_entries_are_outdated_whatever_the_sequence() {
+    let (store, [mut a]) = linked(["a"]).await;
+    a.publish(&wishes(&["www 60 A 192.0.2.2", "new 60 A 192.0.2.2"])).await;
+    let restored = wishes(&["www 60 A 192.0.2.1", "other 60 A 192.0.2.9"]);
+    let all = || ["www", "new", "other"].map(|label| published(&store, label));
+    a.view.repeated.insert("a".into());
+    a.publish(&restored).await;
+    assert_eq!(all(), ["192.0.2.2", "192.0.2.2", "192.0.2.9"]);
+    a.view.repeated.clear();
+    a.publish(&restored).await;
+    assert_eq!(all(), ["192.0.2.1", "", "192.0.2.9"]);
+}
+
+#[tokio::test]
 async fn a_change_from_a_report_that_arrives_outdated_is_not_published() {
     let (store, [mut a, mut b]) = linked(["a", "b"]).await;
     let www = |host: u8| Wishes::of(&apex(), &[&format!("www 60 A 192.0.2.{host}")]).expect("records");

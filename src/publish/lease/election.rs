@@ -153,7 +153,7 @@ impl Election {
         }
         if self.term.is_none() {
             self.failed.take_if(|failed| now >= *failed + FAILURE_MEMORY);
-        } else if self.behind().next().is_none() {
+        } else if self.behind().next().is_none() && self.view.repeated.is_empty() {
             self.own_names.clear();
         }
         self.settle_doubts();
@@ -417,7 +417,7 @@ impl Election {
         others.filter(|(name, site)| site.version() < self.published(name) || self.doubted.contains_key(*name))
     }
 
-    pub(super) fn gap(&self) -> Option<Gap> {
+    fn gap(&self) -> Option<Gap> {
         if self.record.is_some() && self.lacks_link() {
             Some(Gap::Link)
         } else if self.view.lacks_report {
@@ -489,6 +489,7 @@ impl Election {
             is_held: self.term.is_some(),
             behind: self.behind().map(|(name, _)| name.clone()).collect(),
             gap: self.gap(),
+            repeated: if self.holds_lease() { self.view.repeated.clone() } else { BTreeSet::new() },
             is_excluded: self.is_excluded(),
             error: self.error.clone(),
         }

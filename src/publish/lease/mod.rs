@@ -98,6 +98,8 @@ pub struct SiteView {
     pub is_coordinator: bool,
     /// Some health checks have no result yet.
     pub awaits_probes: bool,
+    /// The clusters that their site has not read since its start. A new report may repeat their entries from a backup.
+    pub repeated: BTreeSet<ClusterName>,
     /// All linked sites, including the own one; empty without a link.
     pub sites: BTreeMap<SiteName, LinkedSite>,
 }
@@ -132,6 +134,8 @@ pub struct LeaseStatus {
     pub behind: BTreeSet<SiteName>,
     /// What this site lacks beside the addresses of those sites.
     pub gap: Option<Gap>,
+    /// [`SiteView::repeated`], at the holder.
+    pub repeated: BTreeSet<ClusterName>,
     /// There is a lease that this site may not hold.
     pub is_excluded: bool,
     /// Why the lease cannot be read or written.
@@ -287,10 +291,13 @@ impl ZoneLease {
         self.election().note_publishing(has_failed);
     }
 
-    /// The sites of [`LeaseStatus::behind`] with their clusters, and [`LeaseStatus::gap`].
-    pub(crate) fn outdated(&self) -> (BTreeMap<SiteName, Vec<ClusterName>>, Option<Gap>) {
+    /// The status, and the clusters of which the destination may have newer addresses.
+    pub(crate) fn outdated(&self) -> (LeaseStatus, BTreeSet<ClusterName>) {
         let election = self.election();
-        (election.behind().map(|(name, site)| (name.clone(), site.clusters.clone())).collect(), election.gap())
+        let status = election.status();
+        let clusters =
+            election.behind().flat_map(|(_, site)| &site.clusters).chain(&status.repeated).cloned().collect();
+        (status, clusters)
     }
 
     pub(crate) fn note_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>, knowledge: Knowledge) {

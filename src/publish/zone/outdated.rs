@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     RoutedName,
-    lease::{Gap, Knowledge, ZoneLease},
+    lease::{Gap, Knowledge, LeaseStatus, ZoneLease},
 };
 
 /// What a holder knows only from older reports.
@@ -41,13 +41,14 @@ pub(super) struct Outdated<'a> {
 impl<'a> Outdated<'a> {
     /// `None` if the holder has all that the lease names.
     pub(super) fn of(lease: &'a ZoneLease) -> Option<Self> {
-        let (sites, gap) = lease.outdated();
+        let (LeaseStatus { behind, gap, repeated, .. }, clusters) = lease.outdated();
         let reason = match gap {
             Some(Gap::Link) => "the name may come from a site whose link is missing here".to_owned(),
             Some(Gap::Report) => "the name may depend on a server whose report is missing here".to_owned(),
-            _ => format!("site {} may have newer facts than its last report here", sites.keys().next()?),
+            _ if behind.is_empty() => format!("cluster {} has not been read since its site started", repeated.first()?),
+            _ => format!("site {} may have newer facts than its last report here", behind.first()?),
         };
-        Some(Self { lease, clusters: sites.into_values().flatten().collect(), gap, writable: BTreeSet::new(), reason })
+        Some(Self { lease, clusters, gap, writable: BTreeSet::new(), reason })
     }
 
     /// False if any name may have targets of a site of which nothing is known.

@@ -2,6 +2,7 @@
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
+    Scope,
     check::{Diagnostic, Reason, shorten},
     site::{Contact, Link},
 };
@@ -48,7 +49,14 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     for name in roster.servers().map(|(name, _)| name).chain(roster.is_server().then(|| roster.name())) {
         view.sites.entry(name.clone()).and_modify(|site| site.is_server = true);
     }
+    let repeated_here = state.report_dates();
     for (name, cluster) in state.engine().cluster_states() {
+        let scope = Scope::Member(name.clone());
+        let is_repeated = match cluster.site.as_ref().and_then(|site| roster.peers().get(site)?.report.as_ref()) {
+            Some(report) => report.scopes.get(&scope).is_some_and(|scope| !scope.repeated.is_empty()),
+            None => repeated_here.keys().any(|list| list.scope == scope),
+        };
+        view.repeated.extend(is_repeated.then(|| name.clone()));
         if let Some(site) = cluster.site.as_ref().and_then(|site| view.sites.get_mut(site)) {
             site.clusters.push(name.clone());
         }
