@@ -37,7 +37,11 @@ pub async fn run_agent(components: Components, mut inbox: Inbox, stop: impl Futu
                     continue;
                 }
             },
-            (event, _) = first(sources.iter_mut().map(|source| source.next())) => (Input::Source(event), None),
+            (event, index) = first(sources.iter_mut().map(|source| source.next())) => {
+                // A busy source must not starve those after it.
+                sources.rotate_left(index + 1);
+                (Input::Source(event), None)
+            }
             _ = first(subscribers.iter_mut().map(|subscriber| subscriber.wake())) => (Input::Tick, None),
             () = sleep_until(deadline) => (Input::Tick, None),
         };
