@@ -78,3 +78,26 @@ pub(crate) fn encode(report: &SiteReport, lists: &Dates, name: &str) -> Vec<(Str
     }
     copy.plan(Timestamp(0), Duration::ZERO).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::{ResourceKind, Scope};
+
+    use super::*;
+    use crate::Reader;
+
+    #[test]
+    fn a_list_that_no_version_knows_stays_unread_beside_a_kept_one_after_a_restart() {
+        let [kept, unread] = [ResourceKind::DiscoveredService, ResourceKind::HttpRoute]
+            .map(|kind| ListId { scope: Scope::Member("ohio".into()), kind });
+        let (mut host, mut saved, mut reader) = (Objects::new(), Objects::new(), Reader::new("mcdns"));
+        for state in [ListState::Current, ListState::Unread] {
+            let mut planner = Planner::resume("mcdns", &host, 0);
+            planner.set_lists("".into(), [(kept.clone(), state), (unread.clone(), ListState::Unread)]);
+            host.extend(planner.plan(Timestamp(1), Duration::ZERO).unwrap());
+            saved.extend(reader.read(&host).unwrap().unwrap().objects);
+        }
+        let report = Reader::new("mcdns").read(&saved).unwrap().unwrap().report;
+        assert!(report.knows(&kept) && !report.knows(&unread));
+    }
+}

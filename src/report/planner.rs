@@ -43,6 +43,8 @@ pub struct Planner {
     /// [`Index::origin`]; `None` until a lost report is written again.
     origin: Option<u64>,
     skipped: Vec<Range<u64>>,
+    /// No version has been planned yet.
+    is_resumed: bool,
     parts: Vec<Part>,
     entries: usize,
     /// What the index in the host says; `None` if there is no valid one.
@@ -97,6 +99,7 @@ impl Planner {
             is_outdated: index.as_ref().is_none_or(|(sequence, _)| *sequence < seen),
             losses: index.as_ref().and_then(|(_, index)| Some((index.losses?, index.site.as_ref()?.releases))),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
+            is_resumed: true,
             parts,
             entries: 0,
             has_written: false,
@@ -223,13 +226,13 @@ impl Planner {
             Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
         (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
         index.losses = self.losses.map(|(losses, _)| losses);
-        if self.header.is_some() {
-            self.skipped.extend((!self.has_written).then_some(self.sequence.saturating_add(1)..sequence));
-            if self.skipped.len() > MAX_SKIPPED {
-                self.skipped[0].start = self.skipped.remove(0).start;
-            }
-            index.skipped.clone_from(&self.skipped);
+        if std::mem::take(&mut self.is_resumed) {
+            self.skipped.push(self.sequence.saturating_add(1)..sequence);
         }
+        if self.skipped.len() > MAX_SKIPPED {
+            self.skipped[0].start = self.skipped.remove(0).start;
+        }
+        index.skipped.clone_from(&self.skipped);
         let summary = format!("index of {} entries in {} shards", self.entries, self.parts.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
         (self.sequence, self.written, self.is_outdated, self.has_written) = (sequence, Some(wanted), false, true);

@@ -94,12 +94,14 @@ impl Reports {
         self.sources.values().any(|lists| lists.is_host_only)
     }
 
-    /// Dates the stale lists that a linked site has not read since the start.
+    /// Dates the stale lists that have not been read since the start. An unlinked site may be a restored linked one.
     pub(crate) fn dates(&self) -> BTreeMap<ListId, u64> {
         let is_stale = |list| self.states.get(list) == Some(&ListState::Stale);
-        let repeated = self.behind.iter().filter(|(list, _)| self.is_repeated(list) && is_stale(*list));
+        let repeated = self.behind.iter().filter(|(list, _)| !self.read.contains(list) && is_stale(*list));
         let dates = repeated.map(|(list, saved_at)| {
             let reported_at = self.report.as_ref().and_then(|report| report.date(list));
+            // Without a link, saved state has the date of each new version.
+            let saved_at = saved_at.filter(|_| self.link.is_some());
             (list.clone(), saved_at.map(date_of_saved).max(reported_at).unwrap_or_default())
         });
         dates.collect()
@@ -259,12 +261,14 @@ impl Reports {
             ListState::Stale => known_before.get(&list).copied().unwrap_or_else(|| Some(changed_at())),
             ListState::Unread => None,
         };
-        let reported_at = result.report.date(&list);
+        let scope = result.report.scopes.get(&list.scope);
+        let reported_at = result.report.date(&list).zip(scope);
+        let reported_at = reported_at.map(|(date, scope)| if self.link.is_some() { date } else { scope.sequence });
         // The health in these entries comes from this server's own probes, which go on while the inventory is stale.
         let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
         let prefers_own = if is_repeated {
             // The report only repeats the leader's saved state, whose readable inputs the leader still follows.
-            let repeated_at = result.report.scopes.get(&list.scope).and_then(|scope| scope.repeated.get(&list.kind));
+            let repeated_at = scope.and_then(|scope| scope.repeated.get(&list.kind));
             let is_echo = known_at.is_some_and(|at| repeated_at == Some(&date_of_saved(at)));
             self.leads && is_echo && !self.substituted.contains(&list)
         } else {

@@ -293,3 +293,28 @@ async fn a_site_learns_of_an_unreachable_member_from_its_copy_at_a_server_that_r
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_follower_at_a_restored_host_is_unready_until_it_reads_the_copy_that_a_lease_announces() {
+    scenario(async |hosts| {
+        let tokyo = hosts.start("tokyo", true).await;
+        let mut index = hosts.copy_at("ohio", 0).await;
+        drop(tokyo);
+        index["spec"]["sequence"] = json!(1_u64 << 50);
+        hosts.0["ohio"].put(index);
+        let _ohio = hosts.start("ohio", false).await;
+        until(async || {
+            let lease = hosts.0["tokyo"].object("leases", "mcdns-site-ohio", "mcdns-heartbeat")?;
+            lease["metadata"]["annotations"].get("mcdns.io/seen-sequence").cloned()
+        })
+        .await;
+        hosts.0["ohio"].fail("/mcdns-site-tokyo/", Fault::Status(401));
+        let follower = hosts.start("tokyo", false).await;
+        let why = follower.runtime.view(State::unready_reason).await.flatten().expect("a reason");
+        assert!(why.contains("latest report"), "{why}");
+        hosts.0["ohio"].mend();
+        until(async || follower.runtime.view(State::unready_reason).await?.is_none().then_some(())).await;
+        assert_eq!(follower.runtime.view(State::report_sequence).await, Some(1 << 50));
+    })
+    .await;
+}

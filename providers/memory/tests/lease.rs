@@ -286,10 +286,12 @@ async fn repeated_entries_are_outdated_whatever_the_sequence() {
     a.publish(&wishes(&["www 60 A 192.0.2.2", "new 60 A 192.0.2.2"])).await;
     let restored = wishes(&["www 60 A 192.0.2.1", "other 60 A 192.0.2.9"]);
     let all = || ["www", "new", "other"].map(|label| published(&store, label));
-    a.view.repeated.insert("a".into());
+    let own = peer(&mut a, "a");
+    (own.sequence, own.repeated) = (9, ["a".into()].into());
+    own.skipped.push(1..9);
     a.publish(&restored).await;
     assert_eq!(all(), ["192.0.2.2", "192.0.2.2", "192.0.2.9"]);
-    a.view.repeated.clear();
+    peer(&mut a, "a").repeated.clear();
     a.publish(&restored).await;
     assert_eq!(all(), ["192.0.2.1", "", "192.0.2.9"]);
 }

@@ -42,7 +42,14 @@ impl TestSite {
             let clusters = vec![(*name).into()];
             (
                 (*name).into(),
-                LinkedSite { is_server: true, epoch: 1, sequence: 1, config: (0, 0, 0), is_heard: true, clusters },
+                LinkedSite {
+                    is_server: true,
+                    epoch: 1,
+                    sequence: 1,
+                    is_heard: true,
+                    clusters,
+                    ..LinkedSite::default()
+                },
             )
         };
         let view = SiteView {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::site::SiteName;
+use mcdns_model::{ClusterName, site::SiteName};
 
 use super::{
     Arbiter, Gap, Knowledge, LeaseRecord, LeaseStatus, LinkedSite, OtherAgents, ReportVersion, SiteView, Swap,
@@ -153,7 +153,7 @@ impl Election {
         }
         if self.term.is_none() {
             self.failed.take_if(|failed| now >= *failed + FAILURE_MEMORY);
-        } else if self.behind().next().is_none() && self.view.repeated.is_empty() {
+        } else if self.behind().next().is_none() && self.repeated().next().is_none() {
             self.own_names.clear();
         }
         self.settle_doubts();
@@ -376,6 +376,7 @@ impl Election {
             failing: self.failed.is_some() || lacks_link || self.view.lacks_report,
             newest_epoch: sites.values().copied().fold(self.known.newest_epoch, u64::max),
             sites,
+            restored: reports.keys().filter(|name| self.is_restored(name)).cloned().collect(),
             reports,
             configs,
             other_agents,
@@ -415,6 +416,28 @@ impl Election {
     pub(super) fn behind(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
         let others = self.view.sites.iter().filter(|(name, _)| self.holds_lease() && **name != self.view.name);
         others.filter(|(name, site)| site.version() < self.published(name) || self.doubted.contains_key(*name))
+    }
+
+    /// Whether a site may repeat older entries than those that were published. After a mere restart, it does not.
+    fn is_restored(&self, name: &SiteName) -> bool {
+        let (published, is_noted) = (self.published(name), self.known.restored.contains(name));
+        let Some(site) = self.view.sites.get(name) else { return is_noted };
+        if site.repeated.is_empty() {
+            return is_noted && *name != self.view.name && site.version() < published.reported();
+        }
+        // A new leader may publish before its first report.
+        let is_before_report =
+            *name == self.view.name && self.known.writer != self.writer && site.version() < published;
+        let is_unlisted = self.known.other_agents.is_some() && !self.known.reports.contains_key(name);
+        let newest = published.1.saturating_add(published.2.into());
+        let is_skipped = |sequence| published.1 > 0 && site.skipped.iter().any(|range| range.contains(&sequence));
+        is_noted || is_before_report || is_unlisted || is_skipped(published.1) || is_skipped(newest)
+    }
+
+    /// The clusters whose addresses may come from a backup.
+    fn repeated(&self) -> impl Iterator<Item = &ClusterName> {
+        let restored = self.view.sites.iter().filter(|(name, _)| self.is_restored(name));
+        restored.flat_map(|(_, site)| site.clusters.iter().filter(|cluster| site.repeated.contains(*cluster)))
     }
 
     fn gap(&self) -> Option<Gap> {
@@ -489,7 +512,7 @@ impl Election {
             is_held: self.term.is_some(),
             behind: self.behind().map(|(name, _)| name.clone()).collect(),
             gap: self.gap(),
-            repeated: if self.holds_lease() { self.view.repeated.clone() } else { BTreeSet::new() },
+            repeated: if self.holds_lease() { self.repeated().cloned().collect() } else { BTreeSet::new() },
             is_excluded: self.is_excluded(),
             error: self.error.clone(),
         }

@@ -98,8 +98,6 @@ pub struct SiteView {
     pub is_coordinator: bool,
     /// Some health checks have no result yet.
     pub awaits_probes: bool,
-    /// The clusters that their site has not read since its start. A new report may repeat their entries from a backup.
-    pub repeated: BTreeSet<ClusterName>,
     /// All linked sites, including the own one; empty without a link.
     pub sites: BTreeMap<SiteName, LinkedSite>,
 }
@@ -119,6 +117,10 @@ pub struct LinkedSite {
     pub is_heard: bool,
     /// The clusters whose addresses come from its report.
     pub clusters: Vec<ClusterName>,
+    /// The clusters that it has not read since its start. A new report may repeat their entries from a backup.
+    pub repeated: BTreeSet<ClusterName>,
+    /// The sequence numbers that it does not remember to have used.
+    pub skipped: Vec<std::ops::Range<u64>>,
 }
 
 /// Who publishes a zone. Only the leader of a site reads leases.
@@ -134,7 +136,7 @@ pub struct LeaseStatus {
     pub behind: BTreeSet<SiteName>,
     /// What this site lacks beside the addresses of those sites.
     pub gap: Option<Gap>,
-    /// [`SiteView::repeated`], at the holder.
+    /// [`LinkedSite::repeated`] of restored sites, at the holder.
     pub repeated: BTreeSet<ClusterName>,
     /// There is a lease that this site may not hold.
     pub is_excluded: bool,

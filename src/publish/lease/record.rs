@@ -45,6 +45,9 @@ pub struct LeaseRecord {
     /// The configuration of each server that goes with `reports`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub configs: BTreeMap<SiteName, ConfigDigest>,
+    /// The sites that have forgotten a published report, until they have read all their clusters again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub restored: BTreeSet<SiteName>,
     /// The agents for which `reports` has no room.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_agents: Option<OtherAgents>,
@@ -104,6 +107,7 @@ impl LeaseRecord {
     pub(super) fn merge(&mut self, earlier: Self) {
         if self.counter < earlier.counter {
             self.retired.extend(earlier.retired);
+            self.restored.extend(earlier.restored);
             self.linked_epoch = self.linked_epoch.max(earlier.linked_epoch);
         }
         self.newest_epoch = self.newest_epoch.max(earlier.newest_epoch);

@@ -33,12 +33,11 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     view.unlinked_epoch = roster.unlinked_epoch();
     view.coordinator_term = roster.highest_term().map_or(0, |(term, _)| term);
     let site = |name: &str, link: &Link, sequence, is_heard| LinkedSite {
-        is_server: false,
         epoch: link.epoch,
         sequence,
         config: state.sites().digests.of(name),
         is_heard,
-        clusters: Vec::new(),
+        ..LinkedSite::default()
     };
     view.sites.insert(view.name.clone(), site(roster.name(), own, state.report_sequence(), true));
     for (name, peer) in roster.peers() {
@@ -49,15 +48,19 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     for name in roster.servers().map(|(name, _)| name).chain(roster.is_server().then(|| roster.name())) {
         view.sites.entry(name.clone()).and_modify(|site| site.is_server = true);
     }
-    let repeated_here = state.report_dates();
-    for (name, cluster) in state.engine().cluster_states() {
-        let scope = Scope::Member(name.clone());
-        let is_repeated = match cluster.site.as_ref().and_then(|site| roster.peers().get(site)?.report.as_ref()) {
-            Some(report) => report.scopes.get(&scope).is_some_and(|scope| !scope.repeated.is_empty()),
-            None => repeated_here.keys().any(|list| list.scope == scope),
+    let member = |scope: &Scope| if let Scope::Member(name) = scope { Some(name.clone()) } else { None };
+    for (name, site) in &mut view.sites {
+        let report = roster.peers().get(name).map_or(roster.own_report(), |peer| peer.report.as_ref());
+        site.skipped = report.map(|report| report.skipped.clone()).unwrap_or_default();
+        site.repeated = if name == roster.name() {
+            state.report_dates().keys().filter_map(|list| member(&list.scope)).collect()
+        } else {
+            let scopes = report.iter().flat_map(|report| &report.scopes);
+            scopes.filter(|(_, one)| !one.repeated.is_empty()).filter_map(|(scope, _)| member(scope)).collect()
         };
-        view.repeated.extend(is_repeated.then(|| name.clone()));
-        if let Some(site) = cluster.site.as_ref().and_then(|site| view.sites.get_mut(site)) {
+    }
+    for (name, cluster) in state.engine().cluster_states() {
+        if let Some(site) = view.sites.get_mut(cluster.site.as_ref().unwrap_or(roster.name())) {
             site.clusters.push(name.clone());
         }
     }

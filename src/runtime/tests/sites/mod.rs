@@ -1,13 +1,14 @@
 //! Three servers, an agent and a provider, under links, unlinks, lost regions, restores, one-way partitions and paused
 //! writers. `MCDNS_SEEDS`, divided by ten, sets the number of runs.
 //!
-//! 1. No ready server denies a name of a linked site, and the provider loses none.
-//! 2. The provider never goes back to an older address.
+//! 1. No ready server denies a name of a site that it can know to be linked, and the provider loses none.
+//! 2. The provider never goes back to an older address, and no ready server has an older one than a copy in its reach.
 //! 3. Some site publishes whenever one can.
 //! 4. Once the faults stop, all servers and the provider are right, one policy is in force, and no report is written.
 
 mod configuration;
 mod process;
+mod restores;
 mod scenarios;
 mod world;
 
@@ -51,6 +52,17 @@ enum Step {
     /// The host returns to the time of the last [`Step::BackUp`], and has a new Pod.
     Restore(usize),
     BackUp,
+    /// A site no longer reads its member, or only kinds that have no names.
+    Hide {
+        site: usize,
+        is_partial: bool,
+    },
+    /// A site reports a new address, and is then restored without its member and without contact to a server.
+    Forget {
+        site: usize,
+        is_partial: bool,
+        server: usize,
+    },
     /// The first site no longer reaches the API server of the second.
     Cut(usize, usize),
     Isolate(usize),
@@ -74,6 +86,8 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (site(), any::<bool>()).prop_map(|(site, has_state)| Step::Start { site, has_state }),
         3 => site().prop_map(Step::Restore),
         1 => Just(Step::BackUp),
+        2 => (site(), any::<bool>()).prop_map(|(site, is_partial)| Step::Hide { site, is_partial }),
+        2 => (site(), any::<bool>(), server()).prop_map(|(site, is_partial, server)| Step::Forget { site, is_partial, server }),
         3 => (site(), server()).prop_map(|(site, server)| Step::Cut(site, server)),
         3 => site().prop_map(Step::Isolate),
         1 => Just(Step::Reconnect),
@@ -150,6 +164,8 @@ impl Federation {
                 self.start(site, false);
             }
             Step::BackUp => self.backup = world.hosts.clone(),
+            Step::Hide { site, is_partial } => world.hidden.extend([(site, is_partial)]),
+            Step::Forget { site, is_partial, server } => self.forget(site, is_partial, server),
             Step::Cut(site, server) => world.cuts.extend([(site, server)]),
             Step::Isolate(site) => world.cuts.extend((0..4).flat_map(|other| [(site, other), (other, site)])),
             Step::Reconnect => world.cuts.clear(),
@@ -216,6 +232,9 @@ impl Federation {
     fn turn(&mut self, site: usize, pauses: bool) {
         let Some(process) = self.processes[site].as_mut().filter(|one| one.paused.is_none()) else { return };
         process.read(&self.world);
+        if !process.state.has_read_links() {
+            return;
+        }
         if site != AGENT && !self.blocked.contains(&site) {
             process.publish(&self.world, pauses);
         }
@@ -223,7 +242,8 @@ impl Federation {
             process.write_host(&mut self.world);
             process.deliver(&mut self.world);
         }
-        if site != AGENT && process.state.unready_reason().is_none() && self.world.has_current_links(site) {
+        if site != AGENT && process.state.unready_reason().is_none() && self.can_know_links(site) {
+            self.check_copies(site);
             for name in self.established.clone().into_iter().map(|other| SITES[other]) {
                 assert_ne!(self.query(site, name), Some([].into()), "{} denies {name}", SITES[site]);
             }
@@ -272,12 +292,17 @@ impl Federation {
             let is_published = self.published(SITES[holder]).contains(&self.world.address(holder));
             // Without the report of another server, a holder lacks its policies and only withdraws addresses.
             let is_informed = self.processes[holder].as_ref().unwrap().state.unread().next().is_none();
-            assert!(is_published || !is_informed, "{} does not publish", SITES[holder]);
+            assert!(
+                is_published || !is_informed || self.world.hidden.contains_key(&holder),
+                "{} does not publish",
+                SITES[holder]
+            );
         }
     }
 
     fn heal(&mut self) {
         self.world.cuts.clear();
+        self.world.hidden.clear();
         self.blocked.clear();
         (0..AGENT).for_each(|site| self.resume(site));
         for site in self.world.lost.clone() {

@@ -1,6 +1,11 @@
 //! The leader of one simulated site: the real state machine, transport, report and lease, with simulated I/O.
 
-use std::{collections::BTreeMap, net::IpAddr, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    path::Path,
+    sync::Arc,
+};
 
 use futures::FutureExt as _;
 use mcdns_engine::Options;
@@ -9,20 +14,20 @@ use mcdns_model::{
     InventoryReport, Object, ObjectKey, Resource, ResourceKind, Scope,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
-    site::{Links, SiteOptions},
+    site::{Contact, Links, SiteOptions},
     traffic::{AddressVerdict, ProbeResult},
 };
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{PublishedZone, lease::ZoneLease};
-use mcdns_report::{COPY_NAME, Encoded, Objects, Planner, Reader};
+use mcdns_report::{COPY_NAME, Encoded, Objects, Planner, Reader, Version};
 use mcdns_runtime::{
     Role, SourceId, State,
-    internal::{Change, Input, Setup, SourceEvent, saved_report, saved_sites, site_view},
+    internal::{Change, Input, LINKED_SITES, Setup, SourceEvent, saved_report, saved_sites, site_view},
 };
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::{
     SiteEvent,
-    transport::{Collector, Heartbeat},
+    transport::{Collector, Heartbeat, Seen},
 };
 use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
@@ -34,7 +39,15 @@ pub(super) struct Process {
     site: usize,
     pub(super) state: State,
     pub(super) store: Arc<SnapshotStore>,
+    pub(super) is_host_only: bool,
+    /// The state directory has the member.
+    is_saved: bool,
     collector: Collector,
+    /// The events that wait for the end of the start.
+    events: Vec<SiteEvent>,
+    /// The servers whose copy of the own report has been read.
+    reached: BTreeSet<usize>,
+    lists: Lists,
     reader: Reader,
     /// `None` until the report is resumed from the host.
     planner: Option<Planner>,
@@ -62,8 +75,11 @@ impl Process {
             let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
             (Arc::new(state), recovered)
         });
-        let (collector, mut reader) = (Collector::new(saved_sites(state.as_ref()).1), Reader::new(COPY_NAME));
-        let report = reader.read(&saved_report(state.as_ref())).ok().flatten().map(Change::Report);
+        let member = ObjectKey::observed_member(&SITES[site].into());
+        let is_saved = state.iter().flat_map(|(_, saved)| &saved.objects).any(|(key, _)| *key == member);
+        let (mut collector, mut reader) = (Collector::new(saved_sites(state.as_ref()).1), Reader::new(COPY_NAME));
+        let report = reader.read(&saved_report(state.as_ref())).ok().flatten();
+        let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
         let sources = [SourceKind::Labels].into();
         let setup = Setup {
             options: Some(Options::default()),
@@ -84,7 +100,12 @@ impl Process {
             site,
             state,
             store,
+            is_host_only: false,
+            is_saved,
             collector,
+            events: Vec::new(),
+            reached: BTreeSet::new(),
+            lists: Lists::default(),
             reader,
             planner,
             copied,
@@ -116,31 +137,37 @@ impl Process {
 
     /// Delivers what the watches and the probes find.
     pub(super) fn read(&mut self, world: &World) {
-        let (site, is_first) = (self.site, self.links.is_none());
-        let mut changes: Vec<_> = self.read_sites(world).into_iter().map(Change::Site).collect();
-        let mut own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
-        for server in world.servers_of(site).into_iter().filter(|_| is_first && site != AGENT) {
-            let known = own.as_ref().map_or(self.state.report_sequence(), |own| own.report.sequence);
-            if let Ok(Some(mut copy)) = Reader::new(COPY_NAME).read(&world.hosts[server].reports[site])
-                && copy.report.sequence > known
-            {
-                copy.objects = own.map(|own| own.objects).unwrap_or_default();
-                own = Some(copy);
-            }
+        let (site, events) = (self.site, self.read_sites(world));
+        self.events.extend(events);
+        if !self.state.has_read_links() && self.collector.is_in_doubt(world.elapsed) {
+            return self.process(Input::Tick, world);
         }
-        changes.extend(own.map(Change::Report));
-        let mut objects = world.objects(site);
-        objects.retain(|one| self.objects.insert(one.key.clone(), one.object.clone().unwrap()) != one.object);
-        if !objects.is_empty() {
-            let kinds = [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress];
-            let states =
-                kinds.map(|kind| (ListId { scope: Scope::Member(SITES[site].into()), kind }, ListState::Current));
-            changes.push(Change::Lists(Lists { states: states.into(), ..Lists::default() }));
-            changes.push(Change::Objects(objects, Some(InventoryReport::default())));
-        }
-        self.process(Input::Source(event(changes, true, false)), world);
+        let mut changes: Vec<_> = self.events.drain(..).map(Change::Site).collect();
+        let own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
+        changes.extend(own.inspect(|own| self.collector.note_own_report(&own.report)).map(Change::Report));
+        changes.extend(self.read_objects(world));
+        let mut event = event(changes, true, false);
+        event.status.as_mut().unwrap().unknown.extend(self.collector.server_ahead().map(|_| LINKED_SITES.to_owned()));
+        self.process(Input::Source(event), world);
         self.probe(world);
-        self.process(Input::Role(Role { leads: true, may_publish: true }), world);
+        self.process(Input::Role(Role { leads: !self.is_host_only, may_publish: true }), world);
+    }
+
+    fn read_objects(&mut self, world: &World) -> Vec<Change> {
+        let hidden = if self.is_host_only { Some(&false) } else { world.hidden.get(&self.site) };
+        let reads = |kind: ResourceKind| hidden.is_none_or(|is_partial| *is_partial && kind.is_for_records());
+        let mut objects = world.objects(self.site);
+        objects.retain(|one| one.key.scope == Scope::Host || reads(one.key.kind));
+        objects.retain(|one| self.objects.insert(one.key.clone(), one.object.clone().unwrap()) != one.object);
+        let states = [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress].map(|kind| {
+            let list = ListId { scope: Scope::Member(SITES[self.site].into()), kind };
+            let is_known = self.is_saved || self.lists.states.get(&list).is_some_and(|one| *one != ListState::Unread);
+            let unreadable = if is_known { ListState::Stale } else { ListState::Unread };
+            (list, if reads(kind) { ListState::Current } else { unreadable })
+        });
+        self.lists = Lists { states: states.into(), is_host_only: self.is_host_only };
+        let objects = (!objects.is_empty()).then(|| Change::Objects(objects, Some(InventoryReport::default())));
+        [Change::Lists(self.lists.clone())].into_iter().chain(objects).collect()
     }
 
     fn read_sites(&mut self, world: &World) -> Vec<SiteEvent> {
@@ -148,13 +175,22 @@ impl Process {
         let before = self.links.replace(links.clone());
         if before.as_ref() != Some(links) {
             self.collector.set_links(SITES[self.site], links);
+            for name in world.hosts[self.site].ready.iter().filter(|_| before.is_none()) {
+                self.collector.vouch_for(name);
+            }
             self.copies.clear();
             self.planner.take_if(|_| before.is_none_or(|before| before.is_empty() != links.is_empty()));
             events.push(SiteEvent::Links(links.clone()));
         }
-        for server in world.servers_of(self.site).into_iter().filter(|_| self.site != AGENT) {
+        for server in
+            world.servers_of(self.site).into_iter().filter(|server| !self.is_host_only || *server == self.site)
+        {
             let (host, at) = (&world.hosts[server], SITES[server].into());
-            for (author, name) in SITES.into_iter().enumerate() {
+            if server != self.site && self.reached.insert(server) {
+                let copy = Reader::new(COPY_NAME).read(&host.reports[self.site]).ok().flatten();
+                events.extend(self.collector.set_own_copy(&at, copy.map(|copy| copy.report)));
+            }
+            for (author, name) in SITES.into_iter().enumerate().filter(|_| self.site != AGENT) {
                 let copy = &host.reports[author];
                 if self.copies.insert((server, author), copy.clone()).as_ref() != Some(copy) {
                     self.collector.set_copy(&at, &name.into(), copy, COPY_NAME);
@@ -195,6 +231,9 @@ impl Process {
         for (name, peer) in sites.roster.peers() {
             host.links.entry(name.clone()).and_modify(|link| link.has_reported |= peer.report.is_some());
         }
+        let ready =
+            sites.roster.peers().iter().filter(|(_, one)| one.report.is_some() && one.contact == Contact::Heard);
+        host.ready = ready.map(|(name, _)| name.clone()).collect();
         let report = &mut host.reports[self.site];
         let planner = self.planner.get_or_insert_with(|| {
             let mut planner = Planner::resume(COPY_NAME, report, self.state.report_sequence().max(self.copied));
@@ -220,17 +259,24 @@ impl Process {
     /// Writes the report and the heartbeat to every server in reach.
     pub(super) fn deliver(&mut self, world: &mut World) {
         let (site, renewed) = (self.site, world.now(self.site));
-        let Some((version, epoch)) = self.version.as_ref().zip(epoch(&world.hosts[site].links, site)) else { return };
+        let Some((version, epoch)) = self.version.clone().zip(epoch(&world.hosts[site].links, site)) else { return };
         for server in world.servers_of(site) {
             let (stored, reported) = (Some(world.now(server)), Some((version.sequence(), renewed)));
+            let peer = self.state.sites().roster.peers().get(SITES[server]);
+            let seen = peer.and_then(|peer| peer.report.as_deref()).map(Seen::of).unwrap_or_default();
             let host = &mut world.hosts[server];
             if host.heartbeats[site].and_then(|last| last.reported).is_none_or(|(at, _)| at != version.sequence()) {
+                if let Some(report) = version.completed_from(&host.reports[site]) {
+                    let changes = vec![Change::Report(Version { report, objects: Vec::new() })];
+                    self.process(Input::Source(SourceEvent::new(SourceId("site-writer"), changes, None)), world);
+                    continue;
+                }
                 match version.plan_copy(&host.reports[site]) {
                     Ok(writes) => host.reports[site].extend(writes),
                     Err(sequence) => (self.planner, self.copied) = (None, self.copied.max(sequence)),
                 }
             }
-            host.heartbeats[site] = Some(Heartbeat { epoch, renewed, reported, stored });
+            host.heartbeats[site] = Some(Heartbeat { epoch, renewed, reported, stored, seen });
         }
     }
 

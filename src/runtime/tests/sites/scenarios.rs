@@ -120,7 +120,7 @@ fn a_holder_notices_an_edit_that_was_published_but_never_arrived() {
 fn a_restored_server_learns_of_later_unlinks_and_links_from_the_others() {
     for (site, name) in [(TOKYO, "tokyo"), (AGENT, "factory")] {
         let mut sites = Federation::new();
-        sites.run(&[Step::Unlink(site), Step::Wait(10), Step::Restore(OHIO)]);
+        sites.run(&[Step::Unlink(site), Step::Wait(10), Step::Restore(OHIO), Step::Wait(10)]);
         assert_eq!(sites.query(OHIO, name), Some([].into()));
         sites.run(&[Step::Heal, Step::BackUp, Step::Link(site), Step::Wait(15), Step::Restore(OHIO)]);
         assert_eq!(sites.query(OHIO, name), None);

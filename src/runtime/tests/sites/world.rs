@@ -12,7 +12,8 @@ use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, Object, ObjectKey, Observation, RecordId,
     Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
     discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, targets},
-    site::{Link, Links, SiteRole},
+    report::Entry,
+    site::{Link, Links, SiteName, SiteRole},
     traffic::{HealthCheck, Policy, Protocol, TrafficPolicy},
 };
 use mcdns_report::{COPY_NAME, Objects, Reader};
@@ -28,6 +29,8 @@ pub(super) const AGENT: usize = 3;
 pub(super) struct Host {
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
     pub(super) links: Links,
+    /// The Sites with the condition Ready.
+    pub(super) ready: Vec<SiteName>,
     /// By author, including the own site.
     pub(super) reports: [Objects; 4],
     pub(super) heartbeats: [Option<Heartbeat>; 4],
@@ -42,6 +45,8 @@ pub(super) struct World {
     pub(super) lost: BTreeSet<usize>,
     /// Each site with an API server that it cannot reach.
     pub(super) cuts: BTreeSet<(usize, usize)>,
+    /// The sites that cannot read the discovered Services of their member, each with whether it can read other kinds.
+    pub(super) hidden: BTreeMap<usize, bool>,
     /// How often the address of each member has changed.
     pub(super) moves: [u8; 4],
     pub(super) elapsed: Duration,
@@ -116,6 +121,16 @@ impl World {
     /// Later addresses of a member are higher.
     pub(super) fn address(&self, site: usize) -> Ipv4Addr {
         Ipv4Addr::new(10, site.try_into().unwrap(), self.moves[site], 1)
+    }
+
+    /// The address of a site in the copy of its report at a server.
+    pub(super) fn reported_address(&self, site: usize, server: usize) -> Option<Ipv4Addr> {
+        let report = Reader::new(COPY_NAME).read(&self.hosts[server].reports[site]).ok()??.report;
+        report.site.as_ref().filter(|header| Some(header.epoch) == epoch(&self.links, site))?;
+        let key = ObjectKey::member(&SITES[site].into(), ResourceKind::DiscoveredService, "shop", "web");
+        let Entry::Exporter(exporter) = &**report.shards[0].get(&key)? else { return None };
+        let mut addresses = (0..=self.moves[site]).map(|moves| Ipv4Addr::new(10, site.try_into().unwrap(), moves, 1));
+        addresses.find(|address| exporter.exports[0].1.addresses == targets([address.to_string()]))
     }
 
     pub(super) fn next_number(&mut self) -> u64 {
