@@ -61,7 +61,6 @@ impl TestSite {
             coordinator_term: 1,
             unlinked_epoch: 0,
             awaits_probes: false,
-            repeated: [].into(),
             sites: servers.iter().map(site).collect(),
         };
         let (leads, guard) = (Arc::new(watch::channel(true).1), GuardOptions { percent: 100, ..Default::default() });
