@@ -114,6 +114,12 @@ impl Reports {
 
     /// Sets the site's own link, once the Sites are known.
     pub(crate) fn set_link(&mut self, link: Option<&Link>) {
+        // An unlinked leader has given its saved state the date of each version, although it may be from a backup.
+        if let Some(report) = self.report.as_ref().filter(|_| self.link.is_none() && link.is_some()) {
+            for (list, at) in self.behind.iter_mut().filter(|(list, _)| !self.read.contains(list)) {
+                *at = at.map(|at| at.min(report.date(list).unwrap_or(at)));
+            }
+        }
         if !self.knows_link || self.link.as_ref() != link {
             (self.link, self.knows_link, self.is_dirty) = (link.cloned(), true, true);
         }

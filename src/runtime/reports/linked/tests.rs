@@ -501,3 +501,27 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     world.join(TOKYO, "tokyo", "tokyo", 2);
     world.expect(SERVERS, &[1, 2, 3]);
 }
+
+#[test]
+fn saved_state_from_before_a_link_is_not_reported_as_new_after_it() {
+    let mut world = World::unlinked();
+    world.settle();
+    let list = ListId { scope: Scope::Member("tokyo".into()), kind: ResourceKind::DiscoveredService };
+    let saved = serde_json::json!({"sequence": world.report(TOKYO).report.sequence, "behind": []});
+    let (mut reports, engine) = (crate::reports::Reports::default(), world.sites[TOKYO].state.engine());
+    reports.recover(serde_json::from_value(saved).unwrap());
+    reports.set_report(world.report(TOKYO).report, false);
+    reports.set_lists(
+        SourceId("kubernetes"),
+        Lists { states: [(list.clone(), ListState::Stale)].into(), ..Lists::default() },
+    );
+    reports.resolve(engine);
+    let mut objects = world.sites[TOKYO].report.clone();
+    let mut planner = Planner::resume("mcdns", &objects, 0);
+    planner.set_lists("galactic".into(), reports.states().clone());
+    planner.set_dates(reports.dates());
+    objects.extend(planner.plan(Timestamp(9_000_000), Duration::ZERO).unwrap());
+    reports.set_report(Reader::new("mcdns").read(&objects).unwrap().unwrap().report, true);
+    reports.set_link(Some(&Link::default()));
+    assert!(reports.dates()[&list] < 2_000_000);
+}
