@@ -12,7 +12,7 @@ use mcdns_runtime::{
     RuntimeHandle, SourceId, State,
     internal::{Commit, Subscriber},
 };
-use mcdns_sites::operations::{CORDON_LABEL, Task};
+use mcdns_sites::operations::Task;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::{sync::watch, task::JoinSet, time::sleep};
@@ -116,11 +116,7 @@ impl OrderStore {
     }
 
     async fn annotate(&self, resource: Resource, name: &str, annotations: impl Serialize) -> Result<(), OrderError> {
-        self.patch(resource, name, json!({"annotations": annotations})).await
-    }
-
-    async fn patch(&self, resource: Resource, name: &str, metadata: Value) -> Result<(), OrderError> {
-        let patch = json!({"metadata": metadata});
+        let patch = json!({"metadata": {"annotations": annotations}});
         let patched = self.host.merge(Place::object(resource, &self.namespace, name), &patch, LIMIT).await;
         let action = format!("patch {}.{}/{}", resource.plural, resource.group, OneLine(name));
         patched.map(drop).map_err(|error| OrderError { action, error })
@@ -131,14 +127,6 @@ impl OrderStore {
             Task::Annotate(cluster, reason) => {
                 let value = reason.as_deref().map(|reason| if reason.is_empty() { NO_REASON } else { reason });
                 self.annotate(CLUSTERS, cluster, json!({CORDON_ANNOTATION: value})).await
-            }
-            Task::Label(cluster, version, cordoned) => {
-                let labels = json!({"labels": {CORDON_LABEL: format!("{version}-{cordoned}")}});
-                match self.patch(CLUSTERS, cluster, labels).await {
-                    // Without `admin.hostActions`, annotations have no versions.
-                    Err(OrderError { error: ApiError::Forbidden { .. }, .. }) => Ok(()),
-                    result => result,
-                }
             }
             Task::DeleteDrain(name, uid) => self.delete_drain(name, uid).await,
             Task::Clear(site, key) => self.annotate(SITES, site, json!({key: null})).await,

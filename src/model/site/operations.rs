@@ -93,11 +93,11 @@ pub struct Sighting {
 }
 
 /// The tombstone of a Drain, and of all earlier ones with its name in its host.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Deletion {
-    /// When it was created.
+    /// None of them was created later.
     pub created: Option<Timestamp>,
-    /// Its last stamp version.
+    /// None had a higher stamp version.
     pub version: i64,
 }
 

@@ -10,6 +10,7 @@
 //! Every server repeats what it has learnt, so nothing depends on the site where it began.
 
 mod annotations;
+mod deletions;
 mod orders;
 mod schedules;
 
@@ -23,12 +24,12 @@ use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Timestamp,
     site::{
         Contact, SiteName,
-        operations::{AnnotationState, Delivery, Key, Order, Orders, Progress, Publication, Statement, Subject},
+        operations::{Delivery, Key, Order, Orders, Progress, Publication, Statement, Subject},
     },
 };
 
-pub use self::annotations::CORDON_LABEL;
-use self::annotations::ClusterCopy;
+pub use self::annotations::{Edits, Evidence, Sightings};
+use self::{annotations::Annotations, deletions::Deletions};
 use crate::{Roster, config::SharedConfig};
 
 /// An input from this site.
@@ -36,6 +37,10 @@ use crate::{Roster, config::SharedConfig};
 pub enum Event {
     /// The orders in the annotations of the own Site.
     Orders(Orders),
+    /// Inventory entries that were listed, created, restored or deleted, or whose annotation has changed.
+    Sightings(Sightings),
+    /// The report in the host has gone back to one with these edits.
+    RolledBack(Edits),
     /// Who writes the zones of this site's publishers.
     Publications(Vec<Publication>),
     /// How far this site's publishers are with a drain.
@@ -47,8 +52,6 @@ pub enum Event {
 pub enum Task {
     /// Sets the cordon annotation of a KubeFedCluster to a reason, or removes it.
     Annotate(ClusterName, Option<String>),
-    /// Sets [`CORDON_LABEL`] of a KubeFedCluster to a version, and whether the annotation cordons.
-    Label(ClusterName, i64, bool),
     /// Deletes the Drain with this name and UID.
     DeleteDrain(Arc<str>, Arc<str>),
     /// Removes the annotation of a reported order from the Site of this name.
@@ -67,12 +70,16 @@ pub struct Operations {
     orders: BTreeMap<Subject, Order>,
     /// The unsettled orders that the annotations agree with.
     met: BTreeMap<Subject, Order>,
-    clusters: BTreeMap<(SiteName, ClusterName), ClusterCopy>,
-    annotations: BTreeMap<(SiteName, ClusterName), AnnotationState>,
+    annotations: Annotations,
+    deletions: Deletions,
     progress: BTreeMap<Arc<str>, Arc<Progress>>,
     tasks: Vec<Task>,
     changed: BTreeSet<Key>,
     is_dirty: bool,
+    /// The host has been listed.
+    is_synced: bool,
+    /// This replica writes the report.
+    leads: bool,
     /// The engine's revision of drains and the leadership at the last review, if nothing else has changed since.
     reviewed: Option<(u64, bool)>,
 }
@@ -134,6 +141,11 @@ impl Operations {
         self.is_dirty = true;
         match event {
             Event::Orders(orders) => self.inbox = orders,
+            Event::Sightings(sightings) => self.annotations.note_sightings(sightings),
+            Event::RolledBack(edits) => {
+                self.annotations.note_rollback(edits);
+                self.deletions.note_loss();
+            }
             Event::Publications(publications) => {
                 self.publications = Some(publications);
                 self.changed.insert(Key::Publications);
@@ -142,6 +154,12 @@ impl Operations {
                 self.deliveries.insert(checkpoint.name.clone(), (checkpoint, deliveries));
             }
         }
+    }
+
+    /// Notes whether the host has been listed, and whether this replica leads.
+    pub(crate) fn set_progress(&mut self, is_synced: bool, leads: bool) {
+        self.is_dirty |= self.is_synced != is_synced;
+        (self.is_synced, self.leads) = (is_synced, leads);
     }
 
     /// Takes a change in the report of a server, which may be this one.
@@ -160,7 +178,7 @@ impl Operations {
         let mut is_changed = false;
         if std::mem::take(&mut self.is_dirty) || context != self.context {
             (self.context, self.reviewed) = (context, None);
-            self.merge_annotations();
+            self.merge_deletions();
             if roster.is_linked() {
                 self.merge_orders();
             } else {
@@ -169,6 +187,7 @@ impl Operations {
                 self.orders.clear();
                 self.progress.clear();
                 self.tasks.clear();
+                self.deletions.note_loss();
             }
             is_changed = engine.set_shared_drains(roster.is_linked().then(|| self.shared_drains()));
         }
@@ -179,7 +198,8 @@ impl Operations {
     /// resolve again.
     pub fn review(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) -> bool {
         if !self.is_dirty {
-            self.review_orders(roster, engine, leads, now);
+            self.review_deletions(engine, leads, now);
+            self.review_orders(roster, engine, leads);
             let state = (engine.drains_revision(), leads);
             if self.reviewed.replace(state) != Some(state) {
                 self.review_drains(engine, leads, now);
@@ -209,9 +229,10 @@ impl Operations {
     /// The keys of this site's statements.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let (orders, drains) = (self.orders.keys().cloned(), self.progress.keys().cloned());
-        let annotations = self.annotations.keys().cloned().map(|(site, cluster)| Key::Annotation(site, cluster));
+        let annotations = self.annotations.newest.keys().cloned().map(|(site, cluster)| Key::Annotation(site, cluster));
+        let deletions = self.deletions.tombstones.keys().cloned().map(|(site, drain)| Key::Deletion(site, drain));
         let publications = self.publications.iter().map(|_| Key::Publications);
-        orders.map(Key::Order).chain(drains.map(Key::Drain)).chain(annotations).chain(publications)
+        orders.map(Key::Order).chain(drains.map(Key::Drain)).chain(annotations).chain(deletions).chain(publications)
     }
 
     /// One of this site's statements.
@@ -223,7 +244,10 @@ impl Operations {
             }
             Key::Drain(name) => self.progress.get(name).cloned().map(Statement::Drain),
             Key::Annotation(site, cluster) => {
-                self.annotations.get(&(site.clone(), cluster.clone())).cloned().map(Statement::Annotation)
+                self.annotations.newest.get(&(site.clone(), cluster.clone())).cloned().map(Statement::Annotation)
+            }
+            Key::Deletion(site, drain) => {
+                self.deletions.tombstones.get(&(site.clone(), drain.clone())).copied().map(Statement::Deletion)
             }
             Key::Publications => self.publications.clone().map(Statement::Publications),
         }

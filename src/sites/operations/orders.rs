@@ -22,7 +22,7 @@ use mcdns_model::{
 use super::{Operations, Task, replace};
 use crate::Roster;
 
-/// The number of tombstones that stay after all servers have seen them, for a site that is restored from a backup.
+/// The number of removals that stay after all servers have seen them. A restored site issues older ones again.
 const SPARE_TOMBSTONES: usize = 200;
 
 impl Operations {
@@ -70,7 +70,7 @@ impl Operations {
         copies
     }
 
-    /// Keeps the greatest order on each subject, and drops the oldest tombstones that no report needs.
+    /// Keeps the greatest order on each subject, and drops the oldest removals that no report needs.
     pub(super) fn merge_orders(&mut self) {
         let stated = self.received.values().flat_map(BTreeMap::values).filter_map(|statement| match statement {
             Statement::Order(order, _) => Some(order),
@@ -78,12 +78,8 @@ impl Operations {
         });
         let all: BTreeSet<&Order> = stated.chain(self.inbox.values()).chain(self.orders.values()).collect();
         let uids = self.context.copies.values().flat_map(BTreeMap::values);
-        let mut needed: BTreeSet<_> = uids.cloned().map(Subject::Removal).collect();
-        let mut merged = BTreeMap::new();
-        for order in all {
-            merged.insert(order.subject.clone(), order.clone());
-            needed.extend(pending_cluster(order).cloned().map(Subject::Cordon));
-        }
+        let uids: BTreeSet<_> = uids.collect();
+        let mut merged: BTreeMap<_, _> = all.into_iter().map(|order| (order.subject.clone(), order.clone())).collect();
         // A restored copy has a new UID. It must stay removed if its stamp changes.
         for (name, copies) in &self.context.copies {
             for uid in copies.values() {
@@ -94,7 +90,14 @@ impl Operations {
                 }
             }
         }
-        let spare = merged.values().filter(|order| !needed.contains(&order.subject));
+        let is_removed = |uid: &Arc<str>| merged.contains_key(&Subject::Removal(uid.clone()));
+        let spare = merged.values().filter(|order| match &order.subject {
+            Subject::Cordon(_) => false,
+            Subject::Removal(uid) => !uids.contains(uid),
+            Subject::Revision(name, _) => {
+                !self.context.copies.get(name).is_some_and(|all| all.values().any(is_removed))
+            }
+        });
         let spare: BTreeSet<_> = spare.map(|order| (Reverse(order.version), order.subject.clone())).collect();
         for (_, subject) in spare.iter().skip(SPARE_TOMBSTONES) {
             merged.remove(subject);
@@ -105,17 +108,19 @@ impl Operations {
     pub(super) fn ordered_cordons(&self) -> BTreeMap<ClusterName, bool> {
         let ordered =
             self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.reason.is_some())));
-        self.cordons_before_restore().chain(ordered).collect()
+        self.annotations.overrides.clone().into_iter().chain(ordered).collect()
     }
 
     /// Lets the leader compare the orders with the objects, and settle them.
-    pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) {
+    pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool) {
         let mut met = BTreeMap::new();
-        let mut tasks = if leads { self.annotation_tasks(now) } else { BTreeMap::new() };
+        let mut tasks = if leads { self.annotation_tasks(engine) } else { BTreeMap::new() };
         let pending = self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.clone())));
-        for (cluster, order) in pending.filter(|(cluster, _)| leads && !self.is_restored(cluster)).collect::<Vec<_>>() {
+        for (cluster, order) in pending.filter(|_| leads).collect::<Vec<_>>() {
             let is_cordon = order.reason.is_some();
-            if engine.own_cordon_annotation(&cluster) == Some(!is_cordon) {
+            if self.accept_restored(&cluster, is_cordon) {
+                tasks.remove(&cluster);
+            } else if engine.own_cordon_annotation(&cluster) == Some(!is_cordon) {
                 tasks.insert(cluster.clone(), Task::Annotate(cluster, order.reason));
             } else if engine.has_cordon_annotation(&cluster) == is_cordon {
                 if self.is_met_everywhere(roster, &cluster, &order) {

@@ -24,6 +24,7 @@ use mcdns_model::{
     report::TRAFFIC_CONDITION,
 };
 use mcdns_report::Version;
+use mcdns_sites::operations::Sightings;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -82,6 +83,7 @@ struct Pending {
     inventory: InventoryReport,
     report: Option<Version>,
     is_report_unusable: bool,
+    sightings: Sightings,
     renewals: Vec<mpsc::Sender<()>>,
     /// Arrival time of the oldest change.
     since: Option<Instant>,
@@ -316,7 +318,7 @@ impl Aggregator {
             let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, renewals, .. } =
                 &self.pending;
             let is_empty = observations.is_empty() && standings.is_empty() && verdicts.is_empty() && report.is_none();
-            let is_empty = is_empty && renewals.is_empty();
+            let is_empty = is_empty && renewals.is_empty() && self.pending.sightings.is_empty();
             return !is_empty || *is_report_unusable || *inventory != InventoryReport::default() || self.has_progress;
         }
         let waited = self.started.elapsed() >= FIRST_BATCH_TIMEOUT;
@@ -339,8 +341,17 @@ impl Aggregator {
     fn batch(&mut self) -> KubernetesBatch {
         self.withdraw_verdicts();
         self.seed_from_status();
-        let Pending { observations, standings, verdicts, inventory, report, is_report_unusable, renewals, since } =
-            std::mem::take(&mut self.pending);
+        let Pending {
+            observations,
+            standings,
+            verdicts,
+            inventory,
+            report,
+            is_report_unusable,
+            sightings,
+            renewals,
+            since,
+        } = std::mem::take(&mut self.pending);
         // Comparing the lists of all members would cost too much for a batch that has only objects of members.
         let is_routine = self.first_sent && !self.has_progress && inventory == InventoryReport::default();
         let lists = if is_routine { None } else { self.changed_lists() };
@@ -363,6 +374,7 @@ impl Aggregator {
             since: since.filter(|_| !first),
             first,
             has_host: self.host_ready_at.is_some(),
+            sightings,
             renewals,
         }
     }
@@ -457,7 +469,11 @@ impl Aggregator {
             // The sender has been removed.
             (Some(_), None) => return,
         };
-        let Changes { observations, standings, clusters, status_writers, localities, status_objects } = changes;
+        let Changes { observations, standings, clusters, sightings, status_writers, localities, status_objects } =
+            changes;
+        if self.site_report.is_some() {
+            self.pending.sightings.extend(sightings);
+        }
         self.pending.since.get_or_insert_with(Instant::now);
         self.status_objects.extend(status_objects);
         let moved = observations.iter().any(|one| one.key.kind == ResourceKind::Node);

@@ -5,6 +5,7 @@ use std::time::Instant;
 use mcdns_api::StandingChange;
 use mcdns_model::{ClusterName, InventoryReport, Observation, health::Verdict, report::Lists};
 use mcdns_report::Version;
+use mcdns_sites::operations::Sightings;
 use tokio::sync::mpsc;
 
 use super::Progress;
@@ -37,6 +38,8 @@ pub struct KubernetesBatch {
     pub first: bool,
     /// The required kinds of the host have been listed. Before that, a batch has only saved objects.
     pub(crate) has_host: bool,
+    /// The news about cordon annotations, if the site's report is read.
+    pub(crate) sightings: Sightings,
     /// Dropping these completes [`Handle::renew_health`](super::Handle::renew_health).
     #[expect(dead_code, reason = "they are only dropped")]
     pub(crate) renewals: Vec<mpsc::Sender<()>>,

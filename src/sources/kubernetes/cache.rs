@@ -25,6 +25,7 @@ use super::{
     fault::Fault,
     host_status, member_spec,
     report::Meter,
+    sightings::Witness,
     standing,
 };
 use crate::objects::{Namespaces, One, ResourceType, read_one};
@@ -134,6 +135,7 @@ pub(super) struct ObjectSink {
     namespaces: Namespaces,
     resource: &'static ResourceType,
     changes: Changes,
+    witness: Witness,
 }
 
 impl ObjectSink {
@@ -154,6 +156,7 @@ impl ObjectSink {
             namespaces: Namespaces::new(),
             resource,
             changes: Changes::default(),
+            witness: Witness::default(),
         }
     }
 
@@ -237,6 +240,7 @@ impl ObjectSink {
 
 impl Sink for ObjectSink {
     fn begin(&mut self) {
+        self.witness.begin_list();
         let mut cache = lock(&self.cache);
         cache.round = cache.round.wrapping_add(1);
     }
@@ -263,6 +267,9 @@ impl Sink for ObjectSink {
         if key.kind == ResourceKind::Cluster || inventory.is_some() {
             let member = object.is_some().then(|| member_spec::read(text, inventory)).flatten();
             self.changes.clusters.push((key.clone(), member));
+            if let Some(seen) = object.as_ref().and_then(|one| self.witness.see(&key, one, &resource_version, text)) {
+                self.changes.sightings.insert(key.clone(), Some(seen));
+            }
         }
         if self.host_only {
             if let Some((status_key, status, localities)) = host_status::read(text, &key) {
@@ -288,6 +295,7 @@ impl Sink for ObjectSink {
         if let Some(companion) = &self.resource.companion {
             self.remove(companion.key(&key));
         }
+        self.witness.forget(&key);
         self.remove(key);
         Ok(resource_version)
     }
@@ -349,6 +357,7 @@ impl Changes {
         }
         if key.kind == ResourceKind::Cluster || key.kind.inventory().is_some() {
             self.clusters.push((key.clone(), None));
+            self.sightings.insert(key.clone(), None);
         }
         if slot.object.is_some() {
             self.observations.push(Observation { key, object: None });

@@ -36,6 +36,7 @@ mod member_spec;
 mod proxy;
 mod report;
 mod resource;
+mod sightings;
 pub(crate) mod site_report;
 pub(crate) mod sites;
 mod standing;

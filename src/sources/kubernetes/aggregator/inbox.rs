@@ -3,6 +3,7 @@
 use mcdns_api::StandingChange;
 use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
 use mcdns_report::{Unusable, Version};
+use mcdns_sites::operations::Sightings;
 use tokio::sync::mpsc;
 
 use crate::kubernetes::{
@@ -54,6 +55,8 @@ pub(in crate::kubernetes) struct Changes {
     pub(in crate::kubernetes) standings: Vec<StandingChange>,
     /// The connection settings of inventory entries; `None` for those that are gone.
     pub(in crate::kubernetes) clusters: Vec<(ObjectKey, Option<MemberSpec>)>,
+    /// The news about the cordons of some of those entries.
+    pub(in crate::kubernetes) sightings: Sightings,
     /// The field manager that last wrote the status of each KubeFedCluster.
     pub(in crate::kubernetes) status_writers: Vec<(ClusterName, Option<String>)>,
     /// Cluster locations from record statuses.

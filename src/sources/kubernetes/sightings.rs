@@ -1,0 +1,108 @@
+//! Collects the evidence by which linked sites tell an edit of a cordon annotation from a restore.
+
+use std::collections::BTreeMap;
+
+use mcdns_model::{Object, ObjectKey, RESTORE_LABEL, Resource, site::operations::Sighting};
+use mcdns_sites::operations::Evidence;
+use serde_json::Value;
+
+/// The last reported state of the inventory entries of one watch.
+#[derive(Debug, Default)]
+pub(super) struct Witness {
+    seen: BTreeMap<ObjectKey, Sighting>,
+}
+
+impl Witness {
+    /// A list begins, so changes may have been missed.
+    pub(super) fn begin_list(&mut self) {
+        self.seen.clear();
+    }
+
+    pub(super) fn forget(&mut self, key: &ObjectKey) {
+        self.seen.remove(key);
+    }
+
+    /// Takes an object with its resource version and its text. Returns `None` unless it has news about a cordon.
+    pub(super) fn see(
+        &mut self,
+        key: &ObjectKey,
+        object: &Object,
+        version: &str,
+        text: &str,
+    ) -> Option<(Sighting, Evidence)> {
+        let Resource::Cluster(fact) = &object.resource else { return None };
+        let seen = Sighting {
+            created: object.created,
+            revision: version.parse().unwrap_or_default(),
+            restore: fact.labels.get(RESTORE_LABEL).cloned(),
+            cordoned: fact.cordoned,
+        };
+        // Velero can also restore in place.
+        let evidence =
+            match self.seen.get(key).filter(|before| seen.restore.is_none() || seen.restore == before.restore) {
+                Some(before) if before.cordoned == seen.cordoned => return None,
+                Some(_) => Evidence::Watched,
+                None if seen.restore.is_some() && is_annotated_after_creation(text) => Evidence::AfterRestore,
+                None => Evidence::Found,
+            };
+        self.seen.insert(key.clone(), seen.clone());
+        Some((seen, evidence))
+    }
+}
+
+/// A restore keeps the managed fields of the backup, or dates them like the object.
+fn is_annotated_after_creation(text: &str) -> bool {
+    let object: Value = serde_json::from_str(text).unwrap_or_default();
+    let time = |value: &Value| value.as_str()?.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_second);
+    let managers = object["metadata"]["managedFields"].as_array().into_iter().flatten();
+    let owners = managers.filter(|one| one["fieldsV1"]["f:metadata"]["f:annotations"]["f:mcdns.io/cordon"].is_object());
+    let editors = owners.filter(|one| !one["manager"].as_str().is_some_and(|name| name.starts_with("velero")));
+    editors.filter_map(|one| time(&one["time"])).max() > time(&object["metadata"]["creationTimestamp"])
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::{ClusterFact, ResourceKind};
+    use serde_json::json;
+
+    use super::*;
+
+    fn see(witness: &mut Witness, cordoned: bool, restore: Option<&str>, text: &str) -> Option<Evidence> {
+        let labels = restore.map(|name| (RESTORE_LABEL.to_owned(), name.to_owned())).into_iter().collect();
+        let object = Object::new(Resource::Cluster(ClusterFact { labels, cordoned, ..ClusterFact::default() }.into()));
+        Some(witness.see(&ObjectKey::host(ResourceKind::Cluster, "system", "c1"), &object, "7", text)?.1)
+    }
+
+    #[test]
+    fn a_change_is_watched_unless_a_list_or_a_new_restore_brings_it() {
+        let mut witness = Witness::default();
+        for (cordoned, restore, expected) in [
+            (false, None, Some(Evidence::Found)),
+            (false, None, None),
+            (true, None, Some(Evidence::Watched)),
+            (false, Some("monday"), Some(Evidence::Found)),
+            (true, Some("monday"), Some(Evidence::Watched)),
+            (false, None, Some(Evidence::Watched)),
+        ] {
+            assert_eq!(see(&mut witness, cordoned, restore, ""), expected);
+        }
+        witness.begin_list();
+        assert_eq!(see(&mut witness, true, None, ""), Some(Evidence::Found));
+    }
+
+    #[test]
+    fn managed_fields_show_a_cordon_after_a_restore() {
+        for (manager, year, expected) in [
+            ("kubectl", 2021, Evidence::AfterRestore),
+            ("kubectl", 2019, Evidence::Found),
+            ("velero-server", 2021, Evidence::Found),
+        ] {
+            let fields = json!({"f:metadata": {"f:annotations": {"f:mcdns.io/cordon": {}}}});
+            let text = json!({"metadata": {"creationTimestamp": "2020-01-01T00:00:00Z", "managedFields": [
+                {"manager": manager, "time": format!("{year}-01-01T00:00:00Z"), "fieldsV1": fields},
+                {"manager": "mcdns", "time": "2022-01-01T00:00:00Z", "fieldsV1": {"f:status": {}}},
+            ]}});
+            assert_eq!(see(&mut Witness::default(), true, Some("monday"), &text.to_string()), Some(expected));
+        }
+    }
+}
