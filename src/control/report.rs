@@ -19,9 +19,10 @@ use mcdns_publish::Leadership;
 use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
     RuntimeHandle, SourceId, State, error_chain,
-    internal::{Commit, Subscriber},
+    internal::{Change, Commit, Input, SourceEvent, Subscriber},
     now, sleep_until,
 };
+use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,
@@ -196,6 +197,12 @@ impl Writer {
         let (seen, is_linked) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
         self.changes.lock().is_unusable = false;
         let objects = self.store.list().await?;
+        // The next version replaces this evidence of a restore.
+        let older = Encoded::read(&objects, &self.name).ok().filter(|found| is_linked && found.sequence() < seen);
+        if let Some(header) = older.as_ref().and_then(Encoded::header) {
+            let changes = vec![Change::Site(SiteEvent::Operations(Event::RolledBack(header.cordons.clone())))];
+            self.runtime.execute(Input::Source(SourceEvent::new(SourceId("report"), changes, None)), |_, _| ()).await;
+        }
         let seen = seen.max(self.changes.0.copied.load(Ordering::Relaxed));
         let (mut planner, started) = (Planner::resume(&self.name, &objects, seen), Instant::now());
         let (mut objects, mut is_first) = (is_linked.then_some(objects), true);

@@ -308,6 +308,7 @@ impl State {
             self.clients.deadline(now),
             self.startup.next_deadline(),
             self.sites.facts.next_deadline(),
+            self.sites.operations.next_deadline(),
         ]);
         deadlines.flatten().min().filter(|_| !self.paused)
     }

@@ -179,6 +179,7 @@ impl Sites {
 
     /// Notes whether the host has been listed, and whether this replica leads. Returns true if the header changes.
     pub fn set_progress(&mut self, is_synced: bool, leads: bool) -> bool {
+        self.operations.set_progress(is_synced, leads);
         self.config.set_progress(is_synced, leads);
         std::mem::replace(&mut self.is_complete, is_synced) != is_synced && self.roster.is_linked()
     }
@@ -187,18 +188,23 @@ impl Sites {
     /// step is needed.
     pub fn resolve(&mut self, engine: &mut Engine, observations: &mut Vec<Observation>, now: Timestamp) -> bool {
         let (roster, is_dirty) = (&self.roster, take(&mut self.is_dirty));
+        self.operations.observe_drains(&engine.options().system_namespace, observations);
         self.config.observe(roster, engine, observations, now);
         if is_dirty || self.config.is_due() {
             observations.extend(self.config.resolve(roster, engine, now));
         }
         let mut is_needed = self.status.resolve(engine) || !observations.is_empty();
         if std::mem::replace(&mut self.was_linked, roster.is_linked()) || self.was_linked {
-            if is_dirty || self.facts.is_due(now) {
+            let has_news = is_dirty || self.facts.is_due(now);
+            if has_news {
                 self.facts.resolve(roster, engine, now);
                 is_needed = true;
             }
-            if is_dirty || observations.iter().any(|one| one.key.kind == ResourceKind::Cluster) {
-                self.operations.observe_clusters(roster, engine, observations);
+            if has_news
+                || self.operations.awaits_clusters()
+                || observations.iter().any(|one| one.key.kind == ResourceKind::Cluster)
+            {
+                self.operations.observe_clusters(roster, &self.facts, engine, observations, now);
             }
             is_needed |= self.operations.resolve(roster, &self.config, engine);
         }
@@ -240,6 +246,7 @@ impl Sites {
             newest_links: self.roster.newest_links(),
             unlinked: self.roster.unlinked.clone(),
             is_complete: self.is_complete,
+            cordons: self.operations.cordon_edits().clone(),
             releases: engine.release_count(),
             deletion_guard: (engine.deletion_guard().min_objects, engine.deletion_guard().percent),
         })

@@ -126,6 +126,11 @@ impl Facts {
         engine.set_remote(remote, entries.map(|key| (key.clone(), self.entries_of(&key))));
     }
 
+    /// The other site whose reading of a cluster counts.
+    pub(crate) fn reader(&self, cluster: &str) -> Option<&SiteName> {
+        self.readers.get(cluster)
+    }
+
     /// Notes whether a step of the engine makes [`Facts::resolve`] due.
     pub fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update) {
         self.compare_registries(roster, engine, &update.exporters);

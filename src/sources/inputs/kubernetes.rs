@@ -11,6 +11,7 @@ use mcdns_runtime::{
     internal::{Change, Source, SourceEvent, SourceStatus},
     receive,
 };
+use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::sync::{mpsc, watch};
 
 use super::QUEUE;
@@ -147,6 +148,9 @@ impl KubernetesSource {
             event.read_at = batch.since;
             event.changes.extend(batch.report.take().map(Change::Report));
             event.changes.extend(batch.lists.take().map(Change::Lists));
+            if !batch.sightings.is_empty() {
+                event.changes.push(Change::Site(SiteEvent::Operations(Event::Sightings(take(&mut batch.sightings)))));
+            }
             event.changes.push(Change::Objects(take(&mut batch.observations), Some(take(&mut batch.inventory))));
             event.changes.extend(Some(self.serials(batch)).filter(|serials| !serials.is_empty()).map(Change::Serials));
         }
