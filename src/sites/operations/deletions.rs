@@ -39,7 +39,8 @@ struct LocalDrain {
 
 #[derive(Debug)]
 struct LastCopy {
-    uid: Arc<str>,
+    /// `None` if this process has never seen it. It may then be merely invalid, and an edit must bring it back.
+    uid: Option<Arc<str>>,
     tombstone: Deletion,
     /// Set at the leader while it is missing.
     due: Option<Timestamp>,
@@ -85,7 +86,8 @@ impl Operations {
         let mut covered = Vec::new();
         for (name, LocalDrain { uid, created, is_restored }) in &self.deletions.local {
             let Some(&version) = self.context.revisions.get(uid) else { continue };
-            let copy = LastCopy { uid: uid.clone(), tombstone: Deletion { created: *created, version }, due: None };
+            let copy =
+                LastCopy { uid: Some(uid.clone()), tombstone: Deletion { created: *created, version }, due: None };
             self.deletions.last.insert(name.clone(), copy);
             let tombstone = merged.get_mut(&(self.context.own.clone(), name.clone()));
             // Saved state has the creation time of the oldest copy at any site.
@@ -114,18 +116,22 @@ impl Operations {
         if self.is_synced && !std::mem::replace(has_searched, true) {
             for entry in self.received.get(own).into_iter().flatten() {
                 if let (Key::Drain(name), Statement::Drain(progress)) = entry
-                    && let Some((uid, &version)) =
-                        progress.schedule.copies.get(own).zip(progress.schedule.revisions.last())
+                    && progress.schedule.copies.contains_key(own)
+                    && let Some(&version) = progress.schedule.revisions.last()
                 {
                     let tombstone = Deletion { created: Some(now), version };
-                    last.entry(name.clone()).or_insert_with(|| LastCopy { uid: uid.clone(), tombstone, due: None });
+                    last.entry(name.clone()).or_insert(LastCopy { uid: None, tombstone, due: None });
                 }
             }
         }
         let mut deleted = Vec::new();
         last.retain(|name, copy| {
             let key = (own.clone(), name.clone());
-            let (known, is_missing) = (tombstones.get(&key).copied(), !local.contains_key(name));
+            // Saved state keeps a Drain that cannot be read, and a file hides one.
+            let kept =
+                engine.existing_object(&ObjectKey::host(ResourceKind::Drain, &engine.options().system_namespace, name));
+            let is_missing = !local.contains_key(name) && kept.is_none_or(|object| object.is_remote());
+            let known = tombstones.get(&key).copied();
             let counts =
                 is_missing && leads && self.is_synced && !engine.awaits_restore() && !engine.has_pending_deletions();
             copy.due = counts.then(|| copy.due.unwrap_or_else(|| now.plus_seconds(DELAY)));
@@ -141,7 +147,9 @@ impl Operations {
         for (key, uid) in deleted {
             self.changed.insert(key);
             // The other servers can apply this without the restored site's help.
-            self.remove_copy(uid, now.0);
+            if let Some(uid) = uid {
+                self.remove_copy(uid, now.0);
+            }
             self.is_dirty = true;
         }
     }

@@ -48,21 +48,24 @@ fn a_server_operates_the_cluster_of_another_site_also_after_its_loss() {
     sites.run("cordon ohio --reason upgrade --context tokyo");
     everywhere(&sites, &only_west);
     until_equal("the annotation", &json!("upgrade"), || annotation(&sites));
-    let (host, name) = (sites["ohio"].api(), format!("{SYSTEM}/ohio"));
-    let labels = || host.read(kinds::CLUSTER, &name).unwrap()["metadata"]["labels"].clone();
-    let until_label = |end: &str| {
-        until_equal("the label", &true, || {
-            labels()["mcdns.io/cordon-version"].as_str().is_some_and(|one| one.ends_with(end))
-        });
-    };
-    until_label("-true");
-    let backup = json!({"metadata": {"labels": labels(), "annotations": {"mcdns.io/cordon": "upgrade"}}});
     act("DELETE", "cordon");
     everywhere(&sites, &both);
-    until_label("-false");
-    host.patch(kinds::CLUSTER, &name, "", &backup);
-    until_label("-false");
-    assert_eq!(annotation(&sites), Value::Null);
+    until_equal("the annotation", &Value::Null, || annotation(&sites));
+    // The cluster of tokyo has no order, so its annotation alone decides.
+    let (host, name) = (sites["tokyo"].api(), format!("{SYSTEM}/tokyo"));
+    let edit = |restore: Option<&str>, cordon: Option<&str>| {
+        let labels = restore.map(|restore| json!({"velero.io/restore-name": restore}));
+        let patch = json!({"metadata": {"labels": labels, "annotations": {"mcdns.io/cordon": cordon}}});
+        host.patch(kinds::CLUSTER, &name, "", &patch);
+    };
+    edit(None, Some("from Git"));
+    everywhere(&sites, &[&*east]);
+    edit(Some("nightly"), None);
+    until_equal("the cordon from before the restore", &true, || {
+        host.read(kinds::CLUSTER, &name).unwrap()["metadata"]["annotations"]["mcdns.io/cordon"].is_string()
+    });
+    edit(None, None);
+    everywhere(&sites, &both);
     assert_commands_need_sites(&sites);
 
     // The drain is advanced and published by ohio, which has no copy of it.

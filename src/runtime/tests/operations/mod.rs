@@ -1,6 +1,7 @@
 //! Cordons and drains across linked sites.
 
 mod network;
+mod restores;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -178,21 +179,6 @@ fn a_restore_neither_revives_nor_ends_a_cordon() {
 }
 
 #[test]
-fn the_others_ignore_the_cordon_of_a_restored_site_that_does_not_hear_them() {
-    let mut network = Network::linked(false);
-    network.sites[OHIO].annotate(true);
-    network.pass(10);
-    let backup = network.sites[OHIO].objects.clone();
-    network.sites[OHIO].annotate(false);
-    network.pass(10);
-    network.restore_deaf(OHIO, backup);
-    let tokyo = &network.sites[TOKYO];
-    assert_eq!((tokyo.state.engine().has_cordon_annotation("ohio"), tokyo.address_count()), (true, 3));
-    network.settle();
-    assert_eq!(network.address_counts(), [3; 3]);
-}
-
-#[test]
 fn a_cluster_that_joins_again_is_not_cordoned() {
     let mut network = Network::linked(false);
     network.sites[OHIO].annotate(true);
@@ -334,7 +320,7 @@ fn old_tombstones_are_dropped_only_when_no_report_needs_them() {
     tokyo.submit(&[]);
     network.settle();
     let count = |site: &Site| site.state.sites().operations.keys().count();
-    assert_eq!((count(&network.sites[PARIS]), network.sites[PARIS].phase()), (201, None));
+    assert_eq!((count(&network.sites[PARIS]), network.sites[PARIS].phase()), (202, None));
     network.silence(&[]);
     assert_eq!((network.sites.each_ref().map(count), network.phases()), ([200; 3], [None; 3]));
 }

@@ -8,13 +8,13 @@ use std::{
 
 use mcdns_engine::{Options, TrafficOptions};
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, InventoryReport, Object, ObjectKey, Observation, Resource,
-    ResourceKind, Scope, Timestamp,
+    ClusterFact, Condition, ConditionStatus, DomainFact, InventoryReport, Object, ObjectKey, Observation,
+    RESTORE_LABEL, Resource, ResourceKind, Restored, Scope, Timestamp,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
     report::{ListId, ListState, Lists},
     site::{
         Contact, Link, SiteOptions, SiteRole,
-        operations::{self, Order},
+        operations::{self, Order, Sighting},
     },
     traffic::Drain,
 };
@@ -25,7 +25,7 @@ use mcdns_runtime::{
 };
 use mcdns_sites::{
     SiteEvent,
-    operations::{CORDON_LABEL, Event, Task},
+    operations::{Event, Evidence, Task},
 };
 
 pub(super) const NAMES: [&str; 3] = ["ohio", "paris", "tokyo"];
@@ -44,7 +44,10 @@ pub(super) struct Site {
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
     /// Those of its own Site.
     pub(super) annotations: BTreeMap<String, String>,
-    report: Objects,
+    pub(super) report: Objects,
+    /// False as with `admin.hostActions: false`.
+    pub(super) may_annotate: bool,
+    roles: [SiteRole; 3],
     planner: Planner,
     readers: [Reader; 3],
     edits: i64,
@@ -59,9 +62,10 @@ fn event(changes: Vec<Change>, is_synced: bool) -> SourceEvent {
     SourceEvent::new(SourceId("kubernetes"), changes, Some(SourceStatus { sync, ..SourceStatus::default() }))
 }
 
-fn links(sites: &[usize]) -> Change {
+fn links(sites: &[usize], roles: [SiteRole; 3]) -> Change {
     let link = |site: usize| Link {
-        role: SiteRole::Server,
+        role: roles[site],
+        clusters: [NAMES[site].into()].into(),
         epoch: 1,
         coordinator_term: (site == 0).into(),
         ..Link::default()
@@ -69,13 +73,26 @@ fn links(sites: &[usize]) -> Change {
     Change::Site(SiteEvent::Links(sites.iter().map(|site| (NAMES[*site].into(), link(*site))).collect()))
 }
 
-fn new_state(name: &str, awaits_publishers: bool, now: Timestamp) -> State {
+/// What the Kubernetes source reports of an object. Its generation stands for its resource version.
+fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Change> {
+    let Resource::Cluster(fact) = &object.resource else { return None };
+    let seen = Sighting {
+        created: object.created,
+        revision: object.object_generation?.unsigned_abs(),
+        restore: fact.labels.get(RESTORE_LABEL).cloned(),
+        cordoned: fact.cordoned,
+    };
+    let key = fact.entry_key(&key.name).unwrap_or_else(|| key.clone());
+    Some(Change::Site(SiteEvent::Operations(Event::Sightings([(key, Some((seen, evidence)))].into()))))
+}
+
+fn new_state(name: &str, role: SiteRole, awaits_publishers: bool, now: Timestamp) -> State {
     let sources = [SourceKind::Labels].into();
     let setup = Setup {
         options: Some(Options { grace_seconds: 86_400, ..Options::default() }),
         traffic: TrafficOptions { awaits_publishers, ..TrafficOptions::default() },
         discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
-        site: SiteOptions { name: name.into(), ..SiteOptions::default() },
+        site: SiteOptions { name: name.into(), role, ..SiteOptions::default() },
         events: vec![event(Vec::new(), false)],
         ..Setup::default()
     };
@@ -83,11 +100,11 @@ fn new_state(name: &str, awaits_publishers: bool, now: Timestamp) -> State {
 }
 
 impl Site {
-    fn new(index: usize, awaits_publishers: bool) -> Self {
+    fn new(index: usize, roles: [SiteRole; 3], awaits_publishers: bool) -> Self {
         let (name, now) = (NAMES[index], Timestamp(1_000_000_000));
         let mut this = Self {
             index,
-            state: new_state(name, awaits_publishers, now),
+            state: new_state(name, roles[index], awaits_publishers, now),
             now,
             objects: BTreeMap::new(),
             annotations: BTreeMap::new(),
@@ -95,8 +112,10 @@ impl Site {
             planner: Planner::resume("report", &Objects::new(), 0),
             readers: NAMES.map(|_| Reader::new("report")),
             edits: 0,
+            may_annotate: true,
+            roles,
         };
-        this.sync(vec![links(&[])]);
+        this.sync(vec![links(&[], roles)]);
         let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
         this.put(&system(ResourceKind::Domain, "galactic"), Resource::Domain(domain.into()));
         this.annotate(false);
@@ -118,6 +137,7 @@ impl Site {
             kinds.map(|kind| (ListId { scope: Scope::Member(NAMES[self.index].into()), kind }, ListState::Current));
         let objects = self.objects.clone().into_iter().map(|(key, object)| Observation { key, object: Some(object) });
         changes.push(Change::Lists(Lists { states: states.into(), ..Lists::default() }));
+        changes.extend(self.objects.iter().filter_map(|(key, object)| sighting(key, object, Evidence::Found)));
         changes.push(Change::Objects(objects.collect(), Some(InventoryReport::default())));
         self.process(Input::Source(event(changes, true)));
         self.process(Input::Role(Role { leads: true, may_publish: true }));
@@ -139,10 +159,24 @@ impl Site {
         self.change(Change::Site(SiteEvent::Operations(event)));
     }
 
+    /// Replaces an object as a list does.
     pub(super) fn store(&mut self, key: &ObjectKey, object: Option<Arc<Object>>) {
+        self.deliver(key, object, Evidence::Found, None);
+    }
+
+    pub(super) fn deliver(
+        &mut self,
+        key: &ObjectKey,
+        object: Option<Arc<Object>>,
+        evidence: Evidence,
+        notice: Option<Restored>,
+    ) {
         self.objects.remove(key);
         self.objects.extend(object.clone().map(|object| (key.clone(), object)));
-        self.change(Change::Objects(vec![Observation { key: key.clone(), object }], Some(InventoryReport::default())));
+        let seen = object.as_ref().and_then(|object| sighting(key, object, evidence));
+        let observations = [Observation { key: key.clone(), object }].into_iter().chain(notice.map(Into::into));
+        let objects = Change::Objects(observations.collect(), Some(InventoryReport::default()));
+        self.process(Input::Source(event(seen.into_iter().chain([objects]).collect(), true)));
     }
 
     pub(super) fn put(&mut self, key: &ObjectKey, resource: Resource) {
@@ -152,7 +186,8 @@ impl Site {
             Some(old) => Object { object_generation: Some(self.edits), ..old.with_resource(resource) },
             None => Object { uid, created: Some(self.now), object_generation: Some(1), ..Object::new(resource) },
         };
-        self.store(key, Some(object.into()));
+        let evidence = if self.objects.contains_key(key) { Evidence::Watched } else { Evidence::Found };
+        self.deliver(key, Some(object.into()), evidence, None);
     }
 
     /// Creates or edits its KubeFedCluster.
@@ -175,7 +210,7 @@ impl Site {
     pub(super) fn recreate(&mut self, key: &ObjectKey, backup: &Object) {
         let mut object = Object { uid: Some("restored".into()), created: Some(self.now), ..backup.clone() };
         if let Resource::Cluster(fact) = &mut object.resource {
-            fact.labels.insert(mcdns_model::RESTORE_LABEL.to_owned(), "nightly".to_owned());
+            fact.labels.insert(RESTORE_LABEL.to_owned(), self.now.0.to_string());
         }
         self.store(key, Some(object.into()));
     }
@@ -214,13 +249,11 @@ impl Site {
         {
             self.store(&key, Some(object.into()));
         }
-        let tasks = self.state.sites().operations.tasks().to_vec();
+        let mut tasks = self.state.sites().operations.tasks().to_vec();
+        tasks.retain(|task| self.may_annotate || !matches!(task, Task::Annotate(..)));
         for task in &tasks {
             match task {
                 Task::Annotate(_, reason) => self.annotate(reason.is_some()),
-                Task::Label(_, version, cordoned) => self.edit_cluster(|fact| {
-                    fact.labels.insert(CORDON_LABEL.to_owned(), format!("{version}-{cordoned}"));
-                }),
                 Task::DeleteDrain(name, _) => self.store(&system(ResourceKind::Drain, name), None),
                 Task::Clear(_, key) => {
                     self.annotations.remove(key);
@@ -244,7 +277,11 @@ impl Site {
 
 impl Network {
     pub(super) fn unlinked(awaits_publishers: bool) -> Self {
-        Self { sites: [0, 1, 2].map(|index| Site::new(index, awaits_publishers)), cut_off: BTreeSet::new() }
+        Self::with_roles([SiteRole::Server; 3], awaits_publishers)
+    }
+
+    pub(super) fn with_roles(roles: [SiteRole; 3], awaits_publishers: bool) -> Self {
+        Self { sites: [0, 1, 2].map(|index| Site::new(index, roles, awaits_publishers)), cut_off: BTreeSet::new() }
     }
 
     pub(super) fn linked(awaits_publishers: bool) -> Self {
@@ -256,13 +293,17 @@ impl Network {
     /// Makes these sites the only linked ones.
     pub(super) fn link(&mut self, sites: &[usize]) {
         for site in sites {
-            self.sites[*site].change(links(sites));
+            let site = &mut self.sites[*site];
+            site.change(links(sites, site.roles));
         }
         self.settle();
     }
 
     fn hears(&self, reader: usize, author: usize) -> bool {
-        reader == author || !self.cut_off.contains(&reader) && !self.cut_off.contains(&author)
+        reader == author
+            || self.sites[reader].roles[reader] == SiteRole::Server
+                && !self.cut_off.contains(&reader)
+                && !self.cut_off.contains(&author)
     }
 
     /// Cuts off exactly these sites, long enough for them to be silent.
@@ -298,21 +339,22 @@ impl Network {
     /// Replaces the process of a site by one without state.
     pub(super) fn restart(&mut self, index: usize) {
         self.sites[index].readers = NAMES.map(|_| Reader::new("report"));
-        let changes = [links(&[0, 1, 2])].into_iter().chain(self.new_reports(index)).collect();
+        let changes = [links(&[0, 1, 2], self.sites[index].roles)].into_iter().chain(self.new_reports(index)).collect();
         let site = &mut self.sites[index];
-        site.state = new_state(NAMES[index], false, site.now);
+        site.state = new_state(NAMES[index], site.roles[index], false, site.now);
         site.planner = Planner::resume("report", &site.report, 0);
         site.sync(changes);
         site.submit(&[]);
     }
 
-    /// Starts a site from a backup, and delivers its first report before it has read any.
-    pub(super) fn restore_deaf(&mut self, index: usize, backup: BTreeMap<ObjectKey, Arc<Object>>) {
+    /// Starts a site from a backup of its objects and report, and delivers its first report before it has read another's.
+    pub(super) fn restore_deaf(&mut self, index: usize, backup: BTreeMap<ObjectKey, Arc<Object>>, report: &Objects) {
         let site = &mut self.sites[index];
-        (site.objects, site.state) = (backup, new_state(NAMES[index], false, site.now));
+        (site.objects, site.state) = (backup, new_state(NAMES[index], site.roles[index], false, site.now));
         (site.planner, site.readers) =
             (Planner::resume("report", &site.report, 0), NAMES.map(|_| Reader::new("report")));
-        site.sync(vec![links(&[0, 1, 2])]);
+        let report = site.readers[index].read(report).ok().flatten().map(Change::Report);
+        site.sync([links(&[0, 1, 2], site.roles)].into_iter().chain(report).collect());
         site.write();
         for other in (0..3).filter(|other| *other != index) {
             for change in self.new_reports(other) {
