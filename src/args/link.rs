@@ -25,6 +25,7 @@ pub(crate) struct SiteHosts {
 /// invalid tokens; otherwise it changes nothing.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = LINK_EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct Link {
     /// Contexts of all server sites
     #[arg(value_name = "CONTEXT", required = true)]
