@@ -64,7 +64,7 @@ fn new_pods_take_each_list_from_the_best_copy_before_the_restored_site_has_adopt
         sites.start(PARIS, true);
         assert_eq!(sites.query(PARIS, "tokyo"), Some([latest].into()));
         sites.apply(Step::Reconnect);
-        for site in 0..AGENT {
+        for site in [OHIO, PARIS, TOKYO] {
             let mut pod = sites.new_pod(site);
             assert_eq!(sites.is_current(&mut pod), Some(true), "{}", SITES[site]);
         }
