@@ -154,6 +154,6 @@ fn refuse<T>(layers: &mut Layers<'_>, field: &Field<T>, message: &str, help: &st
 }
 
 /// The origin of the first value that is set at or below `path`.
-fn origin_in(rows: &[Row], path: &str) -> Option<Origin> {
+pub(super) fn origin_in(rows: &[Row], path: &str) -> Option<Origin> {
     rows.iter().find(|row| row.path.starts_with(path) && row.origin != Origin::Default).map(|row| row.origin.clone())
 }

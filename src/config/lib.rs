@@ -467,6 +467,12 @@ impl Settings {
         keep!(self, running, document.log => log_format = format);
         keep!(self.tracing, running.tracing, document.tracing => endpoint, ca, sample);
         keep!(self.site, running.site, document.site => name, role, join);
+        let (path, ids) =
+            ("sources.nacos", std::mem::replace(&mut self.site.nacos_ids, running.site.nacos_ids.clone()));
+        if ids != running.site.nacos_ids && changed.iter().all(|fixed| fixed.path != path) {
+            let origin = discovery::origin_in(&self.rows, path).unwrap_or(Origin::Default);
+            changed.push(Fixed { path, origin, value: format!("{ids:?}") });
+        }
         changed
     }
 
@@ -539,7 +545,7 @@ impl Settings {
             log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
             log_level: layers.value(&log.level, "info").map(str::to_owned),
             tracing: traces::read(layers, &document.tracing),
-            site: site::read(layers, &document.site),
+            site: site::read(layers, &document.site, &document.sources),
             warnings: [warnings, keys.warnings].concat(),
             rows: Vec::new(),
             source: Source::default(),

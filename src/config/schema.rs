@@ -102,6 +102,7 @@ sections! {
     }
     Nacos {
         servers: Values<Text>, "Addresses of the servers, as host:port of their HTTP API.";
+        id: Text, "Name of the Nacos cluster, equal at the linked sites that read it.";
         namespace: Text, "ID of the namespace in Nacos.";
         group: Text, "The group of the services.";
         target_namespace: Text, "The Kubernetes namespace that the names get.";

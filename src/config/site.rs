@@ -25,6 +25,8 @@ pub struct SiteSettings {
     pub role: Setting<SiteRole>,
     /// `join`: whether the site waits for a link.
     pub join: Setting<bool>,
+    /// The `id` of each entry of `sources.nacos`.
+    pub(super) nacos_ids: Vec<Option<String>>,
 }
 
 impl Settings {
@@ -36,10 +38,10 @@ impl Settings {
     /// What this site tells the others about its settings. It is no interface.
     #[doc(hidden)]
     pub fn site_options(&self) -> SiteOptions {
-        let registries = self.discovery.nacos.iter().map(|entry| Registry {
+        let registries = self.discovery.nacos.iter().enumerate().map(|(index, entry)| Registry {
             namespace: entry.target_namespace.as_str().into(),
             prefix: NacosFact::new(&entry.namespace, &entry.group, "", Vec::new()).id,
-            servers: digests::digest(&entry.servers.iter().map(ToString::to_string).collect()),
+            id: self.site.nacos_ids.get(index).cloned().flatten(),
         });
         SiteOptions {
             registries: registries.collect(),
@@ -61,12 +63,14 @@ pub(super) fn name(text: &str) -> Result<String, Misfit> {
     Err(Misfit::new(format!("`{text}` is not a valid site name"), help))
 }
 
-pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Site) -> SiteSettings {
+pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Site, sources: &schema::Sources) -> SiteSettings {
+    let nacos_ids = sources.nacos.iter().map(|entry| layers.file_value(&entry.id)).collect();
     let errors = layers.findings.len();
     let site = SiteSettings {
         name: layers.optional_or_variable(&section.name, SITE_VARIABLE),
         role: layers.value(&section.role, SiteRole::Server),
         join: layers.value(&section.join, false),
+        nacos_ids,
     };
     if site.name.value.is_none() && layers.findings.len() == errors {
         let (message, help) = ("needs site.name", "give the site a name, such as `name: tokyo`");
@@ -140,6 +144,15 @@ mod tests {
         assert_eq!(name("version: 1", "a").unwrap(), "a");
         assert_eq!(name("version: 1\nsite: {name: b}", "a").unwrap(), "b");
         assert!(name("version: 1", "us.east").unwrap_err().contains("DEFAULT_MCDNS_SITE_NAME"));
+    }
+
+    #[test]
+    fn the_id_of_a_nacos_is_reported_and_needs_a_restart() {
+        let with = |id| settings(&format!("sources: {{discovery: {{domain: a}}, nacos: [{{servers: 'a:1'{id}}}]}}"));
+        let (running, mut new) = (with(", id: main"), with(""));
+        assert_eq!(new.site_options().registries[0].id, None);
+        assert_eq!(new.keep_fixed(&running)[0].path, "sources.nacos");
+        assert_eq!(new.site_options().registries[0].id.as_deref(), Some("main"));
     }
 
     #[test]

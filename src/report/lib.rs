@@ -28,7 +28,7 @@ use thiserror::Error;
 pub use copy::{COPY_NAME, Encoded};
 pub use kept::{completed, has_kept_entries};
 pub use losses::take_large_loss;
-pub use planner::{ENTRIES_PER_SHARD, Planner, TooLarge};
+pub use planner::{ENTRIES_PER_SHARD, MAX_HISTORY, Planner, TooLarge};
 pub use reader::{Reader, Version};
 pub use wire::{decode_entry, encode_entry};
 

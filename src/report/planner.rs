@@ -12,7 +12,10 @@ use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ObjectKey, ResourceKind, Scope, Timestamp,
     report::{Entry, ListId, ListState, ScopeReport, Shard},
-    site::{SiteHeader, Statement, StatementKey, facts::Losses},
+    site::{
+        SiteHeader, Statement, StatementKey,
+        facts::{self, Losses},
+    },
 };
 use thiserror::Error;
 
@@ -29,6 +32,8 @@ const COUNTS_PAUSE: Duration = Duration::from_secs(10);
 const COUNT_SHARDS: usize = 2;
 /// The most ranges of skipped numbers in an index. The earliest ones are joined.
 const MAX_SKIPPED: usize = 8;
+/// The most ranges in [`Losses::history`], one for each start of a writer. An older reader applies its own guard.
+pub const MAX_HISTORY: usize = 64;
 
 /// The report does not fit into its objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -51,8 +56,12 @@ pub struct Planner {
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
     header: Option<SiteHeader>,
-    /// The losses up to the written version, and its [`SiteHeader::releases`].
-    losses: Option<(Losses, u64)>,
+    /// The losses up to the written version.
+    losses: Option<Losses>,
+    /// [`SiteHeader::releases`] in the last version that this planner wrote.
+    releases: Option<u64>,
+    /// The entries that have a [`facts::Key::Lost`].
+    lost: BTreeSet<ObjectKey>,
     lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
     dates: BTreeMap<ListId, u64>,
     /// The report in the host is missing, or older than one that this replica has seen.
@@ -97,7 +106,9 @@ impl Planner {
             origin: index.as_ref().map(|(_, index)| index.origin),
             skipped: index.iter().flat_map(|(_, index)| index.skipped.clone()).collect(),
             is_outdated: index.as_ref().is_none_or(|(sequence, _)| *sequence < seen),
-            losses: index.as_ref().and_then(|(_, index)| Some((index.losses?, index.site.as_ref()?.releases))),
+            losses: index.as_ref().and_then(|(_, index)| index.losses.clone()),
+            releases: None,
+            lost: BTreeSet::new(),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
             is_resumed: true,
             parts,
@@ -182,6 +193,7 @@ impl Planner {
     pub fn plan(&mut self, now: Timestamp, elapsed: Duration) -> Result<Vec<(String, SiteReportSpec)>, TooLarge> {
         // A leader without any copy of the report still continues above what other servers have seen.
         let sequence = self.sequence.saturating_add(1).max(now.0.try_into().unwrap_or_default());
+        self.state_losses(sequence);
         while self.entries > self.parts.len() * ENTRIES_PER_SHARD && self.parts.len() < MAX_SHARDS {
             self.split();
         }
@@ -196,7 +208,6 @@ impl Planner {
                 None => return Err(TooLarge),
             }
         };
-        self.losses = self.next_losses(shards.iter().map(|(number, _)| *number), sequence);
         let (mut objects, mut changed) = (Vec::new(), BTreeSet::new());
         for (number, spec) in shards {
             let part = &mut self.parts[number];
@@ -225,7 +236,7 @@ impl Planner {
         let mut index =
             Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
         (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
-        index.losses = self.losses.map(|(losses, _)| losses);
+        index.losses = self.extend_history(sequence);
         if std::mem::take(&mut self.is_resumed) {
             self.skipped.push(self.sequence.saturating_add(1)..sequence);
         }
@@ -239,22 +250,56 @@ impl Planner {
         Ok(objects)
     }
 
-    /// Adds what the version that writes these shards removes.
-    fn next_losses(&self, shards: impl Iterator<Item = usize>, sequence: u64) -> Option<(Losses, u64)> {
-        let header = self.header.as_ref()?;
-        let (mut losses, releases) = self.losses.unwrap_or((Losses { sudden_at: sequence, gradual: 0 }, 0));
-        let mut lost = BTreeSet::new();
-        for part in shards.map(|number| &self.parts[number]) {
-            lost.extend(part.written_keys().filter(|key| !part.wanted.entries.contains_key(key)).cloned());
+    /// States the entries that the next version loses at once, and no longer those that have returned.
+    fn state_losses(&mut self, sequence: u64) {
+        let key_of = |key| StatementKey::Fact(facts::Key::Lost(key));
+        let is_wanted =
+            |parts: &[Part], key: &ObjectKey| parts[shard_of(key, parts.len())].wanted.entries.contains_key(key);
+        let mut stated = Vec::new();
+        if let Some(header) = &self.header {
+            let losses = self.losses.get_or_insert(Losses { sudden_at: sequence, history: Vec::new() });
+            for part in self.parts.iter().filter(|_| self.is_resumed) {
+                let Some(written) = &part.written else {
+                    losses.history.clear();
+                    continue;
+                };
+                stated.extend(written.statements.iter().filter_map(|(key, statement)| match key {
+                    StatementKey::Fact(facts::Key::Lost(key)) => Some((key.clone(), Arc::clone(statement))),
+                    _ => None,
+                }));
+            }
+            let due = self.parts.iter().filter(|part| part.due == Some(Duration::ZERO));
+            let missing = due.flat_map(|part| part.written_keys().filter(|key| !part.wanted.entries.contains_key(key)));
+            // Another release may have put an entry into another shard.
+            let mut lost = missing.filter(|key| !is_wanted(&self.parts, key)).cloned().collect();
+            if self.releases.is_none_or(|releases| header.releases <= releases) {
+                let before = self.parts.iter().flat_map(Part::written_keys);
+                for key in take_large_loss(&mut lost, before, header.deletion_guard) {
+                    losses.sudden_at = sequence;
+                    stated.push((key, Arc::new(Statement::Fact(facts::Statement::LostAt(sequence)))));
+                }
+            }
+        } else {
+            self.losses = None;
         }
-        // A split only moves entries.
-        lost.retain(|key| !self.parts[shard_of(key, self.parts.len())].wanted.entries.contains_key(key));
-        let before = self.parts.iter().flat_map(Part::written_keys);
-        if header.releases <= releases && !take_large_loss(&mut lost, before, header.deletion_guard).is_empty() {
-            losses.sudden_at = sequence;
+        for (key, statement) in stated {
+            self.lost.insert(key.clone());
+            self.set_statement(key_of(key), Some(statement));
         }
-        losses.gradual = losses.gradual.saturating_add(lost.len() as u64);
-        Some((losses, header.releases))
+        let ended = self.lost.extract_if(.., |key| self.header.is_none() || is_wanted(&self.parts, key));
+        for key in ended.collect::<Vec<_>>() {
+            self.set_statement(key_of(key), None);
+        }
+    }
+
+    /// Adds a version to the history. A restored report must not claim the versions that followed its backup.
+    fn extend_history(&mut self, sequence: u64) -> Option<Losses> {
+        self.releases = self.header.as_ref().map(|header| header.releases);
+        let history = &mut self.losses.as_mut()?.history;
+        let start = history.pop_if(|_| !self.is_resumed).map_or(sequence, |range| *range.start());
+        history.push(start..=sequence);
+        history.drain(..history.len().saturating_sub(MAX_HISTORY));
+        self.losses.clone()
     }
 
     /// Returns the shards that are due and differ from the written ones.

@@ -102,7 +102,7 @@ impl Reader {
             site: index.site.clone(),
             written: index.written,
             skipped: index.skipped.clone(),
-            losses: index.losses.unwrap_or_default(),
+            losses: index.losses.clone().unwrap_or_default(),
             statements,
         };
         let stored = || Some(Self::new(&self.name_of_kept()).read(objects).ok()??.report);

@@ -163,6 +163,8 @@ reasons! {
         ClusterNameTaken = "cluster-name-taken",
         /// Two sites give different names to the same cluster.
         ClusterNamesDiffer = "cluster-names-differ",
+        /// Two sites read the same Nacos group, and their settings do not say whether from the same cluster.
+        NacosIdMissing = "nacos-id-missing",
         /// The federation directory defines an object twice.
         DuplicateDefinition = "duplicate-definition",
     }

@@ -1,6 +1,6 @@
 //! What server sites state about the clusters of others, and about their own name servers.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{collections::BTreeSet, net::IpAddr, ops::RangeInclusive, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -18,14 +18,25 @@ pub struct NameServers {
 }
 
 /// How entries have left a report, for a reader that has missed versions.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Losses {
     /// The sequence number of the last version that lost much at once, or had no predecessor.
     pub sudden_at: u64,
-    /// How many entries were removed otherwise, in all versions.
-    pub gradual: u64,
+    /// The versions that this one descends from, including itself. An entry that it lacks of them was deleted properly,
+    /// unless it has a [`Key::Lost`].
+    pub history: Vec<RangeInclusive<u64>>,
 }
+
+impl Losses {
+    /// Whether the history has a version.
+    pub fn descends_from(&self, sequence: u64) -> bool {
+        self.history.iter().any(|range| range.contains(&sequence))
+    }
+}
+
+/// A copy of a configuration object: the hashes of its key and of its UID.
+pub type CopyId = (u32, u32);
 
 /// A Nacos group that a site reads.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -34,8 +45,8 @@ pub struct Registry {
     pub namespace: Arc<str>,
     /// The beginning of their IDs.
     pub prefix: Arc<str>,
-    /// A digest of the addresses of its servers. Equal addresses may mean different servers at different sites.
-    pub servers: String,
+    /// The operator's name for its Nacos cluster. Equal addresses may mean different servers at different sites.
+    pub id: Option<String>,
 }
 
 impl Registry {
@@ -55,10 +66,14 @@ pub enum Key {
     Held(SiteName, ObjectKey),
     /// The checksum of a hold.
     Released(String),
-    /// The registries of a site and of another site that is a server.
-    Registries(Arc<[(SiteName, Registry); 2]>),
-    /// The deletions of configuration objects at the server itself.
+    /// An entry that the own report has lost with many others. The writer of any report states it, also at an agent.
+    Lost(ObjectKey),
+    /// A part of the last version that a site has forgotten, because it was rebuilt or restored.
+    Forgotten(SiteName, u32),
+    /// The final deletions of configuration objects.
     Removals,
+    /// The holds of configuration objects.
+    Holds,
 }
 
 /// What a new replica or another server could not derive from the reports.
@@ -73,18 +88,27 @@ pub enum Statement {
         checksum: String,
         /// The entry, in the format of a shard.
         entry: String,
+        /// The last version in which the server saw the entry.
+        seen: Option<u64>,
     },
     /// An operator has released the hold.
     Released,
-    /// The two registries are one.
-    Same,
-    /// What its deletion guard has decided.
-    Removals {
-        /// How many deletions have taken effect.
-        count: u64,
-        /// The hashes of the keys of the last ones, oldest first.
-        recent: Arc<Vec<u32>>,
-        /// Whether any other deletion waits or is held.
-        pending: bool,
+    /// The version that lost the entry.
+    LostAt(u64),
+    /// What the version had.
+    Forgotten {
+        /// Its history.
+        losses: Losses,
+        /// The hashes of the keys of its entries, including the lost ones.
+        keys: Arc<BTreeSet<u32>>,
     },
+    /// The copies whose deletion has passed the guard of their own site, or whose hold has ended.
+    Removals {
+        /// Rises with each change.
+        revision: u64,
+        /// The last ones, oldest first.
+        recent: Arc<Vec<CopyId>>,
+    },
+    /// The checksum and the objects of each hold.
+    Holds(Vec<(String, BTreeSet<CopyId>)>),
 }

@@ -1,27 +1,38 @@
 //! What an agent may report. Servers trust each other.
 
+use std::sync::Arc;
+
 use mcdns_model::{
     Scope,
     check::shorten,
     report::{Entry, SiteReport},
-    site::{Link, SiteRole},
+    site::{Link, SiteRole, Statement, StatementKey, facts},
 };
+use mcdns_report::MAX_HISTORY;
 
 /// The most exports of an agent. Every server states the age of each in its own report.
 const MAX_EXPORTS: usize = 50_000;
-/// The longest digest of a registry, which servers repeat too.
-const MAX_DIGEST: usize = 64;
+/// The most lost entries that have not returned.
+const MAX_LOST: usize = 4 * MAX_EXPORTS;
 
 /// Checks a report against the link of its site, and says why it is refused.
 pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
     if link.role == SiteRole::Server {
         return Ok(());
     }
-    if report.statements.iter().any(|statements| !statements.is_empty()) {
+    let is_loss = |(key, statement): (&StatementKey, &Arc<Statement>)| {
+        matches!(
+            (key, &**statement),
+            (StatementKey::Fact(facts::Key::Lost(_)), Statement::Fact(facts::Statement::LostAt(_)))
+        )
+    };
+    if !report.statements.iter().all(|statements| statements.iter().all(is_loss)) {
         return Err("it has configuration, operations or records, which only a server may state".to_owned());
     }
-    if report.site.iter().flat_map(|header| &header.registries).any(|one| one.servers.len() > MAX_DIGEST) {
-        return Err("it has an invalid digest of Nacos servers".to_owned());
+    // Servers repeat these two after the site is rebuilt.
+    let lost: usize = report.statements.iter().map(|statements| statements.len()).sum();
+    if report.losses.history.len() > MAX_HISTORY || lost > MAX_LOST {
+        return Err("its history of losses is too long; delete the SiteReport objects at that site".to_owned());
     }
     for scope in report.scopes.keys() {
         if let Scope::Member(cluster) = scope

@@ -1,9 +1,8 @@
 //! The entries of one other site that are in effect: those of its report, and those whose loss is held.
 //!
 //! A rebuilt site has forgotten its objects, so its own deletion guard holds nothing. The same thresholds therefore
-//! apply here to each version of a report. A server that has missed versions holds nothing if the report's own count of
-//! gradual removals explains the loss. Such a server may hold other entries than the rest, so the checksum of a hold
-//! depends on the version that lost them, and not on the entries.
+//! apply here, to the missing entries whose fate no report tells. A server that has missed versions may know other
+//! entries than the rest, so the checksum of a hold depends on the version that lost them, and not on the entries.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,18 +13,19 @@ use mcdns_engine::{DeletionGuard, Engine, RemoteHold};
 use mcdns_model::{
     ClusterName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
     report::{Entry, ListId, ListState, Shard, SiteReport},
-    site::{Link, SiteRole, facts::Statement},
+    site::{Link, SiteName, SiteRole, facts::Statement},
 };
 use mcdns_report::{decode_entry, encode_entry, take_large_loss};
 
-use crate::Peer;
+use super::witnesses::{self, Fate, Witnesses};
+use crate::Roster;
 
 /// How long the rest of a hold stays after an entry has returned, as for objects.
 const RETURN_SECONDS: i64 = 60;
 /// The largest held entry that a server repeats in its own report, in bytes.
 const MAX_STATED: usize = 64 << 10;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Entries {
     link: Link,
     /// The site was linked while this server ran.
@@ -37,6 +37,14 @@ pub(super) struct Entries {
     hold: Hold,
     /// The held entries in this site's own report, until they can be compared with the other site's.
     stored: BTreeMap<ObjectKey, Statement>,
+    /// For the entries in effect that the site no longer writes: the last version that had them.
+    seen: BTreeMap<ObjectKey, u64>,
+    /// The held entries that this site's leader no longer holds, each with the time of its removal.
+    withdrawn: BTreeMap<ObjectKey, Timestamp>,
+    /// The parts of the last version that the site has forgotten.
+    pub(super) forgotten: BTreeMap<u32, Statement>,
+    /// A server has stated such a version since the hold was last reviewed.
+    pub(super) has_new_witness: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -53,12 +61,15 @@ pub(super) struct Changes {
     pub(super) entries: BTreeMap<ObjectKey, Option<Arc<Entry>>>,
     /// The entries whose statements may have changed.
     pub(super) held: Vec<ObjectKey>,
+    /// Whether the statements about a forgotten version have changed.
+    pub(super) forgotten: bool,
+    /// The checksum of a hold whose rest was removed.
+    pub(super) ended: Option<String>,
 }
 
 impl Entries {
     pub(super) fn new(link: &Link) -> Self {
-        let (report, in_effect, unknown, hold, stored) = Default::default();
-        Self { link: link.clone(), is_new: !link.has_reported, report, in_effect, unknown, hold, stored }
+        Self { link: link.clone(), is_new: !link.has_reported, ..Self::default() }
     }
 
     pub(super) fn is_agent(&self) -> bool {
@@ -95,7 +106,7 @@ impl Entries {
     }
 
     pub(super) fn deadline(&self) -> Option<Timestamp> {
-        self.hold.until
+        self.hold.until.iter().chain(self.withdrawn.values()).copied().min()
     }
 
     pub(super) fn hold(&self, site: &str) -> Option<RemoteHold> {
@@ -115,33 +126,39 @@ impl Entries {
         if !self.hold.keys.contains(key) {
             return self.stored.get(key).cloned();
         }
-        let entry = encode_entry(key, self.get(key)?);
-        (entry.len() <= MAX_STATED).then(|| Statement::Held { checksum: self.hold.checksum.clone(), entry })
+        let (entry, seen) = (encode_entry(key, self.get(key)?), self.seen.get(key).copied());
+        (entry.len() <= MAX_STATED).then(|| Statement::Held { checksum: self.hold.checksum.clone(), entry, seen })
     }
 
     /// Notes that this site's leader holds an entry, or no longer does.
     pub(super) fn receive(&mut self, key: ObjectKey, statement: Option<Statement>, now: Timestamp) {
         if let Some(statement) = statement {
+            self.withdrawn.remove(&key);
             self.stored.insert(key, statement);
         } else if self.stored.remove(&key).is_none() && self.hold.keys.contains(&key) {
             // The entry may have returned in a version that this replica has yet to read.
-            self.hold.until.get_or_insert(now.plus_seconds(RETURN_SECONDS));
+            self.withdrawn.insert(key, now.plus_seconds(RETURN_SECONDS));
         }
     }
 
     /// Applies the latest report of the site, or its unlinking, and ends a hold that is over.
     pub(super) fn follow(
         &mut self,
-        site: &str,
-        peer: Option<&Peer>,
+        site: &SiteName,
+        roster: &Roster,
         engine: &Engine,
         released: &BTreeSet<String>,
         now: Timestamp,
     ) -> Changes {
         let (mut changes, before) = (Changes::default(), self.hold.clone());
+        for (key, _) in self.withdrawn.extract_if(.., |_, at| *at <= now).collect::<Vec<_>>() {
+            self.drop_held(key, &mut changes);
+        }
+        let peer = roster.peers().get(site).filter(|_| roster.is_server());
         let Some((link, report)) = peer.and_then(|peer| Some((&peer.link, peer.report.as_ref()?))) else {
             // A site with a new epoch keeps its entries until its next report.
             if peer.is_none() {
+                changes.forgotten = true;
                 changes.held.extend(self.held_keys().cloned());
                 changes
                     .entries
@@ -156,30 +173,42 @@ impl Entries {
         // A release also covers the earlier losses.
         let is_over = |checksum: &str| is_released(checksum) || is_loss_released() && checksum != current();
         if self.hold.until.is_some_and(|until| until <= now) || self.checksum().is_some_and(is_over) {
+            changes.ended = self.checksum().map(str::to_owned);
             for key in std::mem::take(&mut self.hold).keys.iter() {
                 self.set(key, None, &mut changes);
             }
         }
+        let witnesses = Witnesses { roster, site, report };
         if *link != self.link || !self.report.as_ref().is_some_and(|known| Arc::ptr_eq(known, report)) {
             let is_new_loss =
                 self.report.as_ref().is_some_and(|known| known.losses.sudden_at < report.losses.sudden_at);
             let guard = Some(engine.deletion_guard()).filter(|_| !(is_new_loss && is_loss_released()));
-            let held = self.apply(link, report, guard, now, &mut changes);
+            let lost = self.apply(link, report, now, &mut changes);
+            let held = self.judge(lost, &witnesses, guard, is_released, &mut changes);
             if !held.is_empty() {
                 Arc::make_mut(&mut self.hold.keys).extend(held);
                 self.hold.until = None;
             }
         }
         for (key, statement) in std::mem::take(&mut self.stored) {
-            if let Statement::Held { checksum, entry } = statement
+            if let Statement::Held { checksum, entry, seen } = statement
                 && !is_over(&checksum)
                 && find(report, &key).is_none()
+                && witnesses.fate(&key, seen) != Fate::Deleted
                 && let Some(entry) = decode_entry(&key, &entry).filter(|entry| entry.violation(&key, link).is_none())
             {
                 self.set(&key, Some(&entry), &mut changes);
                 Arc::make_mut(&mut self.hold.keys).insert(key.clone());
+                self.seen.extend(seen.map(|seen| (key.clone(), seen)));
             }
             changes.held.push(key);
+        }
+        if std::mem::take(&mut self.has_new_witness) {
+            for key in Arc::clone(&self.hold.keys).iter() {
+                if witnesses.fate(key, self.seen.get(key).copied()) == Fate::Deleted {
+                    self.drop_held(key.clone(), &mut changes);
+                }
+            }
         }
         if self.hold.keys.is_empty() {
             self.hold.until = None;
@@ -197,10 +226,9 @@ impl Entries {
         &mut self,
         link: &Link,
         report: &Arc<SiteReport>,
-        guard: Option<DeletionGuard>,
         now: Timestamp,
         changes: &mut Changes,
-    ) -> Vec<ObjectKey> {
+    ) -> BTreeSet<ObjectKey> {
         let previous = self.report.replace(Arc::clone(report));
         let has_joined =
             link.role == SiteRole::Agent || report.site.as_ref().is_some_and(|one| one.name_servers.has_joined);
@@ -211,6 +239,9 @@ impl Entries {
         self.unknown = if may_have_names { unread.clone() } else { &unread & &self.unknown };
 
         let previous = previous.unwrap_or_default();
+        if !previous.losses.history.is_empty() && !report.losses.descends_from(previous.sequence) {
+            (self.forgotten, changes.forgotten) = (witnesses::describe(&previous), true);
+        }
         let mut keys: BTreeSet<ObjectKey> =
             differing(report, &previous).chain(differing(&previous, report)).cloned().collect();
         let was_unread = previous.lists().any(|(list, state)| state == ListState::Unread && !unread.contains(&list));
@@ -220,6 +251,11 @@ impl Entries {
         }
         let mut lost = BTreeSet::new();
         for key in keys {
+            if has_written(report, &key) {
+                self.seen.remove(&key);
+            } else if has_written(&previous, &key) {
+                self.seen.insert(key.clone(), previous.sequence);
+            }
             let is_permitted = |entry: &&Arc<Entry>| entry.violation(&key, link).is_none();
             match (find(report, &key), self.get(&key).filter(is_permitted)) {
                 (None, Some(known))
@@ -237,19 +273,54 @@ impl Entries {
                 }
             }
         }
-        // The count of a restored site goes back, so it explains nothing.
-        let is_explained = report.losses.sudden_at == previous.losses.sudden_at
-            && report.losses.gradual.saturating_sub(previous.losses.gradual) >= lost.len() as u64;
+        lost
+    }
+
+    /// Removes the missing entries, except for those to hold, which it returns.
+    fn judge(
+        &mut self,
+        missing: BTreeSet<ObjectKey>,
+        witnesses: &Witnesses<'_>,
+        guard: Option<DeletionGuard>,
+        is_released: impl Fn(&str) -> bool,
+        changes: &mut Changes,
+    ) -> Vec<ObjectKey> {
+        let thresholds = guard.map(|guard| (guard.min_objects, guard.percent)).unwrap_or_default();
+        let fates: Vec<_> =
+            missing.into_iter().map(|key| (witnesses.fate(&key, self.seen.get(&key).copied()), key)).collect();
+        let losses = fates.iter().filter_map(|(fate, _)| if let Fate::Lost(at) = fate { Some(*at) } else { None });
+        let released = losses
+            .filter(|at| Engine::report_checksums(witnesses.site, *at).take(1).any(|one| is_released(&one)))
+            .max();
+        let (mut held, mut unknown) = (Vec::new(), BTreeSet::new());
+        for (fate, key) in fates {
+            match fate {
+                Fate::Lost(at) if thresholds.0 > 0 && Some(at) > released => held.push(key),
+                Fate::Unknown if thresholds.0 > 0 => unknown.extend([key]),
+                _ => self.set(&key, None, changes),
+            }
+        }
         let before = self.in_effect.keys().filter(|key| !self.hold.keys.contains(key));
-        let thresholds = guard.filter(|_| !is_explained).map(|guard| (guard.min_objects, guard.percent));
-        let held = thresholds.map(|thresholds| take_large_loss(&mut lost, before, thresholds)).unwrap_or_default();
-        for key in &lost {
-            self.set(key, None, changes);
+        held.extend(take_large_loss(&mut unknown, before, thresholds));
+        for key in unknown {
+            // This server may know only a small part of a loss.
+            let is_held = witnesses.holds(&key, self.seen.get(&key).copied()).any(|one| !is_released(one));
+            if is_held { held.push(key) } else { self.set(&key, None, changes) }
         }
         held
     }
 
+    fn drop_held(&mut self, key: ObjectKey, changes: &mut Changes) {
+        Arc::make_mut(&mut self.hold.keys).remove(&key);
+        self.set(&key, None, changes);
+        changes.held.push(key);
+    }
+
     fn set(&mut self, key: &ObjectKey, entry: Option<&Arc<Entry>>, changes: &mut Changes) {
+        self.withdrawn.remove(key);
+        if entry.is_none() {
+            self.seen.remove(key);
+        }
         let before = match entry {
             Some(entry) => self.in_effect.insert(key.clone(), Arc::clone(entry)),
             None => self.in_effect.remove(key),
@@ -260,6 +331,11 @@ impl Entries {
 
 fn is_object(key: &ObjectKey) -> bool {
     !matches!(key.kind, ResourceKind::Cluster | ResourceKind::Member)
+}
+
+/// Whether a version has an entry itself, and not only from an earlier one.
+fn has_written(report: &SiteReport, key: &ObjectKey) -> bool {
+    report.shards.iter().take(report.statements.len()).any(|shard| shard.contains_key(key))
 }
 
 fn find<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `admission.rs` | what an agent may report |
 //! | `entries.rs` | the entries of one site that are in effect, and the deletion guard |
-//! | `removals.rs` | deleted configuration objects that need no guard |
+//! | `witnesses.rs` | whether a missing entry was deleted or lost |
+//! | `removals.rs` | the same for configuration objects |
 //! | `readers.rs` | whose reading of a cluster counts |
 //! | `registries.rs` | which sites read the same Nacos |
 //! | `claims.rs` | the age of the claims of agents |
@@ -17,6 +18,7 @@ mod readers;
 mod registries;
 mod removals;
 mod servers;
+mod witnesses;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,20 +38,19 @@ use mcdns_model::{
 };
 
 pub use self::{admission::admit, servers::name_servers};
-use self::{claims::Claims, entries::Entries, registries::Registries, removals::Removals};
-use crate::Roster;
+use self::{claims::Claims, entries::Entries, removals::Removals};
+use crate::{Roster, digests::stable_hash};
 
 /// What this server has taken from the reports of other sites.
 #[derive(Debug, Default)]
 pub struct Facts {
     sites: BTreeMap<SiteName, Entries>,
     claims: Claims,
-    registries: Registries,
     pub(crate) removals: Removals,
     /// The checksums of the holds that were released or have ended at any server.
     released: BTreeSet<String>,
-    /// Changed statements about held entries, by author, until [`Facts::resolve`] picks this site's.
-    incoming: Vec<(SiteName, SiteName, ObjectKey, Option<Statement>)>,
+    /// Changed statements about the losses of reports, by author, until [`Facts::resolve`] picks this site's.
+    incoming: Vec<(SiteName, Key, Option<Statement>)>,
     /// The other site whose reading of each cluster counts.
     readers: BTreeMap<ClusterName, SiteName>,
     host_lists: HostLists,
@@ -68,9 +69,7 @@ struct HostLists {
     sites: BTreeSet<(ResourceKind, SiteName)>,
     /// The clusters of the servers among those sites. A stale list has no say in them.
     clusters: BTreeSet<(ResourceKind, ClusterName)>,
-    /// The registries of those sites. After a change, all services are compared again.
-    registries: Vec<Registry>,
-    /// The stale registries of each site that give way to them.
+    /// The stale registries of each site that give way to those of such a server.
     displaced: BTreeMap<SiteName, Vec<Registry>>,
 }
 
@@ -83,25 +82,20 @@ impl Facts {
                 let seen = if let Some(Statement::FirstSeen(seen)) = statement { Some(*seen) } else { None };
                 self.claims.receive(site, agent, record, seen);
             }
-            Key::Held(of, entry) => self.incoming.push((site.clone(), of.clone(), entry.clone(), statement.cloned())),
+            Key::Held(..) | Key::Forgotten(..) => self.incoming.push((site.clone(), key.clone(), statement.cloned())),
             Key::Released(checksum) => self.release(checksum),
-            Key::Removals => self.changed.extend([Key::Removals]),
-            Key::Registries(pair) => {
-                if statement.is_some() && self.registries.pairs.insert(Arc::clone(pair)) {
-                    self.changed.insert(key.clone());
-                }
-            }
+            Key::Lost(_) | Key::Removals | Key::Holds => {}
         }
     }
 
     /// Brings the engine up to date with the roster. That takes effect with the engine's next step.
     pub fn resolve(&mut self, roster: &Roster, engine: &mut Engine, now: Timestamp) {
         self.is_dirty = false;
-        let is_server = roster.is_linked() && roster.options().role == SiteRole::Server;
+        self.removals.resolve(engine);
+        let is_server = roster.is_server();
         if !std::mem::replace(&mut self.is_server, is_server) && !is_server {
             return;
         }
-        self.removals.confirm(engine);
         let mut keys = self.follow_reports(roster, engine, now);
         self.own = (engine.own_readings(), engine.options().advertise.clone());
         let (mut remote, findings) = readers::choose(roster, &self.own.0, &self.sites);
@@ -112,14 +106,13 @@ impl Facts {
                 keys.extend(entries.keys_in(Scope::Member(cluster.clone())).cloned());
             }
         }
-        self.changed.extend(self.registries.prune(roster));
         let host_lists = self.current_host_lists(roster, engine);
         if host_lists != self.host_lists {
             keys.extend(self.sites.values().flat_map(|entries| entries.keys_in(Scope::Host)).cloned());
         }
         (self.readers, self.host_lists, self.findings) = (readers, host_lists, findings);
         if is_server {
-            self.compare_registries(roster, engine, &keys);
+            self.findings.extend(registries::findings(roster));
             self.complete(roster, engine, &mut remote);
         }
         let entries = keys.into_iter().filter(|key| key.kind != ResourceKind::Cluster);
@@ -133,8 +126,9 @@ impl Facts {
 
     /// Notes whether a step of the engine makes [`Facts::resolve`] due.
     pub fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update) {
-        self.compare_registries(roster, engine, &update.exporters);
-        self.changed.extend(self.removals.review(engine, update).then_some(Key::Removals));
+        if roster.is_server() {
+            self.removals.review(engine, update);
+        }
         let checksums = self.sites.values().filter_map(Entries::checksum);
         let released: Vec<String> = checksums.filter(|one| engine.is_released(one)).map(str::to_owned).collect();
         for checksum in &released {
@@ -147,7 +141,7 @@ impl Facts {
 
     /// Whether [`Facts::resolve`] may have a new result without a change of the roster.
     pub fn is_due(&self, now: Timestamp) -> bool {
-        self.is_dirty || self.next_deadline().is_some_and(|at| at <= now)
+        self.is_dirty || self.removals.is_due || self.next_deadline().is_some_and(|at| at <= now)
     }
 
     /// When the rest of a hold is removed.
@@ -157,6 +151,7 @@ impl Facts {
 
     /// Takes the keys of the own statements that may have changed.
     pub fn take_changed(&mut self) -> BTreeSet<Key> {
+        self.changed.append(&mut self.removals.changed);
         std::mem::take(&mut self.changed)
     }
 
@@ -166,9 +161,8 @@ impl Facts {
             .sites
             .iter()
             .flat_map(|(site, entries)| entries.held_keys().map(move |key| Key::Held(site.clone(), key.clone())));
-        let registries = self.registries.pairs.iter().cloned().map(Key::Registries);
-        held.chain(registries)
-            .chain([Key::Removals])
+        held.chain(self.sites.iter().flat_map(|(site, entries)| forgotten_keys(site, entries)))
+            .chain([Key::Removals, Key::Holds])
             .chain(self.claims.keys())
             .chain(self.released.iter().cloned().map(Key::Released))
     }
@@ -182,8 +176,10 @@ impl Facts {
             }
             Key::Held(site, key) => self.sites.get(site)?.statement(key),
             Key::Released(checksum) => self.released.contains(checksum).then_some(Statement::Released),
-            Key::Registries(pair) => self.registries.pairs.contains(pair).then_some(Statement::Same),
-            Key::Removals => self.removals.statement(),
+            Key::Lost(_) => None,
+            Key::Forgotten(site, part) => self.sites.get(site)?.forgotten.get(part).cloned(),
+            Key::Removals => self.removals.removals(),
+            Key::Holds => self.removals.holds(),
         }
     }
 
@@ -209,19 +205,28 @@ impl Facts {
         for (site, peer) in roster.peers() {
             self.sites.entry(site.clone()).or_insert_with(|| Entries::new(&peer.link));
         }
-        // A server that was away may hold more than the others, so they do not take over its hold.
-        for (_, site, key, statement) in self.incoming.drain(..).filter(|(author, ..)| author == roster.name()) {
-            if let Some(entries) = self.sites.get_mut(&site) {
-                entries.receive(key, statement, now);
+        for (author, key, statement) in self.incoming.drain(..) {
+            let (Key::Held(site, _) | Key::Forgotten(site, _)) = &key else { continue };
+            let Some(entries) = self.sites.get_mut(site) else { continue };
+            entries.has_new_witness |= matches!(key, Key::Forgotten(..));
+            match (&key, statement) {
+                // A server that was away may hold more than the others, so they do not take over its hold.
+                _ if author != *roster.name() => {}
+                (Key::Held(_, entry), statement) => entries.receive(entry.clone(), statement, now),
+                (Key::Forgotten(_, part), Some(statement)) => {
+                    entries.forgotten.entry(*part).or_insert(statement);
+                    self.changed.insert(key);
+                }
+                _ => {}
             }
         }
         let mut keys = BTreeSet::new();
         self.sites.retain(|site, entries| {
             let (peer, had_report) = (roster.peers().get(site).filter(|_| self.is_server), entries.has_report());
-            let held = entries.checksum().map(str::to_owned);
-            let changes = entries.follow(site, peer, engine, &self.released, now);
+            let changes = entries.follow(site, roster, engine, &self.released, now);
+            self.changed.extend(forgotten_keys(site, entries).filter(|_| changes.forgotten));
             // A server that was away must not begin a hold that has ended by itself.
-            if let Some(ended) = held.filter(|_| entries.checksum().is_none()) {
+            if let Some(ended) = changes.ended.filter(|_| entries.checksum().is_none()) {
                 self.changed.insert(Key::Released(ended.clone()));
                 self.released.insert(ended);
             }
@@ -238,17 +243,6 @@ impl Facts {
         });
         self.claims.take_changes(&mut keys, &mut self.changed);
         keys
-    }
-
-    fn compare_registries(&mut self, roster: &Roster, engine: &Engine, keys: &BTreeSet<ObjectKey>) {
-        for key in keys.iter().filter(|key| key.kind == ResourceKind::NacosService) {
-            let sites = self.host_lists.sites.iter().filter(|(kind, _)| *kind == key.kind);
-            let entries = sites.filter_map(|(_, site)| match self.sites.get(site) {
-                Some(entries) => Some((site, Arc::clone(entries.get(key)?))),
-                None => Some((site, engine.report_entry(key)?)),
-            });
-            self.changed.extend(self.registries.compare(roster, key, &entries.collect::<Vec<_>>()));
-        }
     }
 
     /// Adds the unknown lists, the name servers and the holds.
@@ -284,10 +278,8 @@ impl Facts {
                 lists.clusters.extend(clusters.map(|(cluster, _)| (list.kind, cluster.clone())));
             }
         }
-        let registries = lists.sites.iter().filter_map(|(_, site)| registries::of_site(roster, site));
-        lists.registries = registries.flatten().cloned().collect();
         lists.displaced =
-            self.registries.displaced(|site| lists.sites.contains(&(ResourceKind::NacosService, site.clone())));
+            registries::displaced(roster, |site| lists.sites.contains(&(ResourceKind::NacosService, site.clone())));
         lists
     }
 
@@ -310,4 +302,13 @@ impl Facts {
         let reader = self.readers.get(cluster).and_then(|site| self.sites.get_key_value(site));
         reader.and_then(of_site).into_iter().collect()
     }
+}
+
+fn forgotten_keys(site: &SiteName, entries: &Entries) -> impl Iterator<Item = Key> {
+    entries.forgotten.keys().map(|part| Key::Forgotten(site.clone(), *part))
+}
+
+/// Shortens a key or a UID for a list in a report.
+fn hash(value: &impl serde::Serialize) -> u32 {
+    stable_hash(&serde_json::to_vec(value).unwrap_or_default())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_engine::{Engine, SiteServers};
-use mcdns_model::site::{SiteName, SiteRole, facts::NameServers};
+use mcdns_model::site::{SiteName, facts::NameServers};
 
 use crate::Roster;
 
@@ -16,8 +16,7 @@ pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
     // Commands and host-only servers have other settings than their site.
     let own = roster.own_header().map_or_else(|| name_servers(roster, engine), |header| header.name_servers.clone());
     let keeps_setting = !own.has_joined && !engine.options().advertise.is_empty();
-    let peers = roster.peers().iter().filter(|(_, peer)| peer.link.role == SiteRole::Server);
-    let peers = peers.filter_map(|(site, peer)| Some((site, &peer.report.as_ref()?.site.as_ref()?.name_servers)));
+    let peers = roster.servers().filter_map(|(site, peer)| Some((site, &peer.header()?.name_servers)));
     let mut all: BTreeMap<&SiteName, &NameServers> = peers.chain([(roster.name(), &own)]).collect();
     all.retain(|_, servers| !servers.addresses.is_empty());
     // The delegation may name `ns1` even after the first site is unlinked, so another site then takes that name too.

@@ -1,9 +1,10 @@
 //! The objects of the host and the state of their guard, for the exchange of configuration between sites.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_model::{EndpointId, Object, ObjectKey, ResourceKind, Scope};
 
+use super::{Group, Holds, Reason, filter::Deletions, group_of, rule::Draft};
 use crate::records::Engine;
 
 impl Engine {
@@ -55,14 +56,51 @@ impl Engine {
             || !self.holds.local.postponed.is_empty()
     }
 
-    /// Lets the next update delete these objects without the guard, if they exist only at other sites.
-    pub fn confirm_deletions(&mut self, mut keys: Vec<ObjectKey>) {
-        keys.retain(|key| self.is_remote_object(key));
-        self.holds.local.confirmed.extend(keys);
+    /// Returns the deleted objects of the host that wait or are held.
+    pub fn pending_deletions(&self) -> impl Iterator<Item = &ObjectKey> {
+        let settling = self.holds.local.series.values().flat_map(|series| &series.keys);
+        self.holds.of_host().chain(settling).chain(&self.holds.local.postponed)
+    }
+
+    /// Tells the next update which deletions are final at other sites, and which are held there.
+    pub fn follow_deletions(&mut self, confirmed: BTreeSet<ObjectKey>, held: BTreeSet<ObjectKey>) {
+        (self.holds.local.confirmed, self.holds.local.held_elsewhere) = (confirmed, held);
     }
 
     /// Releases the holds with these checksums in the next update.
     pub fn adopt_releases(&mut self, checksums: BTreeSet<String>) {
         self.holds.released.extend(checksums);
+    }
+}
+
+impl Holds {
+    /// Applies the decisions of other sites to the deletions that are new, settling or held.
+    pub(super) fn follow_sites(&mut self, deletions: &mut Deletions, draft: &mut Draft<'_>) {
+        let (mut confirmed, mut held) = (take(&mut self.local.confirmed), take(&mut self.local.held_elsewhere));
+        confirmed.retain(|key| !self.restores.covers(key));
+        held.retain(|key| !self.restores.covers(key) && self.local.guard.min_objects > 0);
+        for group in confirmed.iter().chain(&held).map(group_of).collect::<BTreeSet<Group>>() {
+            let new = deletions.entry(group.clone()).or_default();
+            draft.remove(new.extract_if(.., |key| confirmed.contains(key)));
+            let mut to_hold: BTreeSet<_> = new.extract_if(.., |key| held.contains(key)).collect();
+            if let Some(series) = self.local.series.get_mut(&group) {
+                let settled: Vec<_> = series.keys.extract_if(.., |key| confirmed.contains(key)).collect();
+                series.removed += settled.len();
+                draft.remove(settled);
+                to_hold.extend(series.keys.extract_if(.., |key| held.contains(key)));
+            }
+            if let Some(hold) = self.held.get_mut(&group).filter(|hold| !hold.keys.is_disjoint(&confirmed)) {
+                let (ended, reason) = (hold.keys.extract_if(.., |key| confirmed.contains(key)).collect(), hold.reason);
+                // The rest gets the checksum that it has at the other sites. Replicas may still list the old one.
+                self.local.ended.insert(hold.checksum.clone());
+                self.hold(&group, BTreeSet::new(), reason);
+                self.remove_with_statuses(&group, ended, draft);
+            }
+            if !to_hold.is_empty() {
+                let reason = self.judge(&group, &to_hold, 0, draft).unwrap_or(Reason::Many);
+                self.hold(&group, to_hold, reason).until = None;
+            }
+        }
+        deletions.retain(|_, keys| !keys.is_empty());
     }
 }

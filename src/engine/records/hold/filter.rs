@@ -12,7 +12,7 @@ use super::{
 };
 use crate::records::Engine;
 
-type Deletions = BTreeMap<Group, BTreeSet<ObjectKey>>;
+pub(super) type Deletions = BTreeMap<Group, BTreeSet<ObjectKey>>;
 
 impl Engine {
     /// Returns the batch without the deletions that settle or are held, and with those that have become final. Without a
@@ -44,6 +44,7 @@ impl Engine {
         holds.postpone(&mut deletions);
         let released = holds.released_groups();
         holds.end(&released, &mut draft);
+        holds.follow_sites(&mut deletions, &mut draft);
 
         // The host comes first, because the objects of a member follow its KubeFedCluster.
         let (of_host, of_members) = deletions.into_iter().partition(|((scope, _), _)| *scope == Scope::Host);
@@ -78,7 +79,6 @@ impl Holds {
     /// Accepts everything except guarded deletions, and returns those.
     fn sort(&mut self, batch: &[Observation], draft: &mut Draft<'_>, now: Option<Timestamp>) -> Deletions {
         let is_recovering = std::mem::take(&mut self.local.is_recovering);
-        let confirmed = std::mem::take(&mut self.local.confirmed);
         let mut deletions = Deletions::new();
         for observation in batch {
             let key = &observation.key;
@@ -101,11 +101,7 @@ impl Holds {
             } else if key.kind.is_attached() && draft.exists(key) {
                 self.defer(key, draft, now);
                 continue;
-            } else if draft.is_guarded(key)
-                && !confirmed.contains(key)
-                && draft.exists(key)
-                && (!key.kind.is_discovered() || draft.is_used(key))
-            {
+            } else if draft.is_guarded(key) && draft.exists(key) && (!key.kind.is_discovered() || draft.is_used(key)) {
                 deletions.entry(group_of(key)).or_default().insert(key.clone());
                 continue;
             }
@@ -245,7 +241,13 @@ impl Holds {
         }
     }
 
-    fn judge(&self, group: &Group, keys: &BTreeSet<ObjectKey>, removed: usize, draft: &Draft<'_>) -> Option<Reason> {
+    pub(super) fn judge(
+        &self,
+        group: &Group,
+        keys: &BTreeSet<ObjectKey>,
+        removed: usize,
+        draft: &Draft<'_>,
+    ) -> Option<Reason> {
         let none = BTreeSet::new();
         let held = self.held.get(group).map_or(&none, |hold| &hold.keys);
         draft.judge(&self.local.guard, &Deletion { group, keys, held, removed })
@@ -278,13 +280,18 @@ impl Holds {
             let Some(Hold { keys, checksum, .. }) = self.held.remove(group) else { continue };
             self.local.revision += 1;
             self.local.ended.insert(checksum);
-            if let Some(kind) = status_kind(group.1)
-                && let Some(statuses) = self.held.get_mut(&(Scope::Host, kind))
-            {
-                draft.remove(keys.iter().filter_map(|key| statuses.keys.take(&ObjectKey { kind, ..key.clone() })));
-            }
-            draft.remove(keys);
+            self.remove_with_statuses(group, keys, draft);
         }
+    }
+
+    /// Removes objects that have left their hold, and the statuses that were held with them.
+    pub(super) fn remove_with_statuses(&mut self, group: &Group, keys: BTreeSet<ObjectKey>, draft: &mut Draft<'_>) {
+        if let Some(kind) = status_kind(group.1)
+            && let Some(statuses) = self.held.get_mut(&(Scope::Host, kind))
+        {
+            draft.remove(keys.iter().filter_map(|key| statuses.keys.take(&ObjectKey { kind, ..key.clone() })));
+        }
+        draft.remove(keys);
     }
 
     /// Removes the objects of clusters whose KubeFedClusters are removed: the held ones, and all others too if the

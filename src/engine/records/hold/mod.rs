@@ -84,8 +84,10 @@ struct Local {
     restored: RestoredObjects,
     /// Deletions that begin to settle when the restore of their namespace ends.
     postponed: BTreeSet<ObjectKey>,
-    /// Deletions in the next batch that have passed the guard of another site.
+    /// For the next batch: the objects whose deletion is final at another site.
     confirmed: BTreeSet<ObjectKey>,
+    /// For the next batch: the objects that another site holds.
+    held_elsewhere: BTreeSet<ObjectKey>,
     /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
     /// Checksums of holds that ended here without a release. Other replicas may still list them.

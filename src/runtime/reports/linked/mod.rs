@@ -105,11 +105,7 @@ impl Site {
                 name: NAMES[index].into(),
                 role: role(index),
                 join: index != OHIO,
-                registries: vec![Registry {
-                    namespace: "shop".into(),
-                    prefix: "public/g/".into(),
-                    servers: String::new(),
-                }],
+                registries: vec![Registry { namespace: "shop".into(), prefix: "public/g/".into(), id: None }],
                 ..SiteOptions::default()
             },
             events: vec![event(Vec::new(), false)],
