@@ -263,8 +263,12 @@ impl Planner {
                     losses.history.clear();
                     continue;
                 };
-                stated.extend(written.statements.iter().filter_map(|(key, statement)| match key {
-                    StatementKey::Fact(facts::Key::Lost(key)) => Some((key.clone(), Arc::clone(statement))),
+                // A loss from before the history concerns no reader.
+                let start = losses.history.first().map_or(u64::MAX, |range| *range.start());
+                stated.extend(written.statements.iter().filter_map(|(key, statement)| match (key, &**statement) {
+                    (StatementKey::Fact(facts::Key::Lost(key)), Statement::Fact(facts::Statement::LostAt(at))) => {
+                        (*at > start).then(|| (key.clone(), Arc::clone(statement)))
+                    }
                     _ => None,
                 }));
             }

@@ -42,6 +42,8 @@ struct World {
     links: Links,
     /// A site that reads no report.
     away: Option<usize>,
+    /// The `id` of the Nacos of each site's next Pod.
+    nacos: [Option<&'static str>; 3],
     now: Timestamp,
 }
 
@@ -95,7 +97,7 @@ fn name(service: &str) -> OwnerName {
 }
 
 impl Site {
-    fn new(index: usize, report: Objects, now: Timestamp) -> Self {
+    fn new(index: usize, report: Objects, nacos: Option<&str>, now: Timestamp) -> Self {
         let sources = [SourceKind::Labels, SourceKind::Nacos].into();
         let advertise = vec![[198, 51, 100, u8::try_from(index).unwrap() + 1].into()];
         let setup = Setup {
@@ -105,7 +107,11 @@ impl Site {
                 name: NAMES[index].into(),
                 role: role(index),
                 join: index != OHIO,
-                registries: vec![Registry { namespace: "shop".into(), prefix: "public/g/".into(), id: None }],
+                registries: vec![Registry {
+                    namespace: "shop".into(),
+                    prefix: "public/g/".into(),
+                    id: nacos.map(str::to_owned),
+                }],
                 ..SiteOptions::default()
             },
             events: vec![event(Vec::new(), false)],
@@ -146,8 +152,8 @@ impl World {
     /// Each site reads the cluster of its name, where `web` and `api` have the address of the site's index plus 1.
     fn unlinked() -> Self {
         let now = Timestamp(1_000_000);
-        let sites = (0..3).map(|index| Site::new(index, Objects::new(), now)).collect();
-        let mut this = Self { sites, links: Links::new(), away: None, now };
+        let sites = (0..3).map(|index| Site::new(index, Objects::new(), None, now)).collect();
+        let mut this = Self { sites, links: Links::new(), away: None, nacos: [None; 3], now };
         let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
         let record =
             Resource::ServiceRecord(ServiceRecordFact { domain_ref: "galactic".into(), ..Default::default() }.into());
@@ -198,7 +204,7 @@ impl World {
 
     /// Replaces the Pod of a site with one that has no state, and finds the objects that are `kept`.
     fn restart(&mut self, site: usize, kept: impl Fn(&ObjectKey) -> bool) {
-        let new = Site::new(site, self.sites[site].report.clone(), self.now);
+        let new = Site::new(site, self.sites[site].report.clone(), self.nacos[site], self.now);
         let old = std::mem::replace(&mut self.sites[site], new);
         self.sites[site].lists = old.lists;
         self.start(site, old.objects.into_values().filter(|one| kept(&one.key)).collect());

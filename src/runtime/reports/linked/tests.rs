@@ -328,21 +328,35 @@ fn register(world: &mut World, site: usize, address: Option<u8>, state: ListStat
     world.settle();
 }
 
+fn with_nacos(nacos: [Option<&'static str>; 3]) -> World {
+    let mut world = World { nacos, ..World::new() };
+    for site in 0..3 {
+        world.restart(site, |_| true);
+    }
+    world.settle();
+    world
+}
+
 #[test]
 fn the_instances_in_the_separate_nacos_of_a_silent_site_stay() {
-    let mut world = World::new();
-    register(&mut world, OHIO, Some(21), ListState::Current);
-    register(&mut world, TOKYO, Some(22), ListState::Current);
-    world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
-    assert_eq!(world.addresses(OHIO, &name("cart")), [21, 22]);
-    register(&mut world, OHIO, None, ListState::Current);
-    assert_eq!(world.addresses(OHIO, &name("cart")), [22]);
+    // The current reading of an agent displaces none.
+    for ids in [[None; 3], [Some("a"), Some("b"), Some("b")]] {
+        let mut world = with_nacos(ids);
+        assert_eq!(world.has_finding(OHIO, Reason::NacosIdMissing), ids[0].is_none());
+        register(&mut world, AGENT, None, ListState::Current);
+        register(&mut world, TOKYO, Some(21), ListState::Current);
+        register(&mut world, OHIO, Some(21), ListState::Current);
+        register(&mut world, TOKYO, Some(22), ListState::Current);
+        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
+        assert_eq!(world.addresses(OHIO, &name("cart")), [21, 22]);
+        register(&mut world, OHIO, None, ListState::Current);
+        assert_eq!(world.addresses(OHIO, &name("cart")), [22]);
+    }
 }
 
 #[test]
 fn a_stale_reading_of_a_shared_nacos_gives_way_also_for_new_pods() {
-    let mut world = World::new();
-    register(&mut world, OHIO, Some(21), ListState::Current);
+    let mut world = with_nacos([Some("main"); 3]);
     register(&mut world, TOKYO, Some(21), ListState::Current);
     register(&mut world, OHIO, None, ListState::Current);
     for _ in 0..2 {
@@ -371,27 +385,130 @@ fn a_returning_server_holds_nothing_that_was_deleted_over_time() {
 }
 
 #[test]
-fn a_returning_server_holds_deleted_record_objects_only_if_their_site_does() {
-    for (at_once, remaining) in [(1, 1), (12, 13)] {
-        let mut world = World::new();
-        let api = &world.sites[TOKYO].objects[&ObjectKey::host(ResourceKind::ServiceRecord, "shop", "api")];
-        let key = |number| ObjectKey::host(ResourceKind::ServiceRecord, "shop", &format!("r{number}"));
-        let records: Vec<_> = (0..12).map(|number| Observation { key: key(number), ..api.clone() }).collect();
-        let count =
-            |world: &World| world.sites[OHIO].state.engine().record_ids().filter(|id| id.workload().is_none()).count();
-        world.observe(TOKYO, records.clone());
-        world.settle();
-        assert_eq!(count(&world), 13);
+fn a_returning_server_holds_a_loss_without_the_deletions_before_it() {
+    for (forgets_report, hears_witness) in [(false, true), (true, true), (true, false)] {
+        let (mut world, many) = with_many();
         world.away = Some(OHIO);
-        for some in records.chunks(at_once) {
-            world.observe(TOKYO, deleted(some.to_vec()));
-            world.wait(60);
+        world.observe(AGENT, deleted(many[..2].to_vec()));
+        world.settle();
+        world.sites[AGENT].report.retain(|_, _| !forgets_report);
+        for site in [AGENT, AGENT, TOKYO] {
+            world.restart(site, |key| !key.name.starts_with('s'));
+            world.settle();
+        }
+        if !hears_witness {
+            world.tell(OHIO, SiteEvent::Report("factory".into(), world.report(AGENT)));
+            assert_eq!(serves(&mut world, "s0"), [true, false]);
         }
         world.away = None;
-        world.settle();
-        world.wait(60);
-        assert_eq!(count(&world), remaining);
+        for _ in 0..2 {
+            assert_eq!(serves(&mut world, "s0"), [false; 2]);
+            world.wait(3600);
+            assert_eq!(serves(&mut world, "s1"), [true; 2]);
+            world.restart(OHIO, |_| true);
+        }
     }
+}
+
+#[test]
+fn later_changes_at_a_restored_site_do_not_hide_its_loss() {
+    let (mut world, _) = with_many();
+    world.away = Some(OHIO);
+    world.sites[AGENT].report = World::new().sites[AGENT].report.clone();
+    world.restart(AGENT, |key| !key.name.starts_with('s'));
+    for number in 0..20 {
+        world.settle();
+        world.observe(AGENT, service("factory", "shop", &format!("t{}", number + 5), 9));
+        world.observe(AGENT, deleted(service("factory", "shop", &format!("t{number}"), 9)));
+    }
+    world.away = None;
+    assert_eq!(serves(&mut world, "s0"), [true; 2]);
+}
+
+fn records(numbers: std::ops::Range<u8>) -> Vec<Observation> {
+    let fact = ServiceRecordFact { domain_ref: "galactic".into(), ..Default::default() };
+    let key = |number| ObjectKey::host(ResourceKind::ServiceRecord, "shop", &format!("r{number}"));
+    numbers.map(|number| Observation::new(key(number), Resource::ServiceRecord(fact.clone().into()))).collect()
+}
+
+/// Returns how many of [`records`] are in effect at each server once deletions have settled.
+fn count_records(world: &mut World) -> [usize; 2] {
+    world.settle();
+    world.wait(60);
+    [OHIO, TOKYO]
+        .map(|site| world.sites[site].state.engine().record_ids().filter(|id| id.workload().is_none()).count() - 1)
+}
+
+/// Returns a world in which ohio has missed that tokyo deleted the first of 24 records one by one.
+fn with_missed_deletions(deletions: u8) -> World {
+    let mut world = World::new();
+    world.observe(TOKYO, records(0..24));
+    assert_eq!(count_records(&mut world), [24; 2]);
+    world.away = Some(OHIO);
+    for record in records(0..deletions) {
+        world.observe(TOKYO, deleted(vec![record]));
+        world.wait(60);
+    }
+    world
+}
+
+#[test]
+fn a_returning_server_holds_only_the_records_that_were_lost() {
+    for (gradual, is_noticed, expected) in [(24, true, [0; 2]), (12, true, [12; 2]), (12, false, [12, 0])] {
+        let mut world = with_missed_deletions(gradual);
+        if is_noticed {
+            world.observe(TOKYO, deleted(records(gradual..24)));
+        } else {
+            world.restart(TOKYO, |key| !key.name.starts_with('r'));
+        }
+        world.wait(60);
+        world.away = None;
+        assert_eq!(count_records(&mut world), expected);
+    }
+}
+
+#[test]
+fn the_deletion_of_a_record_does_not_excuse_the_loss_of_its_successor() {
+    let mut world = with_missed_deletions(24);
+    world.observe(TOKYO, records(0..24));
+    world.settle();
+    world.restart(TOKYO, |key| !key.name.starts_with('r'));
+    world.settle();
+    world.away = None;
+    assert_eq!(count_records(&mut world), [24, 0]);
+}
+
+#[test]
+fn one_release_ends_the_holds_of_servers_that_know_different_records() {
+    for (site, returns_first) in [(OHIO, true), (TOKYO, true), (TOKYO, false)] {
+        let mut world = with_missed_deletions(20);
+        world.observe(TOKYO, records(24..32));
+        world.settle();
+        world.observe(TOKYO, deleted(records(20..32)));
+        world.wait(60);
+        world.away.take_if(|_| returns_first);
+        assert_eq!(count_records(&mut world), [if returns_first { 4 } else { 24 }, 12]);
+        release(&mut world, site);
+        world.settle();
+        world.away = None;
+        assert_eq!(count_records(&mut world), [0; 2]);
+    }
+}
+
+#[test]
+fn a_hold_loses_the_records_whose_deletion_turns_out_to_be_final() {
+    let mut world = with_missed_deletions(12);
+    world.observe(TOKYO, deleted(records(12..24)));
+    world.wait(60);
+    let mut version = world.report(TOKYO);
+    for shard in &mut Arc::make_mut(&mut version.report).statements {
+        Arc::make_mut(shard).retain(|key, _| !matches!(key, mcdns_model::site::StatementKey::Fact(_)));
+    }
+    world.tell(OHIO, SiteEvent::Report("tokyo".into(), version));
+    assert_eq!(count_records(&mut world), [24, 12]);
+    world.away = None;
+    assert_eq!(count_records(&mut world), [12; 2]);
+    assert_eq!(world.sites[OHIO].state.holds(), world.sites[TOKYO].state.holds());
 }
 
 #[test]
