@@ -23,10 +23,7 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
     let generation = snapshot.generation().0;
     // Such a replica must not replace one that signs.
     let keyless = snapshot.signers().iter().find(|(_, signer)| signer.apex_rrsets().is_empty()).map(|(apex, _)| apex);
-    let starting = admin.runtime.unready_reason().or_else(|| {
-        let awaits_sites = admin.authority.signed.values().any(|zone| zone.awaits_sites());
-        awaits_sites.then_some("the DNSSEC keys have not been compared with the other sites yet")
-    });
+    let starting = admin.runtime.unready_reason();
     let summary = match (zones, status.knows_zones) {
         _ if let Some(apex) = keyless => format!("not ready: the DNSSEC keys of {apex} have not been read"),
         _ if status.waits_for_addresses => {

@@ -139,3 +139,8 @@ impl Authority {
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
+
+/// Unix time.
+fn now() -> u64 {
+    u64::try_from(mcdns_runtime::now().0 / 1000).unwrap_or_default()
+}

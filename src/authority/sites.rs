@@ -3,12 +3,18 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::site::{SiteName, SiteRole, records::KeyState};
+use mcdns_model::site::{
+    SiteName,
+    records::{KeyHistory, KeyState},
+};
 use mcdns_runtime::{
     State,
     internal::{Commit, Subscriber},
 };
-use mcdns_sites::{Roster, records::Ledger};
+use mcdns_sites::{
+    Roster,
+    records::{Ledger, OwnLink},
+};
 use tokio::sync::watch;
 
 use crate::store::Document;
@@ -37,7 +43,11 @@ pub(crate) struct SiteView {
     pub(crate) has_read_links: bool,
     /// For keys: the other servers. One without a report counts as having keys.
     pub(crate) servers: BTreeMap<SiteName, Option<KeyState>>,
-    /// For records: what the other servers have stored.
+    /// For keys: those that the other servers have replaced.
+    pub(crate) histories: BTreeMap<SiteName, Arc<KeyHistory>>,
+    /// For records: the own link.
+    pub(crate) link: OwnLink,
+    /// For records: what the other servers have stored. One without a report has seen nothing.
     pub(crate) ledgers: Vec<Arc<Ledger>>,
 }
 
@@ -90,7 +100,7 @@ impl SiteViews {
 impl Subscriber for SiteViews {
     fn commit(&mut self, commit: &Commit, state: &State) {
         let (roster, records) = (&state.sites().roster, &state.sites().records);
-        let leads = roster.is_linked() && state.role().leads && !state.is_paused();
+        let leads = roster.is_server() && state.role().leads && !state.is_paused();
         let (membership, has_read_links) = (Membership::of(roster), state.has_read_links());
         if self.last.replace((membership.clone(), leads, has_read_links)) == self.last && !commit.sites {
             return;
@@ -98,11 +108,16 @@ impl Subscriber for SiteViews {
         for (document, apex, sender) in &self.views {
             let mut view = SiteView { membership: membership.clone(), leads, has_read_links, ..SiteView::default() };
             match document {
-                _ if !roster.is_linked() => {}
-                Document::Records => view.ledgers = records.peer_ledgers(apex),
+                _ if !roster.is_server() => {}
+                Document::Records => {
+                    (view.link, view.ledgers) = (OwnLink::of(roster), records.peer_ledgers(apex));
+                    view.ledgers
+                        .extend(roster.servers().any(|(_, peer)| peer.header().is_none()).then(Arc::<Ledger>::default));
+                }
                 Document::Keys => {
-                    for (site, peer) in roster.peers().iter().filter(|(_, peer)| peer.link.role == SiteRole::Server) {
-                        let assumed = peer.report.is_none().then_some(KeyState::Held);
+                    for (site, peer) in roster.servers() {
+                        let assumed = peer.header().is_none().then_some(KeyState::Held);
+                        view.histories.extend(records.peer_key_history(site, apex).map(|one| (Arc::clone(site), one)));
                         view.servers.insert(Arc::clone(site), records.peer_key_state(site, apex).or(assumed));
                     }
                 }

@@ -16,7 +16,7 @@ use data_encoding::BASE64;
 use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::{
-    Api,
+    Api, ResourceExt as _,
     api::{ApiResource, DynamicObject},
 };
 use mcdns_config::Settings;
@@ -57,6 +57,10 @@ const MARKER_ATTEMPTS: usize = 10;
 pub(crate) const VERSIONS_KEY: &str = "versions.v1";
 /// Part of the name of the file with their copy.
 const VERSIONS_FILE: &str = "versions";
+/// The annotation of a `ConfigMap` without versions that has the Unix time of its last update.
+const UPDATED: &str = "mcdns.io/updated";
+/// How many bytes of data a `ConfigMap` holds.
+const MAX_DATA: usize = 1 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Document {
@@ -81,6 +85,9 @@ pub(crate) enum StoreError {
     /// The site never had keys, and must get them from another.
     #[error("it does not exist yet: {0}")]
     Awaited(String),
+    /// Another site has replaced the keys, and the new one has not arrived.
+    #[error("{0}")]
+    Outdated(String),
     /// The records are missing. The checksum releases the hold.
     #[error("it was deleted or emptied")]
     Held(String),
@@ -169,6 +176,11 @@ impl Stored {
         self.object.as_ref().and_then(|object| object.data["data"][VERSIONS_KEY].as_str()).unwrap_or_default()
     }
 
+    /// The Unix time of the last update that got no version; 0 if it is unknown.
+    pub(crate) fn updated(&self) -> u64 {
+        self.object.as_ref().and_then(|object| object.annotations().get(UPDATED)?.parse().ok()).unwrap_or_default()
+    }
+
     /// The UID of the object in the host.
     pub(crate) fn uid(&self) -> Option<&str> {
         self.object.as_ref()?.metadata.uid.as_deref()
@@ -202,7 +214,7 @@ impl StoreError {
             Self::Unavailable(_) | Self::Conflict => {
                 (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume")
             }
-            Self::Awaited(_) => {
+            Self::Awaited(_) | Self::Outdated(_) => {
                 (Reason::KeysAwaited, "check with `mcdns sites` that all servers are linked, report, and sign the zone")
             }
             Self::Held(checksum) => {
@@ -400,18 +412,30 @@ impl Store {
         }
     }
 
-    /// Like [`Storage::write`], with the versions of the records unless there are none.
+    /// Like [`Storage::write`], with the versions of the records, or else the time of their update.
     pub(crate) async fn write_with_versions(
         &self,
         before: &Stored,
         text: &str,
         versions: &str,
+        updated: u64,
     ) -> Result<(), StoreError> {
         let Some(host) = &self.host else { return self.write_main_file(text) };
         let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
         let mut object = before.object.clone().unwrap_or_else(new);
+        if updated > 0 {
+            object.annotations_mut().insert(UPDATED.to_owned(), updated.to_string());
+        } else if let Some(annotations) = &mut object.metadata.annotations {
+            annotations.remove(UPDATED);
+        }
         let (key, data) = (self.document.data_key(), &mut object.data["data"]);
         match self.document {
+            Document::Records if !versions.is_empty() && text.len() + versions.len() > MAX_DATA => {
+                return Err(StoreError::Unavailable(format!(
+                    "it is full, because {VERSIONS_KEY} keeps each deletion until all server sites have stored it \
+                     (bring back or unlink a server that `mcdns sites` shows as silent)"
+                )));
+            }
             Document::Records => {
                 data[key] = text.into();
                 if !versions.is_empty() {
@@ -534,7 +558,7 @@ impl Storage for Store {
     }
 
     async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError> {
-        self.write_with_versions(before, text, "").await
+        self.write_with_versions(before, text, "", 0).await
     }
 
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {

@@ -422,6 +422,8 @@ impl State {
             })
         } else if self.unknown.is_some() && self.has_no_address() {
             Some("no name has a known address, and some objects have not been read")
+        } else if self.has_read_links() && self.sites.records.awaits_keys(&self.sites.roster) {
+            Some("the DNSSEC keys have not been compared with the other sites yet")
         } else {
             self.startup.unready_reason()
         }

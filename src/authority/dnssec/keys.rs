@@ -16,6 +16,7 @@ use hickory_proto::dnssec::{
 };
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
+pub(super) use mcdns_model::site::records::KeyId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
 
@@ -50,15 +51,6 @@ pub(super) struct Key {
     private: String,
     #[serde(skip)]
     pub(super) id: KeyId,
-}
-
-/// The public part of a key.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct KeyId {
-    pub(super) tag: u16,
-    /// In Base64.
-    public_key: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

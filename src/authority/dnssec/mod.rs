@@ -25,7 +25,7 @@ use mcdns_config::DnssecSettings;
 use mcdns_control::sites::Servers;
 use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
-    site::records::KeyState,
+    site::records::{KeyHistory, KeyState},
 };
 use mcdns_runtime::{
     changed,
@@ -39,7 +39,7 @@ pub use keys::Phase;
 pub use status::{DnssecStatus, KeyStatus, RolloverStatus};
 
 use crate::{
-    ActionError, lock,
+    ActionError, lock, now,
     sites::Membership,
     store::{Storage as _, Store, StoreError},
 };
@@ -58,8 +58,9 @@ pub struct SignedZone {
     exchange: Exchange,
     /// What was last reported to the runtime about the keys, and about other sites.
     key_state: Mutex<Option<KeyState>>,
+    history: Mutex<Option<KeyHistory>>,
     site_findings: Mutex<Vec<Diagnostic>>,
-    /// Since the start, the keys have been compared with those that the other servers have from this site.
+    /// Since the start, the keys have been compared with the reports and copies at the other servers.
     is_compared: AtomicBool,
     settings: DnssecSettings,
     /// The keys that the runtime has.
@@ -95,6 +96,7 @@ impl SignedZone {
             keeper,
             exchange,
             key_state,
+            history: Mutex::default(),
             site_findings,
             is_compared: AtomicBool::new(false),
             settings,
@@ -111,7 +113,9 @@ impl SignedZone {
             this.note(&result);
         }
         let signer = this.load().unwrap_or_else(|| Arc::new(this.empty_signer()));
-        let changes = std::iter::once(Change::Signer(apex, signer)).chain(this.key_statement()).collect();
+        let events = [Event::Keys(apex.clone(), *lock(&this.key_state)), Event::KeysCompared(apex.clone(), false)];
+        let events = events.into_iter().filter_map(|event| this.site_change(event));
+        let changes = std::iter::once(Change::Signer(apex, signer)).chain(events).collect();
         setup.events.push(SourceEvent::new(this.store().source, changes, Some(this.source_status())));
         this
     }
@@ -129,14 +133,6 @@ impl SignedZone {
     /// False while the keys cannot be read or written, are lost, or conflict with those in use.
     pub fn is_readable(&self) -> bool {
         self.store().problem().is_none()
-    }
-
-    /// True while a replica of a linked site has just started, and its keys may be from a backup.
-    #[doc(hidden)]
-    pub fn awaits_sites(&self) -> bool {
-        self.store().may_write()
-            && !self.is_compared.load(Ordering::Relaxed)
-            && !self.store().site_view().servers.is_empty()
     }
 
     /// Fails at a site that leaves rollovers to the coordinator.
@@ -213,9 +209,14 @@ impl SignedZone {
         if result.is_ok() {
             self.serve().await;
         }
-        if self.keeper.peers().are_asked() && !matches!(result, Err(StoreError::Conflict | StoreError::Unavailable(_)))
+        // A host-only replica has only the reports.
+        let peers = self.keeper.peers();
+        if (peers.are_asked() || !self.store().may_write() && peers.view.has_read_links)
+            && !matches!(result, Err(StoreError::Conflict | StoreError::Unavailable(_)))
+            && self.keeper.signing_keys().is_some()
+            && !self.is_compared.swap(true, Ordering::Relaxed)
         {
-            self.is_compared.store(true, Ordering::Relaxed);
+            self.tell(Event::KeysCompared(self.store().apex.clone(), true)).await;
         }
         let current = result?;
         *lock(&self.parent_problem) = match self.loaded().filter(|_| current.keys.rollover.is_some()) {
@@ -251,13 +252,22 @@ impl SignedZone {
         self.exchange.offer(result.as_ref().ok().filter(|_| self.store().site_view().leads).and_then(Current::offer));
         let state = self.keeper.key_state(result);
         let before = std::mem::replace(&mut *lock(&self.key_state), state);
-        if let Some(change) = self.key_statement().filter(|_| before != state) {
+        if before != state {
+            self.tell(Event::Keys(self.store().apex.clone(), state)).await;
+        }
+        let history = result.as_ref().ok().and_then(Current::history);
+        if let Some(history) = history.filter(|new| lock(&self.history).replace(new.clone()).as_ref() != Some(new)) {
+            self.tell(Event::KeyHistory(self.store().apex.clone(), Arc::new(history))).await;
+        }
+    }
+
+    async fn tell(&self, event: Event) {
+        if let Some(change) = self.site_change(event) {
             self.store().serve(change).await;
         }
     }
 
-    fn key_statement(&self) -> Option<Change> {
-        let event = Event::Keys(self.store().apex.clone(), *lock(&self.key_state));
+    fn site_change(&self, event: Event) -> Option<Change> {
         self.store().may_link().then_some(Change::Site(SiteEvent::Records(event)))
     }
 
@@ -280,7 +290,12 @@ impl SignedZone {
 
     /// Returns a signer for the keys of the keeper, if they have changed.
     fn load(&self) -> Option<Arc<Signer>> {
-        let keys = self.keeper.in_use().filter(|keys| self.loaded().is_none_or(|(known, _)| known != *keys))?;
+        let Some(keys) = self.keeper.signing_keys() else {
+            return lock(&self.loaded).take().map(|_| Arc::new(self.empty_signer()));
+        };
+        if self.loaded().is_some_and(|(known, _)| known == keys) {
+            return None;
+        }
         let signer = Arc::new(self.empty_signer().with_keys(&keys)?);
         *lock(&self.loaded) = Some((keys, Arc::clone(&signer)));
         Some(signer)
@@ -316,8 +331,4 @@ impl SignedZone {
         }
         findings
     }
-}
-
-fn now() -> u64 {
-    u64::try_from(mcdns_runtime::now().0 / 1000).unwrap_or_default()
 }

@@ -56,7 +56,7 @@ impl Peers {
 
     /// True if every other server has been asked for the own offer.
     pub(super) fn are_asked(&self) -> bool {
-        self.view.membership != Membership::Unknown && self.view.servers.keys().all(|site| self.sent.contains_key(site))
+        self.view.has_read_links && self.view.servers.keys().all(|site| self.sent.contains_key(site))
     }
 
     /// The servers that have not stored the rollover of `keys`.
@@ -83,6 +83,10 @@ impl Peers {
         marker.linked = true;
         for offer in self.all_offers() {
             marker.learn(&offer.marker);
+        }
+        for history in self.view.histories.values() {
+            let (retired, adopted) = (history.retired.clone(), history.adopted.clone());
+            marker.learn(&Marker { retired, adopted, ..Marker::default() });
         }
     }
 }

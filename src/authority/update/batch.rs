@@ -90,16 +90,15 @@ impl DynamicZone {
             }));
         }
         records.retain(|_, rrsets| !rrsets.is_empty());
-        let after = match ledger {
-            Some(mut ledger) => {
-                let applied = jobs.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
-                let named = applied.flat_map(|(job, _)| linked::named_values(&job.update));
-                ledger.update(&records, named, mcdns_runtime::now(), getrandom::u32().unwrap_or_default());
-                ledger.document()
-            }
-            None => Document { records: Arc::new(records), ..Document::default() },
-        };
-        self.save(&stored, &before, &after).await?;
+        if let Some(ledger) = ledger {
+            let applied = jobs.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
+            let named = applied.flat_map(|(job, _)| linked::named_values(&job.update)).collect();
+            self.save_ledger(&stored, &before, &records, named, ledger, view.link).await?;
+        } else if records != *before.records {
+            let updated = if self.store.may_link() { crate::now() } else { 0 };
+            self.save(&stored, &before, &Document { records: Arc::new(records), updated, ..Document::default() })
+                .await?;
+        }
         Ok(outcomes)
     }
 

@@ -4,31 +4,56 @@ use hickory_proto::op::ResponseCode;
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_engine::DynamicRecords;
 use mcdns_model::site::records::{Content, EntryId};
-use mcdns_sites::records::{Document, Ledger};
+use mcdns_sites::records::{Document, Ledger, OwnLink};
 
 use super::{
     DynamicZone, Rejection,
     message::{Item, Operation, Update},
 };
 use crate::{
+    lock,
     sites::{Membership, SiteView},
     store::{Storage as _, StoreError, Stored},
 };
 
 impl DynamicZone {
-    /// At the leader, stores the changes of the other servers.
+    /// At the leader, stores the changes of the other servers, and gives edits their versions.
     pub(super) async fn store_merged(&self, stored: &Stored, document: &Document) -> Result<(), StoreError> {
         let view = self.store.site_view();
         match (view.leads && self.store.may_write()).then(|| merged(document, &view)).flatten() {
-            Some(ledger) => self.save(stored, document, &ledger.document()).await,
-            None => Ok(()),
+            Some(ledger) if !ledger.is_empty() || stored.uid().is_some() => {
+                self.save_ledger(stored, document, &ledger.records(), Vec::new(), ledger, view.link).await
+            }
+            _ => Ok(()),
         }
+    }
+
+    /// Stores the result of [`Ledger::update`].
+    pub(super) async fn save_ledger(
+        &self,
+        stored: &Stored,
+        before: &Document,
+        records: &DynamicRecords,
+        named: Vec<EntryId>,
+        mut ledger: Ledger,
+        link: OwnLink,
+    ) -> Result<(), StoreError> {
+        let random = getrandom::u64().map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        let author = *lock(&self.author);
+        ledger.update(records, named, mcdns_runtime::now(), &mut lock(&self.author), random);
+        let result = self.save(stored, before, &ledger.document(link)).await;
+        // After any other failure, the change may have been stored.
+        if result == Err(StoreError::Conflict) {
+            *lock(&self.author) = author;
+        }
+        result
     }
 }
 
 /// All that the site knows; `None` if it was never linked. After an unlink, changes get versions for the next link.
 pub(super) fn merged(document: &Document, view: &SiteView) -> Option<Ledger> {
-    (view.membership.is_linked() || !document.versions.is_empty()).then(|| Ledger::new(document).merge(&view.ledgers))
+    (view.membership.is_linked() || !document.versions.is_empty())
+        .then(|| Ledger::new(document, view.link).merge(&view.ledgers))
 }
 
 /// Fails if this site may not apply the update to `records`.

@@ -32,7 +32,7 @@ use mcdns_runtime::{
 use mcdns_serve::UpdateRequest;
 use mcdns_sites::{
     SiteEvent,
-    records::{Document, Event},
+    records::{Author, Document, Event},
 };
 use tokio::sync::mpsc;
 
@@ -56,6 +56,7 @@ pub struct DynamicZone {
     marked: Mutex<Option<(String, Instant)>>,
     /// Held from a read of the records to their write, because a file has no compare-and-swap.
     turn: tokio::sync::Mutex<()>,
+    author: Mutex<Author>,
     counts: Mutex<BTreeMap<u16, u64>>,
 }
 
@@ -81,12 +82,12 @@ impl DynamicZone {
             let records = Arc::new(text::parse(&text, &store.apex)?);
             // Without their versions, the records count as older than those of other sites until the host is read.
             let versions = store.read_copied_versions(&text).and_then(|versions| versions.parse().ok());
-            Ok((Document { records, versions: Arc::new(versions.unwrap_or_default()) }, text.len()))
+            Ok((Document { records, versions: Arc::new(versions.unwrap_or_default()), updated: 0 }, text.len()))
         };
         let copy = store.read_copy().and_then(|text| text.map(parse).transpose());
         let (damaged_copy, served) = (copy.clone().err(), Mutex::new(copy.ok().flatten()));
-        let (marked, turn, counts) = Default::default();
-        let this = Self { store, grants, served, damaged_copy, is_guarded, marked, turn, counts };
+        let (marked, turn, author, counts) = Default::default();
+        let this = Self { store, grants, served, damaged_copy, is_guarded, marked, turn, author, counts };
         // Files are read without waiting, so that the first answers have the records.
         if !this.store.has_host() {
             match this.read().now_or_never() {
@@ -180,18 +181,18 @@ impl DynamicZone {
         let text = stored.text()?.unwrap_or_default().to_owned();
         let records = Arc::new(text::parse(&text, &self.store.apex)?);
         let versions = stored.versions().parse().map(Arc::new).map_err(|line: usize| {
-            StoreError::Damaged(format!(
-                "line {line} of {VERSIONS_KEY} is invalid (mcdns rebuilds that key if you remove it)"
-            ))
+            StoreError::Damaged(format!("line {line} of {VERSIONS_KEY} is invalid (remove that line)"))
         })?;
-        Ok((stored, Document { records, versions }, text))
+        let document = Document { records, versions, updated: stored.updated() };
+        Ok((stored, document, text))
     }
 
     /// Replaces `before`, which was read as `stored`, and serves the result.
     async fn save(&self, stored: &Stored, before: &Document, after: &Document) -> Result<(), StoreError> {
         if after != before {
             let text = text::write(&*after.records);
-            let written = self.store.write_with_versions(stored, &text, &after.versions.to_string()).await;
+            let written =
+                self.store.write_with_versions(stored, &text, &after.versions.to_string(), after.updated).await;
             self.store.note_write(&written);
             written?;
             self.serve(after, &text).await;

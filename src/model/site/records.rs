@@ -1,6 +1,9 @@
 //! What a server site states about the dynamic records and the DNSSEC keys of its zones.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use serde::{Deserialize, Serialize};
@@ -16,6 +19,8 @@ pub enum Key {
     Progress(OwnerName),
     /// The DNSSEC keys. A site that never had any makes no statement.
     Keys(OwnerName),
+    /// Which DNSSEC keys have been replaced.
+    KeyHistory(OwnerName),
 }
 
 /// The statement for the [`Key`] of the same name.
@@ -26,8 +31,33 @@ pub enum Statement {
     Entry(Entry),
     /// The progress as the site has stored it.
     Progress(Progress),
-    /// Whether the site has keys. The keys themselves are never part of a report.
+    /// Whether the site has keys. Private keys are never part of a report.
     Keys(KeyState),
+    /// The history as the site has stored it.
+    KeyHistory(Arc<KeyHistory>),
+}
+
+/// The public part of a DNSSEC key.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct KeyId {
+    /// The key tag.
+    pub tag: u16,
+    /// In Base64.
+    pub public_key: String,
+}
+
+/// What another server needs to notice that its keys are out of date.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyHistory {
+    /// The key whose DS the parent should have.
+    pub wanted: KeyId,
+    /// The keys that still sign, but whose DS a rollover is replacing.
+    pub retiring: BTreeSet<KeyId>,
+    /// The keys that a rollover or a command has replaced.
+    pub retired: BTreeSet<KeyId>,
+    /// A key is listed once for each time that a command has undone its retirement.
+    pub adopted: Vec<KeyId>,
 }
 
 /// Whether a site has the DNSSEC keys of a zone.
@@ -43,14 +73,16 @@ pub enum KeyState {
 /// The digest of a [`Content`].
 pub type EntryId = u64;
 
-/// A random number for one site's document. 0 stands for records that were written by hand or before the first link.
-pub type Origin = u32;
+/// A random number for a series of updates by one process, or the digest of the link that imported unversioned records.
+pub type Origin = u64;
 
 /// A version vector, which tells a record whose deletion a site has forgotten from one that the site has never seen.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// The origin of the site's own updates; 0 before the first one.
-    pub origin: Origin,
+    /// The link under which the site has stored versions; 0 if it has none.
+    pub link: Origin,
+    /// The links whose imported records the site has completely.
+    pub imported: BTreeSet<Origin>,
     /// The highest version of a forgotten deletion.
     pub horizon: u64,
     /// The version up to which the site has all updates of each origin.
@@ -58,12 +90,15 @@ pub struct Progress {
 }
 
 /// The addition or deletion of a [`Content`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// Unix time in milliseconds, or more if a higher version was known. Records from before the first link have 0.
     pub version: u64,
-    /// Where the version was assigned. Once it is 0, it stays 0.
+    /// Where the version was assigned. 0 for a record that was added by hand and has no version yet.
     pub origin: Origin,
+    /// The record has existed without a version, so a backup may have it in that form. Its deletion is never forgotten.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub imported: bool,
     /// `None` for a deletion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Arc<Content>>,

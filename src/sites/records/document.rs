@@ -1,14 +1,9 @@
 //! The dynamic records of a zone as one site stores them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    str::FromStr,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
 
 use mcdns_engine::DynamicRecords;
-use mcdns_model::site::records::{EntryId, Origin, Progress};
+use mcdns_model::site::records::{Entry, EntryId, Origin, Progress};
 
 /// The stored form of a [`Ledger`](super::Ledger).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -17,38 +12,47 @@ pub struct Document {
     pub records: Arc<DynamicRecords>,
     /// Empty at a site that was never linked.
     pub versions: Arc<Versions>,
+    /// The Unix time of the last update that got no version; 0 if it is unknown.
+    pub updated: u64,
 }
 
 /// The version and origin of each entry, and whether it is present. The text form has these lines, in hexadecimal:
 ///
 /// | Line | Meaning |
 /// |---|---|
-/// | `=ORIGIN HORIZON` | See [`Progress`] |
+/// | `=LINK HORIZON`, `<IMPORTED` | See [`Progress`] |
 /// | `@ORIGIN SEEN` | The origin of the following entries |
-/// | `+ID VERSION`, `-ID VERSION` | An addition, a deletion |
+/// | `+ID VERSION`, `-ID VERSION` | An addition, a deletion. A third field `i` stands for [`Entry::imported`] |
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Versions {
-    pub(super) entries: BTreeMap<EntryId, (u64, Origin, bool)>,
+    /// The entries have no content.
+    pub(super) entries: BTreeMap<EntryId, (Entry, bool)>,
     pub(super) progress: Progress,
 }
 
 impl Versions {
-    /// True if there is no entry.
+    /// True if the text form is empty.
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        *self == Self::default()
     }
 
     fn read_line(&mut self, line: &str, origin: &mut Origin) -> Option<()> {
-        let (sign, numbers) = line.split_at_checked(1)?;
-        let (id, version) = numbers.split_once(' ')?;
-        let (id, version) = (u64::from_str_radix(id, 16).ok()?, u64::from_str_radix(version, 16).ok()?);
-        match sign {
-            "=" => (self.progress.origin, self.progress.horizon) = (id.try_into().ok()?, version),
-            "@" => {
-                *origin = id.try_into().ok()?;
-                self.progress.seen.extend((version > 0).then_some((*origin, version)));
+        let number = |text: &str| u64::from_str_radix(text, 16).ok();
+        let (sign, fields) = line.split_at_checked(1)?;
+        let fields: Vec<_> = fields.split_whitespace().collect();
+        match (sign, &fields[..]) {
+            ("=", [link, horizon]) => (self.progress.link, self.progress.horizon) = (number(link)?, number(horizon)?),
+            ("<", [link]) => _ = self.progress.imported.insert(number(link)?),
+            ("@", [id, seen]) => {
+                let seen = number(seen)?;
+                *origin = number(id)?;
+                self.progress.seen.extend((seen > 0).then_some((*origin, seen)));
             }
-            "+" | "-" => _ = self.entries.insert(id, (version, *origin, sign == "+")),
+            ("+" | "-", [id, version] | [id, version, "i"]) => {
+                let entry =
+                    Entry { version: number(version)?, origin: *origin, imported: fields.len() > 2, content: None };
+                self.entries.insert(number(id)?, (entry, sign == "+"));
+            }
             _ => return None,
         }
         Some(())
@@ -57,15 +61,21 @@ impl Versions {
 
 impl fmt::Display for Versions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Progress { origin, horizon, seen } = &self.progress;
-        if self.progress != Progress::default() {
-            writeln!(f, "={origin:x} {horizon:x}")?;
+        let Progress { link, imported, horizon, seen } = &self.progress;
+        if !self.is_empty() {
+            writeln!(f, "={link:x} {horizon:x}")?;
         }
-        let origins: BTreeSet<_> = self.entries.values().map(|(_, origin, _)| origin).chain(seen.keys()).collect();
-        for origin in origins {
+        for link in imported {
+            writeln!(f, "<{link:x}")?;
+        }
+        let mut origins: BTreeMap<_, _> = seen.keys().map(|origin| (origin, Vec::new())).collect();
+        for (id, (entry, is_present)) in &self.entries {
+            origins.entry(&entry.origin).or_default().push((if *is_present { '+' } else { '-' }, id, entry));
+        }
+        for (origin, entries) in origins {
             writeln!(f, "@{origin:x} {:x}", seen.get(origin).unwrap_or(&0))?;
-            for (id, (version, _, is_present)) in self.entries.iter().filter(|(_, (_, of, _))| of == origin) {
-                writeln!(f, "{}{id:016x} {version:x}", if *is_present { '+' } else { '-' })?;
+            for (sign, id, entry) in entries {
+                writeln!(f, "{sign}{id:016x} {:x}{}", entry.version, if entry.imported { " i" } else { "" })?;
             }
         }
         Ok(())

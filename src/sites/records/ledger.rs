@@ -14,13 +14,12 @@ use mcdns_model::{
 };
 
 use super::{Document, Versions};
+use crate::{Roster, digests::stable_hash};
 
 /// The size limit of a dynamic RRset in a message, which leaves room for signatures.
 pub const MAX_RRSET: usize = 60_000;
 /// How many deletions stay although all servers have stored them. [`Progress`] stands in for older ones.
 pub(super) const KEPT_DELETIONS: usize = 2000;
-/// The same for records without an origin, which [`Progress`] does not cover. Updates add no such records.
-const KEPT_WITHOUT_ORIGIN: usize = 5000;
 
 /// The newest known addition or deletion of each entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,23 +28,49 @@ pub struct Ledger {
     pub(super) progress: Progress,
 }
 
+/// Identifies the link of the own site. The default stands for none.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct OwnLink {
+    pub(super) id: Origin,
+    /// The Unix time of the link, or more.
+    pub(super) epoch: u64,
+}
+
+/// The last change that one process has made.
+///
+/// It exists only in memory, so no backup has it. A process continues its origin only in a ledger that has all its earlier
+/// changes. A version therefore never covers one that a restore has lost.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Author {
+    origin: Origin,
+    version: u64,
+}
+
+impl OwnLink {
+    /// The link that the own Site describes.
+    pub fn of(roster: &Roster) -> Self {
+        let name = u64::from(stable_hash(roster.name().as_bytes())) << 32;
+        roster.own_link().map(|link| Self { id: name ^ link.epoch, epoch: link.epoch }).unwrap_or_default()
+    }
+}
+
 impl Ledger {
-    /// Where the records differ from their versions, someone has edited them, and that is the newer change.
-    pub fn new(document: &Document) -> Self {
+    /// Where the records differ from their versions, someone has edited them, and that is the newer change. Without any
+    /// versions, they are imported under the `link`.
+    pub fn new(document: &Document, link: OwnLink) -> Self {
         let Versions { entries: versions, progress } = &*document.versions;
-        let mut entries: BTreeMap<_, _> = versions
-            .iter()
-            .map(|(id, &(version, origin, _))| (*id, Entry { version, origin, content: None }))
-            .collect();
+        // A rebuilt site keeps its link. If it has accepted updates meanwhile, its document is no mere backup.
+        let origin = if document.updated < link.epoch { link.id } else { !link.id };
+        let mut entries: BTreeMap<_, _> = versions.iter().map(|(id, (entry, _))| (*id, entry.clone())).collect();
         for (id, content) in contents(&document.records) {
-            let (version, origin) = match versions.get(&id) {
-                Some(&(version, origin, true)) => (version, origin),
-                Some(&(version, _, false)) => (version.saturating_add(1), 0),
+            let entry = match versions.get(&id) {
+                Some((entry, true)) => entry.clone(),
+                Some((entry, false)) => Entry { version: entry.version.saturating_add(1), origin: 0, ..entry.clone() },
+                None if document.versions.is_empty() => Entry { origin, imported: true, ..Entry::default() },
                 // Another server may still have a deletion that this one has forgotten.
-                None if progress.horizon > 0 => (progress.horizon.saturating_add(1), 0),
-                None => (0, 0),
+                None => Entry { version: progress.horizon.saturating_add(1), ..Entry::default() },
             };
-            entries.insert(id, Entry { version, origin, content: Some(content) });
+            entries.insert(id, Entry { content: Some(content), ..entry });
         }
         Self { entries, progress: progress.clone() }
     }
@@ -53,19 +78,22 @@ impl Ledger {
     /// The ledger with the newer entries of the other servers.
     #[must_use]
     pub fn merge(&self, others: &[Arc<Self>]) -> Self {
+        let all = || std::iter::once(self).chain(others.iter().map(|other| &**other));
         let mut merged = self.clone();
-        for (id, entry) in others.iter().flat_map(|other| &other.entries) {
-            let own = merged.entries.entry(*id).or_insert_with(|| entry.clone());
-            let lacks_origin = own.origin == 0 || entry.origin == 0;
-            if rank(own) < rank(entry) {
-                own.clone_from(entry);
-            }
-            if lacks_origin {
-                own.origin = 0;
+        merged.entries.retain(|id, entry| !self.predates_import(*id, entry, all()));
+        for other in others {
+            // An edit spreads once its own site has given it a version.
+            let is_shared = |id, entry: &Entry| entry.origin != 0 && !other.predates_import(id, entry, all());
+            for (id, entry) in other.entries.iter().filter(|(id, entry)| is_shared(**id, entry)) {
+                let own = merged.entries.entry(*id).or_insert_with(|| entry.clone());
+                own.imported |= entry.imported;
+                if rank(own) < rank(entry) {
+                    *own = Entry { imported: own.imported, ..entry.clone() };
+                }
             }
         }
         for (id, entry) in &mut merged.entries {
-            if self.has_forgotten(*id, entry) || others.iter().any(|other| other.has_forgotten(*id, entry)) {
+            if all().any(|one| one.has_forgotten(*id, entry)) {
                 entry.content = None;
             }
         }
@@ -75,7 +103,7 @@ impl Ledger {
         merged
     }
 
-    /// Notes that updates have led to `records`. With the first change, `random` becomes the origin of this site.
+    /// Notes that updates have led to `records`. Edits get their versions too. `random` is for a new origin.
     ///
     /// The TXT records that they have `named` get a new version even if they are unchanged here: another site may have
     /// an older statement about them that has not arrived yet.
@@ -84,29 +112,37 @@ impl Ledger {
         records: &DynamicRecords,
         named: impl IntoIterator<Item = EntryId>,
         now: Timestamp,
+        author: &mut Author,
         random: Origin,
     ) {
         let after: BTreeMap<_, _> = contents(records).collect();
         let before: BTreeSet<EntryId> = self.present().map(|(_, id, _)| id).collect();
         let mut changed = &before ^ &after.keys().copied().collect::<BTreeSet<_>>();
         changed.extend(named);
-        if self.progress.origin == 0 && !changed.is_empty() {
-            self.progress.origin = random;
+        changed.extend(self.entries.iter().filter(|(_, entry)| entry.origin == 0).map(|(id, _)| *id));
+        if changed.is_empty() {
+            return;
         }
-        // Whatever the clock says, the change is newer than all that is known about its names, and than the site's last.
-        let Progress { origin, horizon, .. } = self.progress;
+        let origin =
+            if self.progress.seen.get(&author.origin) == Some(&author.version) { author.origin } else { random };
+        // Whatever the clock says, the change is newer than all that is known about its names, and than the author's last.
         let names: BTreeSet<_> = changed.iter().filter_map(|id| Some(&after.get(id)?.name)).collect();
         let related = self.entries.iter().filter(|(id, entry)| {
-            entry.origin == origin
-                || changed.contains(*id)
-                || entry.content.as_ref().is_some_and(|content| names.contains(&content.name))
+            changed.contains(*id) || entry.content.as_ref().is_some_and(|content| names.contains(&content.name))
         });
-        let known = related.map(|(_, entry)| entry.version).fold(horizon, u64::max);
+        let known = related.map(|(_, entry)| entry.version).fold(self.progress.horizon.max(author.version), u64::max);
         let version = known.saturating_add(1).max(u64::try_from(now.0).unwrap_or_default());
         for id in changed {
-            let origin = if self.entries.get(&id).is_some_and(|entry| entry.origin == 0) { 0 } else { origin };
-            self.entries.insert(id, Entry { version, origin, content: after.get(&id).cloned() });
+            let entry = self.entries.entry(id).or_default();
+            *entry = Entry { version, origin, imported: entry.imported, content: after.get(&id).cloned() };
         }
+        self.progress.seen.insert(origin, version);
+        *author = Author { origin, version };
+    }
+
+    /// True if it has neither a record nor a deletion.
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
     }
 
     /// The records that are present. A TXT RRset has the TTL of its newest record.
@@ -124,38 +160,42 @@ impl Ledger {
     }
 
     /// The form in which it is stored.
-    pub fn document(&self) -> Document {
+    pub fn document(&self, link: OwnLink) -> Document {
         let entries =
-            self.entries.iter().map(|(id, entry)| (*id, (entry.version, entry.origin, entry.content.is_some())));
-        let versions = Versions { entries: entries.collect(), progress: self.progress.clone() };
-        Document { records: Arc::new(self.records()), versions: Arc::new(versions) }
+            self.entries.iter().map(|(id, entry)| (*id, (Entry { content: None, ..*entry }, entry.content.is_some())));
+        let mut versions = Versions { entries: entries.collect(), progress: self.progress.clone() };
+        if link != OwnLink::default() {
+            versions.progress.link = link.id;
+        }
+        Document { records: Arc::new(self.records()), versions: Arc::new(versions), updated: 0 }
+    }
+
+    /// True if this ledger has the entry from a backup, and its site had deleted it by the time of the link.
+    fn predates_import<'a>(&self, id: EntryId, entry: &Entry, mut all: impl Iterator<Item = &'a Self>) -> bool {
+        let has_import = |one: &Self| one.progress.imported.contains(&entry.origin);
+        entry.version == 0 && !has_import(self) && all.any(|one| has_import(one) && !one.entries.contains_key(&id))
+    }
+
+    fn has_seen(&self, entry: &Entry) -> bool {
+        self.progress.seen.get(&entry.origin).is_some_and(|seen| entry.version <= *seen)
     }
 
     /// True if this ledger has seen the entry, and has since dropped its deletion.
     fn has_forgotten(&self, id: EntryId, entry: &Entry) -> bool {
-        entry.version <= self.progress.horizon
-            && self.progress.seen.get(&entry.origin).is_some_and(|seen| entry.version <= *seen)
-            && !self.entries.contains_key(&id)
+        entry.version <= self.progress.horizon && self.has_seen(entry) && !self.entries.contains_key(&id)
     }
 
     /// Notes that this ledger has all that the others have seen.
     ///
-    /// A restored site lacks some of its own updates, so those too count as seen only once another server has them.
+    /// The own import may be from a backup, so it counts as complete only once another server says so.
     fn advance(&mut self, others: &[Arc<Self>]) {
-        let Progress { origin: own, horizon, seen } = &mut self.progress;
-        *horizon = others.iter().map(|other| other.progress.horizon).fold(*horizon, u64::max);
-        if others.iter().any(|other| other.progress.origin == *own) {
-            // The document is a copy of another site's.
-            *own = 0;
-        }
-        for other in others {
-            let stated = other.progress.seen.iter().map(|(origin, version)| (*origin, *version));
-            for (origin, version) in other.entries.values().map(|entry| (entry.origin, entry.version)).chain(stated) {
-                // Without this limit, each acknowledgement would cause another write.
-                let version = if origin == *own { version.min(*horizon) } else { version };
-                if origin != 0 && version > *seen.get(&origin).unwrap_or(&0) {
-                    seen.insert(origin, version);
-                }
+        let Progress { imported, horizon, seen, .. } = &mut self.progress;
+        for other in others.iter().map(|other| &other.progress) {
+            *horizon = other.horizon.max(*horizon);
+            imported.extend(other.imported.iter().chain([&other.link]).filter(|link| **link != 0));
+            for (origin, version) in &other.seen {
+                let known = seen.entry(*origin).or_default();
+                *known = (*known).max(*version);
             }
         }
     }
@@ -193,18 +233,18 @@ impl Ledger {
         self.entries.extend(excluded);
     }
 
-    /// Drops the oldest deletions, except those of records that another server still has.
+    /// Drops the oldest deletions that all other servers have stored.
     fn forget_deletions(&mut self, others: &[Arc<Self>]) {
-        for (has_origin, kept) in [(true, KEPT_DELETIONS), (false, KEPT_WITHOUT_ORIGIN)] {
-            let deleted =
-                self.entries.iter().filter(|(_, one)| one.content.is_none() && (one.origin > 0) == has_origin);
-            let mut deleted: Vec<_> = deleted.map(|(id, entry)| (Reverse(entry.version), *id)).collect();
-            deleted.sort_unstable();
-            for (Reverse(version), id) in deleted.into_iter().skip(kept) {
-                if others.iter().all(|other| other.entries.get(&id).is_none_or(|entry| entry.content.is_none())) {
-                    self.entries.remove(&id);
-                    self.progress.horizon = self.progress.horizon.max(version);
-                }
+        let deleted = self.entries.iter().filter(|(_, entry)| entry.content.is_none() && !entry.imported);
+        let mut deleted: Vec<_> = deleted.map(|(id, entry)| (Reverse(entry.version), *id)).collect();
+        deleted.sort_unstable();
+        for (Reverse(version), id) in deleted.into_iter().skip(KEPT_DELETIONS) {
+            let is_stored = |other: &Arc<Self>| {
+                other.has_seen(&self.entries[&id]) && other.entries.get(&id).is_none_or(|entry| entry.content.is_none())
+            };
+            if others.iter().all(is_stored) {
+                self.entries.remove(&id);
+                self.progress.horizon = self.progress.horizon.max(version);
             }
         }
     }

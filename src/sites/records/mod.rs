@@ -21,12 +21,12 @@ use mcdns_model::{
     endpoint::why_not_updatable,
     site::{
         SiteName,
-        records::{Content, EntryId, Key, KeyState, Progress, Statement},
+        records::{Content, EntryId, Key, KeyHistory, KeyState, Progress, Statement},
     },
 };
 
 pub use document::{Document, Versions};
-pub use ledger::{Ledger, MAX_RRSET};
+pub use ledger::{Author, Ledger, MAX_RRSET, OwnLink};
 
 use crate::Roster;
 
@@ -39,6 +39,10 @@ pub enum Event {
     Stored(OwnerName, Document),
     /// Whether the site has DNSSEC keys; `None` if it never had any.
     Keys(OwnerName, Option<KeyState>),
+    /// The keys and their marker were read.
+    KeyHistory(OwnerName, Arc<KeyHistory>),
+    /// Whether this process has compared its keys with those of the other servers.
+    KeysCompared(OwnerName, bool),
 }
 
 /// The dynamic records of all servers, and which servers have DNSSEC keys.
@@ -46,10 +50,14 @@ pub enum Event {
 pub struct SharedRecords {
     zones: BTreeMap<OwnerName, Zone>,
     key_states: BTreeMap<OwnerName, KeyState>,
+    key_histories: BTreeMap<OwnerName, Arc<KeyHistory>>,
+    keys_compared: BTreeMap<OwnerName, bool>,
+    peer_key_histories: BTreeMap<(SiteName, OwnerName), Arc<KeyHistory>>,
+    /// Of each server that accepts updates of the zone.
     peer_ledgers: BTreeMap<OwnerName, BTreeMap<SiteName, Arc<Ledger>>>,
     peer_key_states: BTreeMap<(SiteName, OwnerName), KeyState>,
     invalid: BTreeMap<(SiteName, Key), Arc<Content>>,
-    is_linked: bool,
+    link: OwnLink,
     /// The zones that must be merged again.
     outdated: BTreeSet<OwnerName>,
     changed: BTreeSet<Key>,
@@ -69,6 +77,7 @@ impl SharedRecords {
     pub fn handle(&mut self, event: Event) {
         match event {
             Event::Opened(apex, document) => {
+                self.changed.extend(self.is_linked().then(|| Key::Progress(apex.clone())));
                 self.zones.entry(apex.clone()).or_default().served = Arc::clone(&document.records);
                 self.handle(Event::Stored(apex, document));
             }
@@ -77,10 +86,20 @@ impl SharedRecords {
                 self.outdated.insert(apex);
             }
             Event::Keys(apex, state) => {
-                self.changed.extend(self.is_linked.then(|| Key::Keys(apex.clone())));
+                self.changed.extend(self.is_linked().then(|| Key::Keys(apex.clone())));
                 set(&mut self.key_states, apex, state);
             }
+            Event::KeyHistory(apex, history) => {
+                self.changed.extend(self.is_linked().then(|| Key::KeyHistory(apex.clone())));
+                self.key_histories.insert(apex, history);
+            }
+            Event::KeysCompared(apex, is_compared) => _ = self.keys_compared.insert(apex, is_compared),
         }
+    }
+
+    /// True while the keys of some zone may be older than those of another server.
+    pub fn awaits_keys(&self, roster: &Roster) -> bool {
+        self.keys_compared.values().any(|is_compared| !is_compared) && roster.servers().next().is_some()
     }
 
     /// Notes a changed statement of another server.
@@ -90,6 +109,12 @@ impl SharedRecords {
                 let state = if let Some(Statement::Keys(state)) = statement { Some(*state) } else { None };
                 set(&mut self.peer_key_states, (Arc::clone(site), apex.clone()), state);
             }
+            // A history stays true while a new leader of that site has not read its keys.
+            Key::KeyHistory(apex) => {
+                if let Some(Statement::KeyHistory(history)) = statement {
+                    self.peer_key_histories.insert((Arc::clone(site), apex.clone()), Arc::clone(history));
+                }
+            }
             Key::Entry(apex, id) => {
                 let entry = if let Some(Statement::Entry(entry)) = statement { Some(entry) } else { None };
                 let invalid = entry.and_then(|entry| entry.content.clone()).filter(|one| !is_valid(one, apex, *id));
@@ -97,11 +122,13 @@ impl SharedRecords {
                 set(&mut self.invalid, (Arc::clone(site), key.clone()), invalid);
             }
             Key::Progress(apex) => {
-                self.peer_ledger(site, apex).progress = if let Some(Statement::Progress(progress)) = statement {
-                    progress.clone()
+                let ledger = self.peer_ledger(site, apex);
+                if let Some(Statement::Progress(progress)) = statement {
+                    ledger.progress.clone_from(progress);
                 } else {
-                    Progress::default()
-                };
+                    // Keys are withdrawn in their order, so this follows the entries.
+                    self.peer_ledgers.entry(apex.clone()).or_default().remove(site);
+                }
             }
         }
     }
@@ -113,20 +140,25 @@ impl SharedRecords {
 
     /// Returns the records of each zone in which they have changed.
     pub fn resolve(&mut self, roster: &Roster) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
-        self.merge(roster.is_linked())
+        self.merge(OwnLink::of(roster))
     }
 
-    fn merge(&mut self, is_linked: bool) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
-        if std::mem::replace(&mut self.is_linked, is_linked) != is_linked {
+    fn is_linked(&self) -> bool {
+        self.link != OwnLink::default()
+    }
+
+    fn merge(&mut self, link: OwnLink) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
+        if std::mem::replace(&mut self.link, link) != link {
             self.outdated.extend(self.zones.keys().cloned());
-            self.changed.extend(self.key_states.keys().cloned().map(Key::Keys));
+            let keys: Vec<_> = self.zone_keys().collect();
+            self.changed.extend(keys);
         }
-        let mut results = Vec::new();
+        let (is_linked, mut results) = (self.is_linked(), Vec::new());
         for apex in std::mem::take(&mut self.outdated) {
             let others = self.peer_ledgers(&apex);
             let Some(zone) = self.zones.get_mut(&apex) else { continue };
             let (own, records) = if is_linked {
-                let own = Ledger::new(&zone.document);
+                let own = Ledger::new(&zone.document, link);
                 let records = Arc::new(own.merge(&others).records());
                 (own, records)
             } else {
@@ -145,9 +177,22 @@ impl SharedRecords {
         results
     }
 
-    /// What the other servers have stored for a zone.
+    /// What the other servers have stored for a zone. The progress of one with an invalid record would cover that record,
+    /// and is left out.
     pub fn peer_ledgers(&self, apex: &OwnerName) -> Vec<Arc<Ledger>> {
-        self.peer_ledgers.get(apex).into_iter().flat_map(BTreeMap::values).cloned().collect()
+        let usable = |(site, ledger): (&SiteName, &Arc<Ledger>)| {
+            let key = |id| (Arc::clone(site), Key::Entry(apex.clone(), id));
+            match self.invalid.range(key(0)..=key(EntryId::MAX)).next() {
+                Some(_) => Arc::new(Ledger { entries: ledger.entries.clone(), progress: Progress::default() }),
+                None => Arc::clone(ledger),
+            }
+        };
+        self.peer_ledgers.get(apex).into_iter().flatten().map(usable).collect()
+    }
+
+    /// Which DNSSEC keys of a zone another server has replaced.
+    pub fn peer_key_history(&self, site: &SiteName, apex: &OwnerName) -> Option<Arc<KeyHistory>> {
+        self.peer_key_histories.get(&(Arc::clone(site), apex.clone())).cloned()
     }
 
     /// What another server reports about the DNSSEC keys of a zone.
@@ -165,19 +210,23 @@ impl SharedRecords {
         let zones = self.zones.iter();
         let entries =
             zones.flat_map(|(apex, zone)| zone.reported.entries.keys().map(|id| Key::Entry(apex.clone(), *id)));
-        let progress = self.zones.keys().cloned().map(Key::Progress).filter(|key| self.statement(key).is_some());
-        entries.chain(progress).chain(self.key_states.keys().filter(|_| self.is_linked).cloned().map(Key::Keys))
+        entries.chain(self.zone_keys().filter(|_| self.is_linked()))
+    }
+
+    fn zone_keys(&self) -> impl Iterator<Item = Key> {
+        (self.zones.keys().cloned().map(Key::Progress))
+            .chain(self.key_states.keys().cloned().map(Key::Keys))
+            .chain(self.key_histories.keys().cloned().map(Key::KeyHistory))
     }
 
     /// The own statement with this key.
     pub fn statement(&self, key: &Key) -> Option<Statement> {
         match key {
+            _ if !self.is_linked() => None,
             Key::Entry(apex, id) => self.zones.get(apex)?.reported.entries.get(id).cloned().map(Statement::Entry),
-            Key::Progress(apex) => {
-                let progress = &self.zones.get(apex)?.reported.progress;
-                (*progress != Progress::default()).then(|| Statement::Progress(progress.clone()))
-            }
-            Key::Keys(apex) => self.key_states.get(apex).filter(|_| self.is_linked).copied().map(Statement::Keys),
+            Key::Progress(apex) => Some(Statement::Progress(self.zones.get(apex)?.reported.progress.clone())),
+            Key::Keys(apex) => self.key_states.get(apex).copied().map(Statement::Keys),
+            Key::KeyHistory(apex) => self.key_histories.get(apex).cloned().map(Statement::KeyHistory),
         }
     }
 

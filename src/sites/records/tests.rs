@@ -7,6 +7,7 @@ use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed}
 use super::{ledger::KEPT_DELETIONS, *};
 
 const SITES: usize = 3;
+const EPOCH: u64 = 100;
 
 fn apex() -> OwnerName {
     "example.com".parse().expect("a name")
@@ -25,13 +26,20 @@ fn content(line: &str) -> Content {
 
 fn ledger(lines: &[&str]) -> Ledger {
     let contents = lines.iter().map(|line| content(line));
-    let entries = contents.map(|one| (one.id(), Entry { version: 0, origin: 0, content: Some(Arc::new(one)) }));
+    let entries = contents.map(|one| (one.id(), Entry { content: Some(Arc::new(one)), ..Entry::default() }));
     Ledger { entries: entries.collect(), ..Ledger::default() }
+}
+
+fn unversioned(lines: &[&str]) -> Document {
+    Document { records: Arc::new(ledger(lines).records()), ..Document::default() }
 }
 
 #[derive(Default)]
 struct Site {
-    origin: u32,
+    link: OwnLink,
+    author: Author,
+    /// The last random number.
+    random: u64,
     shared: SharedRecords,
     document: Document,
     backups: Vec<Document>,
@@ -43,7 +51,7 @@ struct Site {
 
 impl Site {
     fn resolve(&mut self) {
-        for (_, records) in self.shared.merge(true) {
+        for (_, records) in self.shared.merge(self.link) {
             self.served = records;
         }
         for key in self.shared.take_changed() {
@@ -61,38 +69,46 @@ impl Site {
     }
 
     fn merged(&self) -> Ledger {
-        Ledger::new(&self.document).merge(&self.shared.peer_ledgers(&apex()))
+        Ledger::new(&self.document, self.link).merge(&self.shared.peer_ledgers(&apex()))
     }
 
     /// Adds a record in place of those that it excludes, or deletes it.
     fn update(&mut self, line: &str, adds: bool, now: i64) {
-        let (mut merged, content) = (self.merged(), content(line));
-        let (mut wanted, id) = (merged.clone(), content.id());
+        let content = content(line);
+        let (mut wanted, id) = (self.merged(), content.id());
         let named = (content.rrset.record_type == RecordType::TXT).then_some(id);
-        wanted.entries.insert(id, Entry { version: u64::MAX, origin: 0, content: adds.then(|| Arc::new(content)) });
+        wanted
+            .entries
+            .insert(id, Entry { version: u64::MAX, content: adds.then(|| Arc::new(content)), ..Entry::default() });
         let wanted = wanted.merge(&[]).records();
-        merged.update(&wanted, named, Timestamp(now), self.origin);
-        self.store(merged.document());
+        self.write(Some(&wanted), named, now);
         assert!(!adds || *self.served == wanted, "a site serves what it has accepted");
         assert_eq!(self.serves(line), adds);
     }
 
     /// Deletes so many other values that all earlier deletions may be forgotten.
     fn churn(&mut self, now: i64) {
+        self.write(None, (0..).take(KEPT_DELETIONS + 10), now);
+        self.write(None, [], now);
+    }
+
+    /// Stores the merge, with other records if there are any.
+    fn write(&mut self, records: Option<&DynamicRecords>, named: impl IntoIterator<Item = EntryId>, now: i64) {
         let mut merged = self.merged();
-        merged.update(&merged.records(), (0..).take(KEPT_DELETIONS + 10), Timestamp(now), self.origin);
-        self.store(merged.merge(&self.shared.peer_ledgers(&apex())).document());
+        self.random += 1;
+        merged.update(records.unwrap_or(&merged.records()), named, Timestamp(now), &mut self.author, self.random);
+        self.store(merged.document(self.link));
     }
 
     /// Starts from a backup, without the reports of the others.
     fn restore(&mut self, backup: Document) {
-        *self = Self { origin: self.origin, stated: self.stated.clone(), ..Self::default() };
+        *self = Self { link: self.link, random: self.random, stated: self.stated.clone(), ..Self::default() };
         self.store(backup);
     }
 
     fn serves(&self, line: &str) -> bool {
         let served = Document { records: Arc::clone(&self.served), ..Document::default() };
-        Ledger::new(&served).entries.contains_key(&content(line).id())
+        Ledger::new(&served, self.link).entries.contains_key(&content(line).id())
     }
 }
 
@@ -101,9 +117,10 @@ struct World([Site; SITES]);
 impl World {
     /// The first site has these records from before the link.
     fn new(lines: &[&str]) -> Self {
-        let mut sites = [1, 2, 3].map(|origin| Site { origin, ..Site::default() });
+        let mut sites =
+            [1, 2, 3].map(|id| Site { link: OwnLink { id, epoch: EPOCH }, random: id << 32, ..Site::default() });
         for (site, lines) in sites.iter_mut().zip([lines, &[], &[]]) {
-            site.store(Document { records: Arc::new(ledger(lines).records()), ..Document::default() });
+            site.store(unversioned(lines));
         }
         Self(sites)
     }
@@ -118,10 +135,9 @@ impl World {
 
     /// The leader stores the merge; true if that is a change.
     fn persist(&mut self, site: usize) -> bool {
-        let document = self.0[site].merged().document();
-        let is_changed = document != self.0[site].document;
-        self.0[site].store(document);
-        is_changed
+        let before = self.0[site].document.clone();
+        self.0[site].write(None, [], 0);
+        before != self.0[site].document
     }
 
     /// Exchanges reports among the first `count` sites until none of them writes.
@@ -203,24 +219,24 @@ fn a_restore_changes_nothing_and_an_edit_applies_everywhere() {
 fn records_are_served_before_they_are_stored_and_outlive_the_link() {
     let mut world = World::new(&["a 60 TXT one"]);
     world.deliver(0, 1);
-    assert!(world.0[1].serves("a 60 TXT one") && world.0[1].report.is_empty());
+    assert!(world.0[1].serves("a 60 TXT one") && world.0[1].report.keys().eq([&Key::Progress(apex())]));
     world.persist(1);
     world.0[0].report.clear();
     world.deliver(0, 1);
     let site = &mut world.0[1];
-    assert!(site.serves("a 60 TXT one") && site.shared.merge(false).is_empty());
+    assert!(site.serves("a 60 TXT one") && site.shared.merge(OwnLink::default()).is_empty());
     assert_eq!(site.shared.keys().count(), 0);
 }
 
 #[test]
 fn an_old_deletion_is_kept_until_the_last_server_has_it() {
     let mut world = World::new(&[]);
-    world.0[0].update("a 60 TXT one", true, 1);
     world.settle(SITES);
+    world.0[2].update("a 60 TXT one", true, 1);
     world.0[0].update("a 60 TXT one", false, 2);
     world.0[0].churn(3);
     world.settle(SITES - 1);
-    assert_eq!(world.0[0].document.versions.entries.len(), KEPT_DELETIONS + 1);
+    assert_eq!(world.0[0].document.versions.entries.len(), KEPT_DELETIONS + 11);
     world.assert_settles_at(&[]);
     assert!(world.0.iter().all(|site| site.document.versions.entries.len() == KEPT_DELETIONS));
 }
@@ -275,8 +291,79 @@ fn an_old_record_that_a_site_has_not_seen_does_not_count_as_deleted() {
 }
 
 #[test]
+fn a_restored_author_does_not_cover_the_record_that_only_an_unheard_site_has() {
+    for restarts in [true, false] {
+        let lines = ["a 60 TXT backup", "a 60 TXT later"];
+        let mut world = World::new(&[]);
+        world.0[0].update(lines[0], true, 10);
+        let backup = world.0[0].document.clone();
+        world.0[0].update(lines[1], true, 20);
+        world.deliver(0, 2);
+        world.persist(2);
+        assert_eq!(world.0[2].document.versions.progress.seen.len(), 1, "a process keeps its origin");
+        if restarts {
+            world.0[0].restore(backup);
+        } else {
+            world.0[0].store(backup);
+        }
+        world.0[0].churn(30);
+        world.settle(2);
+        assert_eq!(world.0[1].document.versions.progress.horizon, 30);
+        world.assert_settles_at(&lines);
+    }
+}
+
+#[test]
+fn a_backup_from_before_the_link_revives_and_loses_nothing() {
+    for lines in [&["a 60 TXT both", "a 60 TXT later"][..], &[]] {
+        let mut world = World::new(lines);
+        world.settle(SITES);
+        world.0[0].restore(Document { updated: EPOCH - 1, ..unversioned(&["a 60 TXT both", "b 60 A 192.0.2.1"]) });
+        for _ in 0..2 {
+            world.deliver(0, 1);
+            assert!(!world.0[1].serves("b 60 A 192.0.2.1"));
+            world.0[0].update("c 60 TXT new", true, 1);
+        }
+        world.assert_settles_at(&[lines, &["c 60 TXT new"]].concat());
+    }
+}
+
+#[test]
+fn the_records_of_sites_that_ran_alone_unite() {
+    let lines = ["a 60 TXT first", "a 60 TXT second", "a 60 TXT rebuilt"];
+    let mut world = World::new(&lines[..1]);
+    world.0[1].store(unversioned(&lines[1..2]));
+    world.assert_settles_at(&lines[..2]);
+    world.0[0].restore(Document { updated: EPOCH + 1, ..unversioned(&lines[2..]) });
+    world.assert_settles_at(&lines);
+}
+
+#[test]
+fn imported_and_edited_records_stay_deleted_however_many_follow() {
+    let lines: Vec<_> = (0..5010).map(|number| format!("a{number} 60 TXT x")).collect();
+    let many = unversioned(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+    for is_edit in [false, true] {
+        let mut world = World::new(&[]);
+        let site = &mut world.0[0];
+        if is_edit {
+            site.write(None, [], 1);
+        }
+        site.store(Document { versions: Arc::clone(&site.document.versions), ..many.clone() });
+        site.write(None, [], 2);
+        let backup = if is_edit { site.document.clone() } else { many.clone() };
+        site.write(Some(&DynamicRecords::new()), [], 3);
+        site.write(None, [], 4);
+        assert_eq!(site.document.versions.entries.len(), if is_edit { KEPT_DELETIONS } else { lines.len() });
+        world.0[1].restore(backup);
+        world.deliver(0, 1);
+        assert!(world.0[1].served.is_empty());
+    }
+}
+
+#[test]
 fn an_acknowledgement_causes_no_write() {
     let mut world = World::new(&[]);
+    world.settle(SITES);
     world.0[0].update("a 60 TXT one", true, 1);
     world.deliver(0, 1);
     assert!(world.persist(1));
@@ -296,10 +383,14 @@ fn an_invalid_record_gets_a_finding_and_affects_no_other() {
         Content { rrset: Rrset::new(RecordType::A, 60, Vec::new()), ..valid },
     ] {
         let key = Key::Entry(apex(), content.id());
-        let statement = Statement::Entry(Entry { version: 1, origin: 1, content: Some(Arc::new(content)) });
+        let statement =
+            Statement::Entry(Entry { version: 1, origin: 1, imported: false, content: Some(Arc::new(content)) });
         world.0[0].shared.receive(&"other".into(), &key, Some(&statement));
     }
+    let progress = Statement::Progress(Progress { seen: [(1, 1)].into(), ..Progress::default() });
+    world.0[0].shared.receive(&"other".into(), &Key::Progress(apex()), Some(&progress));
     world.assert_settles_at(&["a 60 TXT one"]);
+    assert!(world.0[0].document.versions.progress.seen.is_empty(), "an ignored record does not count as seen");
     assert_eq!(world.0[0].shared.findings().len(), 5);
     assert_eq!("\u{feff}+1 2\r\n\n3 4\n".parse::<Versions>(), Err(3));
 }
@@ -307,10 +398,12 @@ fn an_invalid_record_gets_a_finding_and_affects_no_other() {
 #[test]
 fn an_unlinked_site_states_nothing() {
     let mut shared = SharedRecords::default();
-    shared.handle(Event::Opened(apex(), ledger(&["a 60 TXT one"]).document()));
+    shared.handle(Event::Opened(apex(), unversioned(&["a 60 TXT one"])));
     shared.handle(Event::Keys(apex(), Some(KeyState::Held)));
-    assert!(shared.merge(false).is_empty() && shared.take_changed().is_empty() && shared.keys().count() == 0);
-    assert_eq!((shared.merge(true).len(), shared.take_changed().len()), (0, 2));
+    assert!(
+        shared.merge(OwnLink::default()).is_empty() && shared.take_changed().is_empty() && shared.keys().count() == 0
+    );
+    assert_eq!((shared.merge(OwnLink { id: 1, epoch: EPOCH }).len(), shared.take_changed().len()), (0, 3));
 }
 
 #[derive(Debug, Clone)]
@@ -358,7 +451,7 @@ proptest! {
                 Step::Restore(index) => {
                     world.settle(SITES);
                     let backup = index.get(&world.0[site].backups).clone();
-world.0[site].restore(backup);
+                    world.0[site].restore(backup);
                 }
             }
         }

@@ -273,6 +273,11 @@ fn linked_sites_share_keys_and_records_and_a_survivor_continues() {
     sites["ohio"].mcdns.until_ready();
     let old = ds(&sites["ohio"].mcdns);
     parent.publish(&old);
+    apply(&sites["ohio"].mcdns, &add("challenge", "deleted"));
+    let records = format!("{SYSTEM}/mcdns-records-example.com");
+    let unlinked = sites["ohio"].api().read(kinds::CONFIG_MAP, &records).expect("a ConfigMap");
+    assert!(unlinked["metadata"]["annotations"]["mcdns.io/updated"].is_string());
+    apply(&sites["ohio"].mcdns, &format!("update delete {CHALLENGE}"));
     apply(&sites["ohio"].mcdns, &format!("{}\n{}", add("kept", "kept"), address(ONE)));
     sites["tokyo"].mcdns.until_page("/api/v1/dnssec", |_, body| body.contains("site.join"));
 
@@ -306,6 +311,16 @@ fn linked_sites_share_keys_and_records_and_a_survivor_continues() {
     sites["ohio"].mcdns.until_page("/api/v1/findings", |_, body| body.contains("keys-united"));
     assert!(data(&sites)[KEYS] == old_data[KEYS] && data(&sites)[LINKED].is_string());
     assert_eq!(fs::read(&copy).expect("a copy"), old_copy);
+
+    // Records from before the link give way to those of the other site.
+    let stored = |site: &str| sites[site].api().read(kinds::CONFIG_MAP, &records).expect("a ConfigMap")["data"].take();
+    let has_both =
+        |site| stored(site)["records.v1.zone"].as_str().is_some_and(|text| text.matches("challenge").count() == 2);
+    e2e::until_equal("both sites store both challenges", &true, || has_both("ohio") && has_both("tokyo"));
+    let current = stored("tokyo")["records.v1.zone"].take();
+    let restored = json!({"data": {"records.v1.zone": unlinked["data"]["records.v1.zone"], "versions.v1": null}});
+    sites["ohio"].api().patch(kinds::CONFIG_MAP, &records, "", &restored);
+    e2e::until_equal("ohio catches up", &current, || stored("ohio")["records.v1.zone"].take());
 
     sites["ohio"].kill();
     sites["tokyo"].replace_pod();

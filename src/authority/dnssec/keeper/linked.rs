@@ -6,7 +6,7 @@ use mcdns_model::site::records::KeyState;
 
 use super::{Current, Keeper, Key, KeyId, Keys, Marker, MarkerText, parse_marker};
 use crate::{
-    ActionError,
+    ActionError, lock,
     sites::Membership,
     store::{Storage, StoreError, Stored},
 };
@@ -56,6 +56,7 @@ impl<S: Storage> Keeper<S> {
                 return Ok(None);
             }
         }
+        united.as_ref().or(found.as_ref()).map_or(Ok(()), |keys| self.require_current(keys))?;
         let Some(keys) = united else {
             return Err(match found {
                 Some(found) if found.ids() == marker.current => StoreError::Lost(format!(
@@ -77,6 +78,29 @@ impl<S: Storage> Keeper<S> {
         }
         let next = Marker { creating: false, current: keys.ids(), ..next };
         self.mark_and_take(text, next, stored, keys).await.map(Some)
+    }
+
+    /// The keys in use, unless another site has replaced them. Validators would reject their signatures.
+    pub(in crate::dnssec) fn signing_keys(&self) -> Option<Keys> {
+        self.in_use().filter(|keys| self.require_current(keys).is_ok())
+    }
+
+    /// Fails if another server reports a successor of all these keys. Without the marker, that report may be the older one.
+    pub(super) fn require_current(&self, keys: &Keys) -> Result<(), StoreError> {
+        let Some(mut marker) = lock(&self.marker).clone() else { return Ok(()) };
+        let peers = self.peers();
+        peers.inform(&mut marker);
+        for (site, history) in &peers.view.histories {
+            let is_replaced = |key: &Key| marker.retired.contains(&key.id) || history.retiring.contains(&key.id);
+            if !marker.retired.contains(&history.wanted) && keys.all().all(is_replaced) {
+                return Err(StoreError::Outdated(format!(
+                    "site {site} has replaced its keys with key {}, which has not arrived (if that key is lost, keep \
+                     the stored ones with `mcdns dnssec adopt {}`)",
+                    history.wanted.tag, self.apex
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Lists the keys as retired that the next step of a rollover removes.

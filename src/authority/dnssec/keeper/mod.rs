@@ -19,6 +19,7 @@ use std::sync::Mutex;
 
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::site::records::KeyHistory;
 
 use super::{
     RolloverError,
@@ -41,6 +42,8 @@ pub(super) struct Keeper<S> {
     apex: OwnerName,
     algorithm: KeyType,
     in_use: Mutex<Option<Keys>>,
+    /// The marker as it was last read.
+    marker: Mutex<Option<Marker>>,
     peers: Mutex<Peers>,
 }
 
@@ -58,6 +61,14 @@ impl Current {
     pub(super) fn offer(&self) -> Option<Offer> {
         self.unmarked.is_none().then(|| Offer { keys: self.keys.clone(), marker: self.marker.clone() })
     }
+
+    /// What the site's report says about them.
+    pub(super) fn history(&self) -> Option<KeyHistory> {
+        let Offer { keys, marker: Marker { retired, adopted, .. } } = self.offer()?;
+        let wanted = keys.all().find(|key| keys.wants_ds(key))?.id.clone();
+        let retiring = keys.all().map(|key| key.id.clone()).filter(|id| keys.wants_new_ds() && *id != wanted).collect();
+        Some(KeyHistory { wanted, retiring, retired, adopted })
+    }
 }
 
 /// The text of the marker, or why access to it is refused.
@@ -66,7 +77,14 @@ type MarkerText = Result<Option<String>, StoreError>;
 impl<S: Storage> Keeper<S> {
     /// Starts with the copy in the state directory.
     pub(super) fn open(store: S, apex: OwnerName, algorithm: KeyType) -> Self {
-        let this = Self { store, apex, algorithm, in_use: Mutex::default(), peers: Mutex::default() };
+        let this = Self {
+            store,
+            apex,
+            algorithm,
+            in_use: Mutex::default(),
+            marker: Mutex::default(),
+            peers: Mutex::default(),
+        };
         // A damaged copy matters only if the stored keys are missing too.
         let _ = this.own_keys();
         this
@@ -215,6 +233,9 @@ impl<S: Storage> Keeper<S> {
         let mut marker = text.as_deref().map(Marker::parse).unwrap_or_default();
         if self.unites(&marker) {
             self.peers().inform(&mut marker);
+            // This also ends the wait for a key that has not arrived.
+            let wanted = self.peers().view.histories.into_values().map(|history| history.wanted.clone());
+            marker.retired.extend(wanted.filter(|id| !keys.has(id) && self.require_current(&keys).is_err()));
             marker.adopted.extend(keys.all().map(|key| key.id.clone()).filter(|id| marker.retired.contains(id)));
         }
         marker.retired.extend(self.in_use().iter().chain(&overwritten).flat_map(Keys::all).map(|key| key.id.clone()));
@@ -322,7 +343,10 @@ impl<S: Storage> Keeper<S> {
     async fn read_marker(&self) -> Result<MarkerText, StoreError> {
         match self.store.read_marker().await {
             Err(error @ (StoreError::Unavailable(_) | StoreError::Conflict)) => Err(error),
-            text => Ok(text),
+            text => {
+                *lock(&self.marker) = text.is_ok().then(|| parse_marker(&text));
+                Ok(text)
+            }
         }
     }
 

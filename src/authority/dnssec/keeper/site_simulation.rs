@@ -3,10 +3,13 @@
 //! Each site has a host, and a leader, another replica and a host-only server that run the real [`Keeper`]. Offers arrive
 //! at any time or never. `MCDNS_SEEDS` sets the number of runs.
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use futures::future::LocalBoxFuture;
-use mcdns_model::site::{SiteName, records::KeyState};
+use mcdns_model::site::{
+    SiteName,
+    records::{KeyHistory, KeyState},
+};
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 use super::{
@@ -34,6 +37,7 @@ struct Site {
     /// The site that this one takes for the coordinator.
     coordinator: usize,
     servers: BTreeMap<SiteName, Option<KeyState>>,
+    histories: BTreeMap<SiteName, Arc<KeyHistory>>,
     inbox: BTreeMap<SiteName, Offer>,
     sent: BTreeMap<SiteName, Option<Offer>>,
 }
@@ -62,6 +66,7 @@ impl Site {
             replicas: (0..REPLICAS).map(|index| Replica::start(&first.sibling(index == REPLICAS - 1))).collect(),
             coordinator: 0,
             servers: (0..SITES).filter(|site| *site != own).map(|site| (name(site), Some(KeyState::Held))).collect(),
+            histories: BTreeMap::new(),
             inbox: BTreeMap::new(),
             sent: BTreeMap::new(),
         }
@@ -101,15 +106,15 @@ impl World {
 
     /// Returns a keeper with what its site knows now. Its previous operation is cut short.
     fn keeper(&mut self, own: usize, replica: usize) -> Rc<Keeper<Machine>> {
-        let Site { replicas, coordinator, servers, inbox, sent } = &mut self.sites[own];
+        let Site { replicas, coordinator, servers, histories, inbox, sent } = &mut self.sites[own];
         let Replica { keeper, task } = &mut replicas[replica];
         *task = None;
         let membership =
             if *coordinator == own { Membership::Coordinator } else { Membership::Follower(Some(name(*coordinator))) };
-        if !keeper.store.is_host_only {
-            let view = SiteView { membership, leads: replica == 0, servers: servers.clone(), ..SiteView::default() };
-            keeper.set_peers(Peers { view, offers: inbox.clone(), sent: sent.clone() });
-        }
+        let (servers, histories, leads) = (servers.clone(), histories.clone(), replica == 0);
+        let view = SiteView { membership, leads, has_read_links: true, servers, histories, ..SiteView::default() };
+        let (offers, sent) = if keeper.store.is_host_only { Default::default() } else { (inbox.clone(), sent.clone()) };
+        keeper.set_peers(Peers { view, offers, sent });
         Rc::clone(keeper)
     }
 
@@ -128,10 +133,12 @@ impl World {
         let keeper = self.keeper(from, 0);
         let result = finish(keeper.refresh(self.now));
         let state = keeper.key_state(&result);
+        let history = result.as_ref().ok().and_then(|current| Some((name(from), Arc::new(current.history()?))));
         let text = result.ok().and_then(|current| Some(current.offer()?.to_text()));
         let offer = text.map(|text| (name(from), Offer::parse(&text, &apex()).expect("what was written")));
         for to in targets.into_iter().filter(|to| *to != from) {
             self.sites[to].servers.insert(name(from), state);
+            self.sites[to].histories.extend(history.clone());
             let inbox = &mut self.sites[to].inbox;
             let newer = offer.clone().filter(|(site, offer)| inbox.get(site).is_none_or(|sent| offer.supersedes(sent)));
             inbox.extend(newer);
@@ -195,6 +202,7 @@ fn only_the_coordinator_creates_a_key_and_only_if_no_server_has_one() {
     for membership in [Membership::Unknown, Membership::Joining] {
         let keeper = Machine::default().start();
         keeper.set_peers(Peers { view: SiteView { membership, ..SiteView::default() }, ..Peers::default() });
+        assert!(!keeper.peers().are_asked(), "the Sites have not been read");
         assert!(finish(keeper.refresh(0)).is_err() && finish(keeper.new_key(0)).is_err());
         let host = keeper.store.host.borrow();
         assert!(host.secret.is_none() && host.marker.is_none());
@@ -249,16 +257,62 @@ fn a_site_from_an_old_backup_revives_no_key() {
     assert_eq!(world.settle(SITES), keys);
 }
 
-#[test]
-fn a_restored_site_has_the_current_key_before_any_other_site_writes() {
+/// Restores the host of site 1 to before a change of the keys. Only the reports of the others are current.
+fn restored_after(change: impl FnOnce(&mut World)) -> (World, Keys) {
     let mut world = World::signed();
     let host = Rc::clone(&world.sites[1].replicas[0].keeper.store.host);
     let (secret, marker) = (host.borrow().secret.clone(), host.borrow().marker.clone());
     let inbox = world.sites[1].inbox.clone();
-    world.roll(0);
+    change(&mut world);
     let keys = world.settle(SITES);
     world.sites[1].set_secret(secret);
     (host.borrow_mut().marker, world.sites[1].inbox) = (marker, inbox);
+    (world, keys)
+}
+
+#[test]
+fn a_running_host_only_server_ignores_a_restored_key() {
+    let (mut world, keys) = restored_after(|world| world.roll(0));
+    assert_eq!(world.refresh(1, REPLICAS - 1), Ok(keys));
+}
+
+#[test]
+fn no_replica_signs_with_a_key_that_another_site_has_replaced() {
+    let changes: [fn(&mut World); 3] = [
+        |world| world.roll(0),
+        |world| {
+            finish(world.keeper(0, 0).start_rollover(MAX_TTL, 0)).expect("a rollover");
+            world.settle(SITES);
+            assert!((0..2).any(|_| world.phase_after(0, 1000) == Some(Phase::AwaitingDs)));
+        },
+        |world| {
+            world.sites[0].set_secret(Some(unrelated_keys().to_text()));
+            finish(world.keeper(0, 0).adopt()).expect("adopted");
+        },
+    ];
+    for (change, adopts) in changes.into_iter().flat_map(|change| [(change, false), (change, true)]) {
+        let (mut world, keys) = restored_after(change);
+        world.sites[1].replace_pods();
+        for (replica, has_state) in (0..REPLICAS).flat_map(|replica| [(replica, false), (replica, true)]) {
+            let keeper = world.keeper(1, replica);
+            keeper.store.copy.replace(keeper.store.host.borrow().secret.clone().filter(|_| has_state));
+            assert!(matches!(world.refresh(1, replica), Err(StoreError::Outdated(_))));
+            assert_eq!(keeper.signing_keys(), None);
+        }
+        let expected = if adopts {
+            finish(world.keeper(1, 0).adopt()).expect("adopted");
+            world.refresh(1, 0).expect("the stored keys")
+        } else {
+            keys
+        };
+        assert_eq!(world.settle(SITES), expected);
+        assert_eq!(world.keeper(1, REPLICAS - 1).signing_keys(), Some(expected));
+    }
+}
+
+#[test]
+fn a_restored_site_has_the_current_key_before_any_other_site_writes() {
+    let (mut world, keys) = restored_after(|world| world.roll(0));
     world.sites[1].replace_pods();
     // The leader tries to write the old key.
     world.deliver(1, [2]);

@@ -24,6 +24,18 @@ fn keys(report: &SiteReport) -> Vec<String> {
 }
 
 #[test]
+fn links_make_a_server_wait_until_it_has_compared_its_keys() {
+    let compared = |is_done| SiteEvent::Records(mcdns_sites::records::Event::KeysCompared(name("zone"), is_done));
+    let mut world = World::unlinked();
+    world.tell(OHIO, compared(false));
+    assert_eq!(world.sites[OHIO].state.unready_reason(), None);
+    world.link();
+    assert!(world.sites[OHIO].state.unready_reason().is_some_and(|reason| reason.contains("DNSSEC")));
+    world.tell(OHIO, compared(true));
+    assert_eq!(world.sites[OHIO].state.unready_reason(), None);
+}
+
+#[test]
 fn servers_answer_with_the_clusters_of_all_sites_and_report_only_their_own() {
     let mut world = World::unlinked();
     world.expect(&[OHIO], &[1]);
