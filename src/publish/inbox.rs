@@ -176,6 +176,10 @@ impl WantedSource for Informed {
         self.source.known_targets(owners)
     }
 
+    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
+        self.source.failed_targets(owner)
+    }
+
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         self.source.policies_newer_than(version, policies)
     }

@@ -11,7 +11,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, Update};
-use mcdns_model::{check::shorten, site::SiteName};
+use mcdns_model::{check::shorten, site::SiteName, steering::Target};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
 
@@ -153,6 +153,10 @@ impl WantedSource for EngineSource {
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         self.ask(|engine| EngineView(engine, self.empty_levels).routed(apex, owners))?
+    }
+
+    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
+        self.ask(|engine| engine.failed_targets(owner)).unwrap_or_default()
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {

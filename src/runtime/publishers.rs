@@ -255,6 +255,11 @@ impl WantedSource for DesiredNames {
         self.0.blocking_view(move |state| state.engine().known_targets(owners.as_ref())).unwrap_or_default()
     }
 
+    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
+        let owner = owner.clone();
+        self.0.blocking_view(move |state| state.engine().failed_targets(&owner)).unwrap_or_default()
+    }
+
     fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let newer = self.0.blocking_view(move |state| {
             policies.retain(|policy| state.sites().digests.policy_version(policy) > Some(version));

@@ -6,6 +6,7 @@ use mcdns_core::{
     dns::OwnerName,
     model::NamespacedName,
     plan::WantedName,
+    steering::Target,
     traffic::{ExternalTarget, TrafficPolicy},
 };
 use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
@@ -117,13 +118,17 @@ impl WantedSource for Versioned {
         self.0.routed_names(apex, owners)
     }
 
+    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
+        self.0.failed_targets(owner)
+    }
+
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         if self.1 > version { policies } else { BTreeSet::new() }
     }
 }
 
 #[tokio::test]
-async fn an_older_policy_only_withdraws_addresses() {
+async fn an_older_policy_is_published_only_if_all_addresses_are_down() {
     let (place, federation, [mut a, mut b]) = setup().await;
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     a.run(10).await;
@@ -142,9 +147,10 @@ async fn an_older_policy_only_withdraws_addresses() {
     assert_eq!(answers(older, 10, &["52.0.0.1"]).await, "2 75%, 3 25%");
     assert_eq!(answers("check weights=a:1+b:1+c:3", 30, &["52.0.0.1"]).await, "2 25%, 3 75%");
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2"]).await, "3 100%");
-    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "3 100%");
+    assert_eq!(answers("check tiers=b", 10, &[]).await, "3 100%");
+    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2", "52.0.0.3"]).await, "3 100%");
     // Route 53 runs the checks itself.
-    assert_eq!(answers(older, 30, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
+    assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
     place.assert_no_gap(&[GLOBAL]);
 }
 
@@ -157,10 +163,25 @@ async fn an_external_target_of_an_older_policy_is_withheld() {
     b.run(35).await;
     let target = ExternalTarget { name: "old".into(), addresses: vec![[52, 0, 0, 7].into()], ..Default::default() };
     federation.set_policy(Some(TrafficPolicy { external_targets: vec![target], ..policy("check") }));
-    let all = ["52.0.0.1", "52.0.0.2", "52.0.0.3"];
-    for (version, failing) in [(10, 0), (10, 1), (10, 3), (30, 3)] {
-        federation.fail(&all[..failing]);
+    let all = ["52.0.0.2", "52.0.0.1", "52.0.0.3"];
+    for (version, failing) in [(10, 0..0), (10, 0..2), (10, 1..3), (10, 0..3), (30, 0..3)] {
+        federation.fail(&all[failing]);
         assert_eq!(b.publish(&Versioned(federation.source(), version)).await.error, None);
         assert_eq!(place.lines().concat().contains("52.0.0.7"), version > 20, "{:?}", place.lines());
+    }
+}
+
+#[tokio::test]
+async fn an_older_policy_replaces_a_primary_without_backends_but_no_unknown_one() {
+    let (place, federation, [mut a, mut b]) = setup().await;
+    a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
+    federation.set_policy(Some(policy("tiers=c/b")));
+    publish(&mut a, &federation).await;
+    b.run(35).await;
+    for (cluster, expected) in [("c eu-west-1 52.0.0.4", "3 100%"), ("c eu-west-1 52.0.0.3", "2 100%")] {
+        federation.set_clusters(cluster);
+        federation.set_ready("c", 0);
+        publish(&mut b, &federation).await;
+        assert_eq!(place.global(""), expected);
     }
 }

@@ -4,7 +4,7 @@
 //! of them, and deletes no name that may come from the newer report.
 //!
 //! With a [`Gap`], the published form of any name may be newer than the wanted one. Names then only lose targets, and
-//! stay as they are when none would be left.
+//! stay as they are when none would be left, unless those are known to be down and a current cluster can replace them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -86,15 +86,19 @@ impl<'a> Outdated<'a> {
         for name in names {
             let owner = name.wanted.owner.clone();
             let standing = current.names.get(&owner);
+            let published = standing.filter(|one| one.ownership == Ownership::Ours);
             let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
             let is_writable = if !is_workload {
                 // A link that vanishes changes names too.
                 self.knows_all_sites() && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed)
             } else if self.gap <= Some(Gap::Records) || has_newer_policy {
-                self.restrict(name, standing.map(|one| one.group.sets()).unwrap_or_default());
+                self.restrict(name, standing.map(|one| one.group.sets()).unwrap_or_default(), &BTreeSet::new());
                 true
-            } else if let Some(published) = standing.filter(|one| one.ownership == Ownership::Ours) {
+            } else if let Some(next) = published.and_then(|one| self.failover(zone, source, name, &one.group)) {
+                *name = next;
+                true
+            } else if let Some(published) = published {
                 let left = self.remainder(zone, name, known.get(&owner), &published.group);
                 let reason = format!("addresses are only withdrawn: {}", self.reason);
                 reduced.extend(left.map(|group| (owner.clone(), Desired::Group { group, reason })));
@@ -115,6 +119,30 @@ impl<'a> Outdated<'a> {
 
     fn knows_all_targets(&self, name: &RoutedName) -> bool {
         self.knows_all_sites() && name.wanted.unsettled.is_none()
+    }
+
+    /// The name with the targets of current clusters, if they replace an address family whose published ones are all down.
+    fn failover(
+        &self,
+        zone: &PublishedZone,
+        source: &dyn WantedSource,
+        name: &RoutedName,
+        published: &Group,
+    ) -> Option<RoutedName> {
+        let mut next = self.knows_all_targets(name).then(|| name.clone())?;
+        let external = name.policy.iter().flat_map(|policy| &policy.spec.external_targets);
+        self.restrict(&mut next, published.sets(), &external.map(|target| target.name.clone()).collect());
+        if !has_target(zone, published) || next.wanted.targets.iter().all(|one| is_published(one, published.sets())) {
+            return None;
+        }
+        let failed = source.failed_targets(&name.wanted.owner);
+        let has_healthy = next.wanted.targets.iter().any(|one| !failed.contains(&one.target));
+        // A passing health check outweighs the status of a cluster.
+        let down: BTreeSet<_> = failed.difference(&healthy_targets(name)).filter_map(in_wire_format).collect();
+        let left = zone.retaining(published, |target| !down.contains(target));
+        let has = |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
+        let loses_family = next.wanted.rrsets.iter().any(|wanted| has(published, wanted) && !has(&left, wanted));
+        (has_healthy && (loses_family || !has_target(zone, &left))).then_some(next)
     }
 
     /// The published sets without the targets to withdraw; `None` if there are none, or no others.
@@ -143,9 +171,16 @@ impl<'a> Outdated<'a> {
         (group != *published && has_target(zone, &left)).then_some(group)
     }
 
-    /// Removes the unpublished targets of the outdated clusters.
-    fn restrict(&self, RoutedName { wanted, policy, .. }: &mut RoutedName, sets: &[RecordSet]) {
-        let is_allowed = |one: &ClusterTarget| !self.clusters.contains(&one.cluster) || is_published(one, sets);
+    /// Removes the unpublished targets of the outdated clusters, and of the `withheld` pools.
+    fn restrict(
+        &self,
+        RoutedName { wanted, policy, .. }: &mut RoutedName,
+        sets: &[RecordSet],
+        withheld: &BTreeSet<ClusterName>,
+    ) {
+        let is_allowed = |one: &ClusterTarget| {
+            !self.clusters.contains(&one.cluster) && !withheld.contains(&one.cluster) || is_published(one, sets)
+        };
         if let Some(policy) = policy.as_mut().map(Arc::make_mut) {
             for pools in [&mut policy.active, &mut policy.healthy, &mut policy.candidates] {
                 pools.retain_mut(|pool| {

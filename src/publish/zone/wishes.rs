@@ -64,6 +64,13 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeMap::new()
     }
 
+    /// The targets of a name that are known to be down.
+    #[doc(hidden)]
+    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
+        let _ = owner;
+        BTreeSet::new()
+    }
+
     /// Those of these policies whose version among linked sites is higher than `version`.
     #[doc(hidden)]
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

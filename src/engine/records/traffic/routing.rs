@@ -10,7 +10,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    steering::{ClusterTarget, Target},
+    steering::{Choice, ClusterTarget, Target},
     traffic::{
         AddressVerdict, Decision, DrainEffect, DrainPhase, HealthCheck, HealthView, ReadyEndpoints, Removal,
         TrafficPolicy,
@@ -135,6 +135,30 @@ impl Engine {
             }
         }
         policies
+    }
+
+    /// Returns the targets of a name's record that fail their check, or whose cluster is withdrawn or has no ready backend.
+    #[doc(hidden)]
+    pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
+        let mut failed = BTreeSet::new();
+        let Some(computed) = self.owner_of(name).and_then(|record| self.context().compute(&record, false)) else {
+            return failed;
+        };
+        for one in &computed.chosen.contributions {
+            if matches!(one.choice, Choice::Withdrawn | Choice::NoReadyEndpoint { .. }) {
+                failed.extend(one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned()));
+            }
+        }
+        let Some(traffic) = &computed.traffic else { return failed };
+        for one in traffic.pools.iter().flat_map(|pool| &pool.targets) {
+            let addresses = one.addresses.iter().copied();
+            let failing =
+                addresses.filter(|address| traffic.published_view.verdict(*address) == AddressVerdict::Failing);
+            let failing: Vec<_> = failing.map(Target::Address).collect();
+            failed.extend((failing.len() == one.addresses.len()).then(|| one.target.clone()));
+            failed.extend(failing);
+        }
+        failed
     }
 
     /// Returns those of these region and availability-zone names from which a health check or a drain has removed a
