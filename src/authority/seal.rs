@@ -24,6 +24,12 @@ pub(crate) fn verify(file: &str) -> Result<&str, StoreError> {
     }
 }
 
+/// Returns the versions in a file, if it is intact and begins with the checksum of these `records`.
+pub(crate) fn versions_of<'a>(records: &str, file: &'a str) -> Option<&'a str> {
+    let (line, versions) = verify(file.trim_start_matches('\u{feff}')).ok()?.split_once('\n')?;
+    (line.trim() == checksum(records)).then_some(versions)
+}
+
 /// Eight hexadecimal digits, which do not depend on the kind of line breaks.
 pub(crate) fn checksum(text: &str) -> String {
     let mut hasher = crc32fast::Hasher::new();
@@ -39,6 +45,12 @@ mod tests {
     use super::*;
 
     const TEXT: &str = "a.example.com. 60 IN A 192.0.2.123\nb.example.com. 60 IN A 192.0.2.124\n";
+
+    #[test]
+    fn versions_belong_to_their_records_whatever_the_line_breaks_are() {
+        let file = format!("\u{feff}{}", add(&format!("{}\n=1 0\n", checksum(TEXT))).replace('\n', "\r\n"));
+        assert_eq!([TEXT, ""].map(|records| versions_of(records, &file)), [Some("=1 0\r\n"), None]);
+    }
 
     #[test]
     fn every_truncation_that_loses_data_is_noticed() {

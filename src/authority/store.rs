@@ -394,8 +394,7 @@ impl Store {
     /// The versions that were copied together with the records in `text`.
     pub(crate) fn read_copied_versions(&self, text: &str) -> Option<String> {
         let file = self.read_file(VERSIONS_FILE).ok()??;
-        let (checksum, versions) = seal::verify(&file).ok()?.split_once('\n')?;
-        (checksum == seal::checksum(text)).then(|| versions.to_owned())
+        seal::versions_of(text, &file).map(str::to_owned)
     }
 
     /// Keeps the versions of the records in `text`. After a failure the next call tries again.

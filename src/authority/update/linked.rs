@@ -9,6 +9,7 @@ use mcdns_sites::records::{Document, Ledger, OwnLink};
 use super::{
     DynamicZone, Rejection,
     message::{Item, Operation, Update},
+    text,
 };
 use crate::{
     lock,
@@ -39,12 +40,22 @@ impl DynamicZone {
         link: OwnLink,
     ) -> Result<(), StoreError> {
         let random = getrandom::u64().map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        let omitted = text::write(&ledger.omitted(&before.records));
         let author = *lock(&self.author);
         ledger.update(records, named, mcdns_runtime::now(), &mut lock(&self.author), random);
         let result = self.save(stored, before, &ledger.document(link)).await;
         // After any other failure, the change may have been stored.
         if result == Err(StoreError::Conflict) {
             *lock(&self.author) = author;
+        } else {
+            for record in omitted.lines() {
+                tracing::warn!(
+                    object = %self.store,
+                    record,
+                    "a record that no other server has counts as part of an old backup, and is dropped; to keep it, \
+                     add it again with an update, or with an edit that leaves versions.v1"
+                );
+            }
         }
         result
     }
@@ -90,7 +101,7 @@ pub(super) fn named_values(update: &Update) -> impl Iterator<Item = EntryId> {
 mod tests {
     use hickory_proto::op::ResponseCode::{Refused, ServFail};
 
-    use super::{super::text, *};
+    use super::*;
 
     #[test]
     fn only_the_coordinator_changes_other_types_than_txt() {

@@ -140,6 +140,13 @@ impl Ledger {
         *author = Author { origin, version };
     }
 
+    /// Those of the records for which it has no entry. After a merge, these are the ones that only a backup had.
+    pub fn omitted(&self, records: &DynamicRecords) -> DynamicRecords {
+        let omitted = contents(records).filter(|(id, _)| !self.entries.contains_key(id));
+        let entries = omitted.map(|(id, content)| (id, Entry { content: Some(content), ..Entry::default() }));
+        Self { entries: entries.collect(), ..Self::default() }.records()
+    }
+
     /// True if it has neither a record nor a deletion.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()

@@ -324,6 +324,9 @@ fn a_backup_from_before_the_link_revives_and_loses_nothing() {
             assert!(!world.0[1].serves("b 60 A 192.0.2.1"));
             world.0[0].update("c 60 TXT new", true, 1);
         }
+        world.deliver(1, 0);
+        let omitted = world.0[0].merged().omitted(&world.0[0].document.records);
+        assert_eq!(omitted.len(), if lines.is_empty() { 2 } else { 1 });
         world.assert_settles_at(&[lines, &["c 60 TXT new"]].concat());
     }
 }
