@@ -44,7 +44,7 @@ pub fn installed_site(text: &str, name: &str) -> Result<InstalledSite, SettingsE
     let root = Node::parse(text, &name).map_err(|finding| SettingsError::new(vec![*finding]))?;
     let (document, locations, _) = field::locate(&name, Some(&root));
     let mut layers = Layers::new(name, locations, []);
-    let (site, host) = (site::read(&mut layers, &document.site), &document.sources.kubernetes);
+    let (site, host) = (site::read(&mut layers, &document.site, &document.sources), &document.sources.kubernetes);
     if !layers.findings.is_empty() {
         return Err(SettingsError::new(layers.findings));
     }
