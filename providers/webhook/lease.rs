@@ -45,10 +45,10 @@ impl Webhook {
 
     async fn write_lease(&self, apex: &OwnerName, listing: &Listing, swap: &Swap) -> Result<(), PublishError> {
         let name = record_name(&self.manager, apex).ok_or_else(|| no_record_name(apex))?;
+        // The filter may have been corrected since the last attempt.
+        self.state().filter.take_if(|filter| !filter.matches(&name));
         let filter = self.negotiate().await?;
         if !filter.matches(&name) {
-            // The next attempt must see a corrected filter.
-            self.state().filter = None;
             let words =
                 format!("linked sites need {name}; add it to the provider's domain filter ({})", filter.words());
             return Err(PublishError::Denied { words });

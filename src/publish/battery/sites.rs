@@ -178,9 +178,9 @@ pub(super) async fn the_lease_survives_faults_and_damage(subject: &dyn Subject) 
     let record = record_name(&observer.manager, &apex).ok_or("the apex is too long")?;
     subject.put_foreign(&record, set(&apex, "x 77 TXT \"not\" \"a\" / \"lease\"")?).await;
     a.run(35).await;
-    publishes(&mut a, &wishes(1)?).await?;
     let read = || store.read_lease(&apex).map_err(|error| error.to_string());
     let old = String::from_utf8_lossy(&read().await?.ok_or("there is no lease")?).into_owned();
+    publishes(&mut a, &wishes(1)?).await?;
     for (host, trouble) in [(2, Trouble::Crash), (3, Trouble::Fails)] {
         subject.fail(0, trouble);
         a.zone.converge(&wishes(host)?, Scope::Names([www.clone()].into()), Timestamp(0)).await;

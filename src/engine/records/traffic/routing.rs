@@ -10,7 +10,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    steering::{Choice, ClusterTarget, Target},
+    steering::{Candidate, Choice, ClusterTarget, Offer, Standing, Target, choose_with},
     traffic::{
         AddressVerdict, Decision, DrainEffect, DrainPhase, HealthCheck, HealthView, ReadyEndpoints, Removal,
         TrafficPolicy,
@@ -22,7 +22,7 @@ use super::{
     Evaluation,
     names::{Coverage, unite},
 };
-use crate::records::Engine;
+use crate::{records::Engine, store::Lookup};
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -141,13 +141,28 @@ impl Engine {
     #[doc(hidden)]
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
-        let Some(computed) = self.owner_of(name).and_then(|record| self.context().compute(&record, false)) else {
+        let Some(record) = self.owner_of(name) else { return failed };
+        let (Some(workload), Some(computed)) = (self.model.workload(&record), self.context().compute(&record, false))
+        else {
             return failed;
         };
+        let mut down = Vec::new();
         for one in &computed.chosen.contributions {
-            if matches!(one.choice, Choice::Withdrawn | Choice::NoReadyEndpoint { .. }) {
-                failed.extend(one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned()));
+            match (one.choice, workload.export_in(&one.cluster)) {
+                (Choice::Withdrawn, _) => down.push(one.clone()),
+                // Such a contribution has no targets.
+                (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
+                    let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(export.addresses));
+                    let ready = [Candidate { cluster, standing: Standing::Counted, offer }];
+                    down.extend(
+                        choose_with(&ready, &self.model.host_addresses, self.context().loopback()).contributions,
+                    );
+                }
+                _ => {}
             }
+        }
+        for one in down {
+            failed.extend(one.addresses.into_iter().map(Target::Address).chain(one.targets));
         }
         let Some(traffic) = &computed.traffic else { return failed };
         for one in traffic.pools.iter().flat_map(|pool| &pool.targets) {

@@ -110,7 +110,7 @@ fn a_server_without_the_policies_of_another_only_withdraws_addresses() {
     let before = SITES.map(|service| sites.published(service));
     sites.run(&[Step::Lose(OHIO), Step::Lose(PARIS)]);
     sites.world.hosts[TOKYO].reports[PARIS].clear();
-    sites.run(&[NEW_POD, Step::Move(TOKYO), Step::Wait(SETTLE)]);
+    sites.run(&[NEW_POD, Step::Wait(30), Step::Move(TOKYO), Step::Wait(SETTLE)]);
     assert!(sites.state(TOKYO).unready_reason().is_some());
     assert_eq!((sites.holder(), SITES.map(|service| sites.published(service))), (Some(TOKYO), before));
     // Ohio fails its check, Tokyo's former address has gone, and nothing is known of Paris.
