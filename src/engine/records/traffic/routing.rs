@@ -10,7 +10,8 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    steering::{Candidate, Choice, ClusterTarget, Offer, Standing, Target, choose_with},
+    health::Standing,
+    steering::{Candidate, Choice, ClusterTarget, Offer, Target, choose_with},
     traffic::{
         AddressVerdict, Decision, DrainEffect, DrainPhase, HealthCheck, HealthView, ReadyEndpoints, Removal,
         TrafficPolicy,
