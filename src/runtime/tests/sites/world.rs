@@ -180,7 +180,9 @@ impl World {
     /// Does what `unlink` does for a policy that is in force and that only the leaving site has.
     pub(super) fn hand_over(&mut self, leaving: usize, heir: usize) {
         let read = |site: usize| {
-            let version = Reader::new(COPY_NAME).read(&self.hosts[heir].reports[site]).ok()??;
+            let servers = (0..AGENT).filter(|one| *one != leaving && self.is_linked(*one) && !self.lost.contains(one));
+            let copies = servers.filter_map(|one| Reader::new(COPY_NAME).read(&self.hosts[one].reports[site]).ok()?);
+            let version = copies.max_by_key(|copy| copy.report.sequence).filter(|_| self.is_linked(site))?;
             Some((SITES[site].into(), version.report))
         };
         for copy in sole_copies(SITES[leaving], &(0..AGENT).filter_map(read).collect()) {
