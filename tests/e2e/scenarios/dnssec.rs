@@ -128,6 +128,10 @@ fn a_new_pod_creates_no_key_for_a_zone_whose_secret_is_lost() {
     for replica in &mut replicas {
         replica.until_page("/api/v1/dnssec", |_, body| body.contains(&replaced) && body.contains("\"problem\":null"));
         replica.until_data(KEPT, &["kept"]);
+        // The status has a key a moment before the runtime does.
+        e2e::until_equal("the new key signs", &Some(vec![tag(&replaced)]), || {
+            dnssec::ask(replica.server, KEPT).ok().map(|response| response.signers)
+        });
     }
     assert_signed(&replicas, &replaced);
 }
