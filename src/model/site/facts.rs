@@ -74,6 +74,8 @@ pub enum Key {
     Removals,
     /// The holds of configuration objects.
     Holds,
+    /// The deletions of own configuration objects that the guard has not judged yet.
+    Settling,
 }
 
 /// What a new replica or another server could not derive from the reports.
@@ -82,6 +84,8 @@ pub enum Key {
 pub enum Statement {
     /// When a server first saw the claim.
     FirstSeen(Timestamp),
+    /// Other servers wait for the verdict on these copies.
+    Settling(BTreeSet<CopyId>),
     /// The entry stays in effect.
     Held {
         /// Releases the hold.

@@ -84,14 +84,14 @@ impl Facts {
             }
             Key::Held(..) | Key::Forgotten(..) => self.incoming.push((site.clone(), key.clone(), statement.cloned())),
             Key::Released(checksum) => self.release(checksum),
-            Key::Lost(_) | Key::Removals | Key::Holds => {}
+            Key::Lost(_) | Key::Removals | Key::Holds | Key::Settling => {}
         }
     }
 
     /// Brings the engine up to date with the roster. That takes effect with the engine's next step.
     pub fn resolve(&mut self, roster: &Roster, engine: &mut Engine, now: Timestamp) {
         self.is_dirty = false;
-        self.removals.resolve(engine);
+        self.removals.resolve(roster, engine);
         let is_server = roster.is_server();
         if !std::mem::replace(&mut self.is_server, is_server) && !is_server {
             return;
@@ -162,7 +162,7 @@ impl Facts {
             .iter()
             .flat_map(|(site, entries)| entries.held_keys().map(move |key| Key::Held(site.clone(), key.clone())));
         held.chain(self.sites.iter().flat_map(|(site, entries)| forgotten_keys(site, entries)))
-            .chain([Key::Removals, Key::Holds])
+            .chain([Key::Removals, Key::Holds, Key::Settling])
             .chain(self.claims.keys())
             .chain(self.released.iter().cloned().map(Key::Released))
     }
@@ -180,6 +180,7 @@ impl Facts {
             Key::Forgotten(site, part) => self.sites.get(site)?.forgotten.get(part).cloned(),
             Key::Removals => self.removals.removals(),
             Key::Holds => self.removals.holds(),
+            Key::Settling => self.removals.settling(),
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A server that was away sees gradual deletions and an accident alike. So each server names the copies that it holds, and
 //! those whose deletion is final: it has passed the guard of the copy's own site, or its hold has ended. The others repeat
-//! the final ones, which a rebuilt site would forget.
+//! the final ones, which a rebuilt site would forget. While a deletion settles at the copy's own site, they wait.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,12 +14,13 @@ use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     ObjectKey,
     site::{
-        SiteName, Statement, StatementKey, config,
+        Contact, SiteName, Statement, StatementKey, config,
         facts::{self, CopyId, Key},
     },
 };
 
 use super::hash;
+use crate::Roster;
 
 /// The most copies in one list, which must fit into a shard. A server applies its own guard to the others.
 const MAX_LISTED: usize = 10_000;
@@ -41,6 +42,9 @@ pub(crate) struct Removals {
     unconfirmed: Vec<CopyId>,
     holds: Holds,
     holds_revision: u64,
+    settling: BTreeSet<CopyId>,
+    /// The deletions that settle at each other server that has any.
+    peers_settling: BTreeMap<SiteName, BTreeSet<CopyId>>,
     /// The final deletions and the holds of each other server.
     peers: BTreeMap<SiteName, (BTreeSet<CopyId>, Holds)>,
     /// The holds of other servers that a release here has covered.
@@ -68,6 +72,15 @@ impl Removals {
                     }
                 }
                 (StatementKey::Fact(_), Some(Statement::Fact(statement))) if is_own => self.recover(statement),
+                (StatementKey::Fact(Key::Settling), statement) if !is_own => {
+                    match statement {
+                        Some(Statement::Fact(facts::Statement::Settling(ids))) => {
+                            self.peers_settling.insert(site.clone(), ids.clone())
+                        }
+                        _ => self.peers_settling.remove(site),
+                    };
+                    self.is_due = true;
+                }
                 (StatementKey::Fact(key @ (Key::Removals | Key::Holds)), statement) if !is_own => {
                     let (removed, holds) = self.peers.entry(site.clone()).or_default();
                     match statement {
@@ -86,8 +99,8 @@ impl Removals {
     }
 
     /// Gives the decisions of the other servers to the next step of the engine.
-    pub(super) fn resolve(&mut self, engine: &mut Engine) {
-        if !take(&mut self.is_due) {
+    pub(super) fn resolve(&mut self, roster: &Roster, engine: &mut Engine) {
+        if !take(&mut self.is_due) && self.peers_settling.is_empty() {
             return;
         }
         engine.adopt_releases(take(&mut self.releases));
@@ -103,6 +116,10 @@ impl Removals {
             }
         }
         let confirmed = keys.extract_if(.., |key| self.id(key).is_some_and(|id| self.is_final(id))).collect();
+        let heard = roster.servers().filter(|(_, peer)| peer.contact == Contact::Heard);
+        let settling: BTreeSet<_> = heard.filter_map(|(site, _)| self.peers_settling.get(site)).flatten().collect();
+        let waiting = keys.iter().filter(|key| self.id(key).is_some_and(|id| settling.contains(&id)));
+        engine.postpone_deletions(waiting.cloned().collect());
         let holds: Vec<_> = self.peer_holds().filter(|(checksum, _)| !engine.is_released(checksum)).collect();
         keys.retain(|key| self.id(key).is_some_and(|id| holds.iter().any(|(_, held)| held.contains(&id))));
         engine.follow_deletions(confirmed, keys);
@@ -133,6 +150,16 @@ impl Removals {
         if std::mem::replace(&mut self.holds_revision, engine.holds_revision()) != self.holds_revision {
             self.review_holds(engine);
         }
+        let is_own = |key: &&ObjectKey| self.copies.get(*key).is_some_and(|all| all.iter().any(|(.., is_own)| *is_own));
+        let settling =
+            engine.settling_deletions().filter(is_own).filter_map(|key| self.id(key)).take(MAX_LISTED).collect();
+        if std::mem::replace(&mut self.settling, settling) != self.settling {
+            self.changed.insert(Key::Settling);
+        }
+    }
+
+    pub(super) fn settling(&self) -> Option<facts::Statement> {
+        (!self.settling.is_empty()).then(|| facts::Statement::Settling(self.settling.clone()))
     }
 
     pub(super) fn removals(&self) -> Option<facts::Statement> {
@@ -151,6 +178,7 @@ impl Removals {
                 (self.revision, self.recent) = (*revision, Arc::clone(recent));
                 self.changed.insert(Key::Removals);
             }
+            facts::Statement::Settling(ids) if *ids != self.settling => _ = self.changed.insert(Key::Settling),
             facts::Statement::Holds(holds) if *holds != self.holds => {
                 self.recovered.extend(holds.iter().flat_map(|(_, held)| held).copied());
                 self.holds_revision = u64::MAX;

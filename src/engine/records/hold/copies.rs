@@ -58,8 +58,17 @@ impl Engine {
 
     /// Returns the deleted objects of the host that wait or are held.
     pub fn pending_deletions(&self) -> impl Iterator<Item = &ObjectKey> {
-        let settling = self.holds.local.series.values().flat_map(|series| &series.keys);
-        self.holds.of_host().chain(settling).chain(&self.holds.local.postponed)
+        self.holds.of_host().chain(self.settling_deletions()).chain(&self.holds.local.postponed)
+    }
+
+    /// Returns the deleted objects of the host that wait for further deletions.
+    pub fn settling_deletions(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.holds.local.series.values().flat_map(|series| &series.keys)
+    }
+
+    /// Replaces the deletions that wait for the verdict of another site. Those that already settle here go on.
+    pub fn postpone_deletions(&mut self, keys: BTreeSet<ObjectKey>) {
+        self.holds.local.settling_elsewhere = keys;
     }
 
     /// Tells the next update which deletions are final at other sites, and which are held there.

@@ -166,9 +166,11 @@ impl Holds {
         }
     }
 
-    /// Sets aside the deletions in namespaces that are being restored, and returns those whose restore is over.
+    /// Sets aside the deletions that wait for a restore or for another site, and returns those whose wait is over.
     fn postpone(&mut self, deletions: &mut Deletions) {
-        let is_postponed = |key: &ObjectKey| self.restores.host.is_none() && self.restores.covers(key);
+        let is_postponed = |key: &ObjectKey| {
+            self.restores.host.is_none() && self.restores.covers(key) || self.local.settling_elsewhere.contains(key)
+        };
         for keys in deletions.values_mut() {
             self.local.postponed.extend(keys.extract_if(.., is_postponed));
         }

@@ -82,8 +82,10 @@ struct Local {
     guard: DeletionGuard,
     series: BTreeMap<Group, Series>,
     restored: RestoredObjects,
-    /// Deletions that begin to settle when the restore of their namespace ends.
+    /// Deletions that begin to settle when the restore of their namespace ends, or another site has judged them.
     postponed: BTreeSet<ObjectKey>,
+    /// The objects whose deletion settles at their own site.
+    settling_elsewhere: BTreeSet<ObjectKey>,
     /// For the next batch: the objects whose deletion is final at another site.
     confirmed: BTreeSet<ObjectKey>,
     /// For the next batch: the objects that another site holds.

@@ -480,6 +480,19 @@ fn a_returning_server_holds_only_the_records_that_were_lost() {
 }
 
 #[test]
+fn a_returning_server_waits_for_deletions_that_settle_at_their_site() {
+    for (deleted_until, expected) in [(32, [5, 13]), (24, [9, 9])] {
+        let mut world = with_missed_deletions(20);
+        world.observe(TOKYO, records(24..33));
+        world.settle();
+        world.observe(TOKYO, deleted(records(20..deleted_until)));
+        world.settle();
+        world.away = None;
+        assert_eq!(count_records(&mut world), expected);
+    }
+}
+
+#[test]
 fn the_deletion_of_a_record_does_not_excuse_the_loss_of_its_successor() {
     let mut world = with_missed_deletions(24);
     world.observe(TOKYO, records(0..24));
