@@ -84,7 +84,7 @@ impl Unlinking<'_> {
         let leaving = remaining.iter().position(|site| site.name == *name).map(|index| remaining.remove(index));
         let is_server = is_server || remaining.iter().any(|site| site.objects.get(name).is_some_and(Site::is_server));
         if is_server {
-            self.hand_over(&remaining).await?;
+            self.hand_over(&remaining, &unreached).await?;
         }
 
         self.note_epoch(&remaining, leaving.as_ref()).await?;
@@ -220,7 +220,7 @@ impl Unlinking<'_> {
     }
 
     /// Moves the configuration and the coordinator role of the leaving server to a remaining one.
-    async fn hand_over(&self, remaining: &[Reached]) -> Result<()> {
+    async fn hand_over(&self, remaining: &[Reached], unreached: &BTreeMap<String, anyhow::Error>) -> Result<()> {
         let name = &self.arguments.site;
         let servers: Vec<_> = remaining.iter().filter(|site| site.as_server().is_some()).collect();
         if servers.is_empty() && !self.arguments.no_copy {
@@ -233,6 +233,13 @@ impl Unlinking<'_> {
         let Some(heir) = linked.first() else { return Ok(()) };
         let views = self.read(&linked).await?;
         if !self.arguments.no_copy {
+            let is_server = |other: &str| servers.iter().any(|one| one.objects.get(other).is_some_and(Site::is_server));
+            if let Some((other, error)) = unreached.iter().find(|(other, _)| *other != name && is_server(other)) {
+                let cause = error.root_cause();
+                self.unless_forced(&format!(
+                    "{other} was not reached, and may have a newer report of {name}: {cause}"
+                ))?;
+            }
             self.copy_configuration(&linked, &views).await?;
         }
         let sites = &views[0];

@@ -176,7 +176,9 @@ fn repeating_an_unlink_neither_overwrites_an_edit_nor_restores_a_deleted_policy(
     sites["paris"].api().delete(kinds::TRAFFIC_POLICY, "shop/web");
 
     sites["paris"].server.kill();
-    assert_refused(&sites, "unlink tokyo --context ohio", "paris was not reached");
+    assert_refused(&sites, "unlink tokyo --context ohio", "may have a newer report of tokyo");
+    assert_eq!(sites["ohio"].api().list(kinds::SITE).expect("Sites").len(), 3);
+    assert_refused(&sites, "unlink tokyo --context ohio --force", "paris was not reached, and keeps its side");
     sites["ohio"].api().read(kinds::TRAFFIC_POLICY, "shop/web").expect("a copy");
     sites["ohio"].api().delete(kinds::TRAFFIC_POLICY, "shop/web");
 
