@@ -181,10 +181,14 @@ impl Entry {
         let is_own = |copy: &SiteCopy| own.as_ref().is_some_and(|own| own.stamp.hash == copy.stamp.hash);
         let wanted = own.as_ref().filter(|_| links.shares).map(|own| match winner {
             // Equal copies get one version, so that any of them can be deleted.
-            Some((_, winner)) if is_own(winner) && winner.stamp.version > own.stamp.version => &winner.stamp,
-            _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp),
+            Some((_, winner)) if is_own(winner) && (winner.stamp.version > own.stamp.version || marked.is_some()) => {
+                // A restore can put a spec back in force that has lost here. No tombstone may then cover this copy.
+                let lost = marked.into_iter().chain(defeats.get(&links.name)).map(Stamp::next_version);
+                Stamp { version: lost.fold(winner.stamp.version, i64::max), ..winner.stamp.clone() }
+            }
+            _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp).clone(),
         });
-        let due = wanted.filter(|wanted| self.local.as_ref().and_then(|one| one.stamp()) != Some(*wanted)).cloned();
+        let due = wanted.filter(|wanted| self.local.as_ref().and_then(|one| one.stamp()) != Some(wanted));
         let in_force =
             winner.map(|(site, copy)| in_force(copy, (!is_own(copy)).then_some(site), local).created_at(created));
         self.statement = if links.shares { ObjectStatement { copy: own, defeats }.into() } else { Arc::default() };

@@ -253,6 +253,23 @@ fn a_later_edit_wins_at_once_whatever_the_clocks_say() {
 }
 
 #[test]
+fn a_copy_that_has_lost_counts_again_once_a_restore_makes_the_winner_equal() {
+    let mut servers = linked();
+    for site in [0, 1] {
+        servers[site].apply(11);
+        assert_eq!(agreed(&mut servers), Some(11));
+    }
+    let backup = (servers[0].host.clone(), servers[0].inbox.clone());
+    servers[0].apply(22);
+    assert_eq!(agreed(&mut servers), Some(22));
+    (servers[0].host, servers[0].inbox) = backup;
+    servers[0].restart(false);
+    assert_eq!(agreed(&mut servers), Some(11));
+    servers[0].delete();
+    assert_eq!(agreed(&mut servers), Some(11));
+}
+
+#[test]
 fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
     let mut servers = linked();
     servers[0].apply(10);
