@@ -303,11 +303,14 @@ async fn a_follower_at_a_restored_host_is_unready_until_it_reads_the_copy_that_a
         index["spec"]["sequence"] = json!(1_u64 << 50);
         hosts.0["ohio"].put(index);
         let _ohio = hosts.start("ohio", false).await;
-        until(async || {
-            let lease = hosts.0["tokyo"].object("leases", "mcdns-site-ohio", "mcdns-heartbeat")?;
-            lease["metadata"]["annotations"].get("mcdns.io/seen-sequence").cloned()
+        let mut lease = until(async || {
+            let lease = hosts.0["tokyo"].object("leases", "mcdns-site-ohio", "mcdns-heartbeat");
+            lease.filter(|lease| lease["metadata"]["annotations"]["mcdns.io/seen-sequence"].is_string())
         })
         .await;
+        // The simulated API server dates a renewal by a fixed clock, which would make the site silent.
+        lease["metadata"]["managedFields"] = json!([]);
+        hosts.0["tokyo"].put(lease);
         hosts.0["ohio"].fail("/mcdns-site-tokyo/", Fault::Status(401));
         let follower = hosts.start("tokyo", false).await;
         let why = follower.runtime.view(State::unready_reason).await.flatten().expect("a reason");
