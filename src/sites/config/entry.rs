@@ -184,7 +184,7 @@ impl Entry {
             Some((_, winner)) if is_own(winner) && (winner.stamp.version > own.stamp.version || marked.is_some()) => {
                 // A restore can put a spec back in force that has lost here. No tombstone may then cover this copy.
                 let lost = marked.into_iter().chain(defeats.get(&links.name)).map(Stamp::next_version);
-                Stamp { version: lost.fold(winner.stamp.version, i64::max), ..winner.stamp.clone() }
+                Stamp { version: lost.fold(winner.stamp.version, i64::max), lost_to: None, ..winner.stamp.clone() }
             }
             _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp).clone(),
         });
@@ -262,7 +262,8 @@ fn in_force(winner: &SiteCopy, site: Option<&SiteName>, local: Option<Content>) 
             (rules.invalid, rules.is_previous) = (Some(invalid), true);
         }
     }
-    let sharing = Sharing { stamp: Some(winner.stamp.clone()), edited: None, site: site.cloned(), displaced: local };
+    let stamp = Some(Stamp { lost_to: None, ..winner.stamp.clone() });
+    let sharing = Sharing { stamp, edited: None, site: site.cloned(), displaced: local };
     object.sharing = Some(sharing.into());
     Content { key: winner.content.key.clone(), object: object.into(), rules }
 }

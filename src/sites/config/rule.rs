@@ -1,4 +1,4 @@
-//! Which copy of an object is in force: the most recently changed valid one that has never lost.
+//! Which copy of an object is in force: the most recently changed valid one that has not lost.
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt, sync::Arc};
 
@@ -7,7 +7,7 @@ use mcdns_model::{
     report::SiteReport,
     site::{
         self, SiteName, StatementKey,
-        config::{Key, ObjectStatement, SiteCopy, Stamp, Statement},
+        config::{Key, ObjectStatement, SiteCopy, Stamp, Statement, Winner},
     },
 };
 
@@ -96,7 +96,9 @@ pub(super) fn apply_defeats(copies: &mut Copies, defeats: &mut Tombstones) {
 
 /// Returns the copy in force. An invalid one wins only if no other can, so that the engine reports its mistake.
 pub(super) fn winner(copies: &Copies) -> Option<(&SiteName, &SiteCopy)> {
-    let candidates = copies.iter().filter(|(_, copy)| copy.stamp.lost_to.is_none());
+    // A restore has undone the winning edit if its site is back at an older version.
+    let is_undone = |edit: &Winner| copies.get(&edit.site).is_some_and(|copy| copy.stamp.version < edit.version);
+    let candidates = copies.iter().filter(|(_, copy)| copy.stamp.lost_to.as_ref().is_none_or(is_undone));
     candidates
         .max_by_key(|&(site, copy)| (copy.content.is_valid(), copy.stamp.version, &copy.stamp.hash, Reverse(site)))
 }
@@ -157,6 +159,7 @@ pub(super) fn sole_copy(leaving: &str, statements: &Statements) -> Option<SiteCo
     // No tombstone may cover it at its new site.
     let versions = defeats.values().map(|defeat| defeat.version.saturating_add(1));
     before.stamp.version = versions.fold(before.stamp.version, i64::max);
+    before.stamp.lost_to = None;
     (!stays).then_some(before)
 }
 

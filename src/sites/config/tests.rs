@@ -270,6 +270,23 @@ fn a_copy_that_has_lost_counts_again_once_a_restore_makes_the_winner_equal() {
 }
 
 #[test]
+fn the_newest_remaining_copy_applies_once_a_restore_undoes_the_winning_edit() {
+    for edits_in_backup in [1, 2] {
+        let (mut servers, mut backups) = (linked(), Vec::new());
+        for (site, ttl) in [(1, 10), (0, 20), (1, 30)] {
+            servers[site].apply(ttl);
+            assert_eq!(agreed(&mut servers), Some(ttl));
+            backups.push((servers[1].host.clone(), servers[1].inbox.clone()));
+        }
+        (servers[1].host, servers[1].inbox) = backups.remove(edits_in_backup - 1);
+        servers[1].restart(false);
+        assert_eq!(agreed(&mut servers), Some(20));
+        servers[1].delete();
+        assert_eq!(agreed(&mut servers), Some(20));
+    }
+}
+
+#[test]
 fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
     let mut servers = linked();
     servers[0].apply(10);

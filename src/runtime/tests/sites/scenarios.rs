@@ -19,6 +19,16 @@ fn survivors_withdraw_a_lost_region_and_their_policy_outlasts_its_restore() {
 }
 
 #[test]
+fn a_policy_stays_in_force_when_the_site_of_the_last_edit_is_restored() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::EditPolicy(OHIO), Step::Start { site: OHIO, has_state: false }, Step::Pause(OHIO)]);
+    let edited = sites.policy_at(PARIS).clone();
+    sites.run(&[Step::EditPolicy(TOKYO), Step::Forget { site: TOKYO, is_partial: false, server: OHIO }]);
+    sites.heal();
+    assert_eq!(sites.policy_at(TOKYO), &edited);
+}
+
+#[test]
 fn the_write_of_a_deposed_site_fails() {
     let mut sites = Federation::new();
     sites.run(&[Step::Pause(OHIO), Step::Move(AGENT), Step::Wait(45)]);
