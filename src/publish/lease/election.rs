@@ -77,6 +77,8 @@ pub(super) struct Election {
     error: Option<PublishError>,
     /// Names that this site has wanted or changed. It may delete them although it is behind.
     pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
+    /// The targets of current clusters that those names have had, as RDATA.
+    pub(super) own_targets: BTreeMap<OwnerName, BTreeSet<Vec<u8>>>,
     /// Some of those changes may come from a report that was outdated when it arrived.
     pub(super) has_older_edit: bool,
     /// The [`OtherAgents`] of another writer whose reports may be older here, each with the sequence number that would
@@ -149,6 +151,7 @@ impl Election {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             (self.record, self.outranks_since) = (None, None);
             self.own_names.clear();
+            self.own_targets.clear();
             return false;
         }
         if self.term.is_none() {

@@ -312,6 +312,14 @@ impl ZoneLease {
         }
     }
 
+    /// Adds to the targets that a name has had, and returns all of them.
+    pub(crate) fn note_targets(&self, name: &OwnerName, targets: impl Iterator<Item = Vec<u8>>) -> BTreeSet<Vec<u8>> {
+        let mut election = self.election();
+        let known = election.own_targets.entry(name.clone()).or_default();
+        known.extend(targets);
+        known.clone()
+    }
+
     pub(crate) fn knowledge_of(&self, name: &OwnerName) -> Option<Knowledge> {
         let election = self.election();
         election.own_names.get(name).map(|known| if election.has_older_edit { Knowledge::Wanted } else { *known })
