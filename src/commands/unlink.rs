@@ -372,8 +372,7 @@ fn overwrites_edit(copy: &SiteCopy, host: &Sites) -> bool {
         Statement::Config(config::Statement::Object(object)) => Some(object.copy.as_ref()?.stamp.hash.clone()),
         _ => None,
     };
-    let reported =
-        host.roster.own_report().and_then(|report| report.statements.iter().find_map(|shard| shard.get(&key)));
+    let reported = host.roster.own_report().and_then(|report| report.statement(&key));
     let local = host.statement(&key).as_ref().and_then(hash);
     local.is_some_and(|local| local != copy.stamp.hash && Some(local) != reported.and_then(hash))
 }

@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use crate::{
     ClusterName, LoadBalancerItem, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     export::{ClientPolicy, EndpointCount, Export},
-    site::{SiteHeader, Statements, facts::Losses},
+    site::{SiteHeader, Statement, StatementKey, Statements, facts::Losses},
 };
 
 /// The condition of a Domain that tells a server without a report that the site has discovered names.
@@ -297,6 +297,11 @@ impl Entry {
 }
 
 impl SiteReport {
+    /// Returns the statement with this key.
+    pub fn statement(&self, key: &StatementKey) -> Option<&Arc<Statement>> {
+        self.statements.iter().find_map(|shard| shard.get(key))
+    }
+
     /// Whether the report says what is in a list.
     pub fn knows(&self, list: &ListId) -> bool {
         self.scopes.get(&list.scope).is_some_and(|scope| {

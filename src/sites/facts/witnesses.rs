@@ -86,7 +86,7 @@ pub(super) fn describe(report: &SiteReport) -> BTreeMap<u32, Statement> {
 }
 
 fn stated<'a>(report: &'a SiteReport, key: &StatementKey) -> Option<&'a Statement> {
-    match &**report.statements.iter().find_map(|shard| shard.get(key))? {
+    match &**report.statement(key)? {
         site::Statement::Fact(statement) => Some(statement),
         _ => None,
     }
