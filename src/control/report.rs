@@ -198,9 +198,12 @@ impl Writer {
         self.changes.lock().is_unusable = false;
         let objects = self.store.list().await?;
         // The next version replaces this evidence of a restore.
-        let older = Encoded::read(&objects, &self.name).ok().filter(|found| is_linked && found.sequence() < seen);
-        if let Some(header) = older.as_ref().and_then(Encoded::header) {
-            let changes = vec![Change::Site(SiteEvent::Operations(Event::RolledBack(header.cordons.clone())))];
+        let found = is_linked.then(|| Encoded::read(&objects, &self.name).ok()).flatten();
+        if let Some(older) = found.filter(|found| found.sequence() < seen)
+            && let Some((header, written)) = older.header().zip(older.written())
+        {
+            let cordons = SiteEvent::Operations(Event::RolledBack(header.cordons.clone()));
+            let changes = [cordons, SiteEvent::RolledBack(written..now())].map(Change::Site).into();
             self.runtime.execute(Input::Source(SourceEvent::new(SourceId("report"), changes, None)), |_, _| ()).await;
         }
         let seen = seen.max(self.changes.0.copied.load(Ordering::Relaxed));

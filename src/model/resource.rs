@@ -139,13 +139,29 @@ pub struct Stamp {
     pub lost_to: Option<Winner>,
 }
 
-/// The copy that another has lost to.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// The copy that another has lost to. Of two accounts of one loss, the greater counts.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Winner {
-    /// Its site.
-    pub site: Arc<str>,
+    /// How many earlier winners were [`Departure::Undone`], if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round: Option<u32>,
+    /// Set by its site once that has no copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gone: Option<Departure>,
     /// Its version.
     pub version: i64,
+    /// Its site.
+    pub site: Arc<str>,
+}
+
+/// Why a [`Winner`] no longer exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Departure {
+    /// It was deleted, so the loss stands.
+    Deleted,
+    /// Its site was restored or rebuilt without it, so the loss is void.
+    Undone,
 }
 
 /// A configuration object with all resources that its spec gives.

@@ -58,6 +58,11 @@ impl Encoded {
         self.index.site.as_ref()
     }
 
+    /// When a linked site wrote it.
+    pub fn written(&self) -> Option<mcdns_model::Timestamp> {
+        self.index.written
+    }
+
     /// The number of its shards.
     pub fn shard_count(&self) -> usize {
         self.shards.len()

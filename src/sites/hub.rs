@@ -1,6 +1,6 @@
 //! Routes events to the parts of this crate, and runs the parts around each step of the engine.
 
-use std::{collections::BTreeMap, mem::take, sync::Arc};
+use std::{collections::BTreeMap, mem::take, ops::Range, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
@@ -34,6 +34,8 @@ pub enum SiteEvent {
     Refused(SiteName, String),
     /// A site is heard again, or no longer.
     Contact(SiteName, Contact),
+    /// The host was restored, and has lost the changes of this period.
+    RolledBack(Range<Timestamp>),
     /// An input about cordons, drains or publishers.
     Operations(operations::Event),
     /// An input about dynamic records or keys.
@@ -137,6 +139,7 @@ impl Sites {
         match event {
             SiteEvent::Operations(event) => return self.operations.handle(event),
             SiteEvent::Records(event) => return self.records.handle(event),
+            SiteEvent::RolledBack(period) => self.config.note_rollback(&period),
             SiteEvent::Name(name) => self.roster.options.name = name,
             SiteEvent::Links(links) => {
                 let was_server = self.roster.is_server();

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::SiteName;
-pub use crate::resource::{Content, Sharing, Stamp, Winner};
+pub use crate::resource::{Content, Departure, Sharing, Stamp, Winner};
 use crate::{
     DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadRef, stored::StoredObject, traffic::HealthView,

@@ -8,13 +8,13 @@ use mcdns_model::{
     DomainRules, Object, ObjectKey, Resource, ResourceKind, Timestamp,
     site::{
         SiteName,
-        config::{Content, ObjectStatement, Sharing, SiteCopy, Stamp, Winner},
+        config::{Content, Departure, ObjectStatement, Sharing, SiteCopy, Stamp},
     },
 };
 
 use super::{
     Context,
-    rule::{self, Conflict, Copies},
+    rule::{self, Conflict, Copies, Tombstones},
 };
 
 /// The inputs for one object, and this site's statement about it.
@@ -165,25 +165,23 @@ impl Entry {
         });
         copies.extend(own.clone().map(|copy| (links.name.clone(), copy)));
 
+        self.note_departure(context, &mut defeats);
         rule::apply_defeats(&mut copies, &mut defeats);
         let marked = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
         let winner = rule::winner(&copies);
         // A loss is final, so it must not rest on a version that a new leader would not know.
-        if let Some((site, winner)) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
-            let lost_to = Some(Winner { site: site.clone(), version: winner.stamp.version });
-            for (site, SiteCopy { content, stamp }) in &copies {
-                if stamp.lost_to.is_none() && stamp.hash != winner.stamp.hash && content.is_valid() {
-                    defeats.insert(site.clone(), Stamp { lost_to: lost_to.clone(), ..stamp.clone() });
-                }
-            }
+        if let Some(winner) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
+            rule::add_defeats(&copies, winner, &mut defeats);
         }
 
         let is_own = |copy: &SiteCopy| own.as_ref().is_some_and(|own| own.stamp.hash == copy.stamp.hash);
         let wanted = own.as_ref().filter(|_| links.shares).map(|own| match winner {
             // Equal copies get one version, so that any of them can be deleted.
             Some((_, winner)) if is_own(winner) && (winner.stamp.version > own.stamp.version || marked.is_some()) => {
-                // A restore can put a spec back in force that has lost here. No tombstone may then cover this copy.
-                let lost = marked.into_iter().chain(defeats.get(&links.name)).map(Stamp::next_version);
+                // A restore can put a spec back in force that has lost here. No tombstone may then cover this copy,
+                // but it must lose again if the winner returns.
+                let lost =
+                    marked.into_iter().chain(defeats.get(&links.name)).map(|stamp| stamp.version.saturating_add(1));
                 Stamp { version: lost.fold(winner.stamp.version, i64::max), lost_to: None, ..winner.stamp.clone() }
             }
             _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp).clone(),
@@ -193,6 +191,22 @@ impl Entry {
             winner.map(|(site, copy)| in_force(copy, (!is_own(copy)).then_some(site), local).created_at(created));
         self.statement = if links.shares { ObjectStatement { copy: own, defeats }.into() } else { Arc::default() };
         Decision { in_force, conflicts: rule::conflicts(&copies), due }
+    }
+
+    /// Says in the tombstones why this site no longer has the copy that others have lost to.
+    fn note_departure(&self, Context { links, is_synced, leads, forgotten, .. }: &Context, defeats: &mut Tombstones) {
+        let had_copy =
+            self.reported.get(&links.name).into_iter().chain([&self.statement]).any(|one| one.copy.is_some());
+        let winners = defeats.values_mut().filter_map(|stamp| stamp.lost_to.as_mut());
+        for winner in winners.filter(|winner| winner.site == links.name && self.local.is_none()) {
+            if forgotten.contains(&winner.version) {
+                winner.gone = Some(Departure::Undone);
+            } else if had_copy {
+                winner.gone.get_or_insert(Departure::Deleted);
+            } else if *is_synced && *leads {
+                winner.gone.get_or_insert(Departure::Undone);
+            }
+        }
     }
 
     fn is_local(&self, object: &Object) -> bool {

@@ -18,6 +18,7 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::take,
+    ops::Range,
     sync::Arc,
 };
 
@@ -63,6 +64,8 @@ struct Context {
     leads: bool,
     /// This site has reported its copies since it was linked.
     has_reported: bool,
+    /// The versions between a backup and its restore, if this process has seen the host go back.
+    forgotten: Range<i64>,
 }
 
 /// The part of the [`Roster`] that matters here.
@@ -101,11 +104,21 @@ impl SharedConfig {
 
     /// Notes whether the host has been listed, and whether this replica leads.
     pub fn set_progress(&mut self, is_synced: bool, leads: bool) {
-        if self.context.leads && !leads {
-            self.dirty.extend(self.conflicts.keys().map(|key| (key.clone(), LocalChange::Undated)));
+        if (self.context.is_synced, self.context.leads) != (is_synced, leads) {
+            self.review_conflicts();
         }
         (self.context.is_synced, self.context.leads) = (is_synced, leads);
         self.awaits_host &= !is_synced;
+    }
+
+    /// Notes that the host has lost the changes of this period.
+    pub(crate) fn note_rollback(&mut self, period: &Range<Timestamp>) {
+        self.context.forgotten = period.start.0.saturating_add(1)..period.end.0;
+        self.review_conflicts();
+    }
+
+    fn review_conflicts(&mut self) {
+        self.dirty.extend(self.conflicts.keys().map(|key| (key.clone(), LocalChange::Undated)));
     }
 
     /// Whether [`SharedConfig::resolve`] has objects to decide.

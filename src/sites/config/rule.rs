@@ -7,7 +7,7 @@ use mcdns_model::{
     report::SiteReport,
     site::{
         self, SiteName, StatementKey,
-        config::{Key, ObjectStatement, SiteCopy, Stamp, Statement, Winner},
+        config::{Departure, Key, ObjectStatement, SiteCopy, Stamp, Statement, Winner},
     },
 };
 
@@ -78,7 +78,7 @@ fn order(stamp: &Stamp) -> (i64, &Arc<str>) {
 /// Unites tombstones. All servers must choose the same, or they would keep rewriting their reports.
 pub(super) fn tombstones<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement>>) -> Tombstones {
     let mut all: Vec<_> = statements.flat_map(|statement| &statement.defeats).collect();
-    all.sort_by_key(|&(_, stamp)| (order(stamp), stamp.lost_to.as_ref().map(|winner| (winner.version, &winner.site))));
+    all.sort_by_key(|&(_, stamp)| (order(stamp), &stamp.lost_to));
     all.into_iter().map(|(site, stamp)| (site.clone(), stamp.clone())).collect()
 }
 
@@ -87,17 +87,34 @@ pub(super) fn tombstones<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStat
 pub(super) fn apply_defeats(copies: &mut Copies, defeats: &mut Tombstones) {
     for (site, SiteCopy { stamp, .. }) in copies {
         if let Some(defeat) = defeats.get(site).filter(|defeat| order(stamp) <= order(defeat)) {
-            stamp.lost_to = stamp.lost_to.take().or_else(|| defeat.lost_to.clone());
+            stamp.lost_to = stamp.lost_to.take().max(defeat.lost_to.clone());
         } else {
             super::set(defeats, site, stamp.lost_to.is_some().then(|| stamp.clone()));
         }
     }
 }
 
+/// Adds tombstones for the valid copies that differ from the winner, unless an earlier loss stands.
+pub(super) fn add_defeats(copies: &Copies, (site, winner): (&SiteName, &SiteCopy), defeats: &mut Tombstones) {
+    let losers = copies.iter().filter(|(_, copy)| copy.stamp.hash != winner.stamp.hash && copy.content.is_valid());
+    for (loser, SiteCopy { stamp, .. }) in losers {
+        let round = match &stamp.lost_to {
+            None => None,
+            Some(Winner { gone: Some(Departure::Undone), round, .. }) => Some(round.unwrap_or(0).saturating_add(1)),
+            Some(_) => continue,
+        };
+        let lost_to = Some(Winner { round, gone: None, version: winner.stamp.version, site: site.clone() });
+        defeats.entry(loser.clone()).or_insert_with(|| stamp.clone()).lost_to = lost_to;
+    }
+}
+
 /// Returns the copy in force. An invalid one wins only if no other can, so that the engine reports its mistake.
 pub(super) fn winner(copies: &Copies) -> Option<(&SiteName, &SiteCopy)> {
     // A restore has undone the winning edit if its site is back at an older version.
-    let is_undone = |edit: &Winner| copies.get(&edit.site).is_some_and(|copy| copy.stamp.version < edit.version);
+    let is_undone = |edit: &Winner| {
+        edit.gone == Some(Departure::Undone)
+            || copies.get(&edit.site).is_some_and(|copy| copy.stamp.version < edit.version)
+    };
     let candidates = copies.iter().filter(|(_, copy)| copy.stamp.lost_to.as_ref().is_none_or(is_undone));
     candidates
         .max_by_key(|&(site, copy)| (copy.content.is_valid(), copy.stamp.version, &copy.stamp.hash, Reverse(site)))

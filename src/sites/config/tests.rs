@@ -287,6 +287,55 @@ fn the_newest_remaining_copy_applies_once_a_restore_undoes_the_winning_edit() {
 }
 
 #[test]
+fn a_loser_applies_while_a_restore_has_removed_the_winner() {
+    for is_running in [false, true] {
+        let mut servers = linked();
+        for (site, ttl) in [(2, 5), (0, 10)] {
+            servers[site].apply(ttl);
+            settle(&mut servers, &ALL);
+        }
+        servers[1].clock += 5000;
+        let (inbox, saved) = (servers[1].inbox.clone(), Timestamp(servers[1].clock));
+        servers[1].apply(20);
+        assert_eq!(agreed(&mut servers), Some(20));
+        let host = servers[1].host.clone();
+        if is_running {
+            servers[1].delete();
+            settle(&mut servers, &ALL);
+            servers[1].config.note_rollback(&(saved..saved.plus_seconds(1)));
+        } else {
+            (servers[1].host, servers[1].inbox) = (BTreeMap::new(), inbox);
+            servers[1].restart(false);
+        }
+        assert_eq!(agreed(&mut servers), Some(10));
+        servers[1].host = host;
+        servers[1].restart(false);
+        assert_eq!(agreed(&mut servers), Some(20));
+
+        // A rebuild undoes no deletion.
+        servers[1].delete();
+        settle(&mut servers, &ALL);
+        servers[1].inbox.clear();
+        servers[1].restart(false);
+        assert_eq!(agreed(&mut servers), None);
+    }
+}
+
+#[test]
+fn a_copy_whose_loss_is_void_can_lose_again() {
+    let mut servers = linked();
+    for (site, ttl) in [(0, 10), (1, 20), (2, 20)] {
+        servers[site].apply(ttl);
+        settle(&mut servers, &ALL);
+    }
+    (servers[1].host, servers[1].inbox) = Default::default();
+    servers[1].restart(false);
+    assert_eq!(agreed(&mut servers), Some(20));
+    servers[2].delete();
+    assert_eq!((agreed(&mut servers), servers[0].loss()), (None, Some(("WinnerGone", "paris"))));
+}
+
+#[test]
 fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
     let mut servers = linked();
     servers[0].apply(10);
@@ -486,7 +535,7 @@ fn the_explanation_of_a_name_has_the_losers_that_concern_it() {
 fn a_command_does_not_hold_the_copies_that_have_lost() {
     let lost = |key, resource| {
         let content = Content { key, object: Object::new(resource).into(), rules: None };
-        let lost_to = Some(Winner { site: "tokyo".into(), version: 2 });
+        let lost_to = Some(Winner { site: "tokyo".into(), version: 2, ..Winner::default() });
         let object = content.object.with_stamp(Stamp { hash: content.hash(), version: 1, lost_to });
         Observation { key: content.key, object: Some(object.into()) }
     };
