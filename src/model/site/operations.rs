@@ -90,6 +90,9 @@ pub struct Sighting {
     pub restore: Option<String>,
     /// Whether its annotation cordons.
     pub cordoned: bool,
+    /// The Unix time in its managed fields: that of the cordon or, without one, the latest that the entry has had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub written: Option<i64>,
 }
 
 /// The tombstone of a Drain, and of all earlier ones with its name in its host.

@@ -265,6 +265,7 @@ fn advance(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidence, 
     if !is_new {
         // `kubectl replace` can remove the label and bring it back.
         next.seen.restore = seen.restore.clone().or_else(|| last.seen.restore.clone());
+        next.seen.written = seen.written.filter(|_| has_changed || seen.cordoned).max(last.seen.written);
         if !has_changed {
             next.seen.revision = seen.revision.min(last.seen.revision);
         }
@@ -274,7 +275,10 @@ fn advance(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidence, 
 
 /// Whether nothing shows a restore between two sightings.
 fn follows(seen: &Sighting, before: &Sighting) -> bool {
-    (seen.restore.is_none() || seen.restore == before.restore)
+    let is_earlier_cordon =
+        seen.cordoned && seen.created == before.created && seen.written.is_some() && seen.written <= before.written;
+    !is_earlier_cordon
+        && (seen.restore.is_none() || seen.restore == before.restore)
         && (seen.created, seen.revision) >= (before.created, before.revision)
 }
 

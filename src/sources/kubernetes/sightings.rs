@@ -31,33 +31,49 @@ impl Witness {
         text: &str,
     ) -> Option<(Sighting, Evidence)> {
         let Resource::Cluster(fact) = &object.resource else { return None };
-        let seen = Sighting {
+        let before = self.seen.get_mut(key);
+        let restore = fact.labels.get(RESTORE_LABEL).cloned();
+        // Velero can also restore in place.
+        let before = before.filter(|before| restore.is_none() || restore == before.restore);
+        if !fact.cordoned && before.as_ref().is_some_and(|before| !before.cordoned) {
+            return None;
+        }
+        let metadata = &serde_json::from_str::<Value>(text).unwrap_or_default()["metadata"];
+        let mut seen = Sighting {
             created: object.created,
             revision: version.parse().unwrap_or_default(),
-            restore: fact.labels.get(RESTORE_LABEL).cloned(),
+            restore,
+            written: last_write(metadata, fact.cordoned),
             cordoned: fact.cordoned,
         };
-        // Velero can also restore in place.
-        let evidence =
-            match self.seen.get(key).filter(|before| seen.restore.is_none() || seen.restore == before.restore) {
-                Some(before) if before.cordoned == seen.cordoned => return None,
-                Some(_) => Evidence::Watched,
-                None if seen.restore.is_some() && is_annotated_after_creation(text) => Evidence::AfterRestore,
-                None => Evidence::Found,
-            };
+        let evidence = match before {
+            Some(before) => {
+                // The time of a manager also moves with its other fields.
+                before.written = before.written.max(seen.written);
+                seen.written = before.written;
+                (before.cordoned != seen.cordoned).then_some(Evidence::Watched)?
+            }
+            // A restore keeps the managed fields of the backup, or dates them like the object.
+            None if seen.restore.is_some() && last_write(metadata, true) > time(&metadata["creationTimestamp"]) => {
+                Evidence::AfterRestore
+            }
+            None => Evidence::Found,
+        };
         self.seen.insert(key.clone(), seen.clone());
         Some((seen, evidence))
     }
 }
 
-/// A restore keeps the managed fields of the backup, or dates them like the object.
-fn is_annotated_after_creation(text: &str) -> bool {
-    let object: Value = serde_json::from_str(text).unwrap_or_default();
-    let time = |value: &Value| value.as_str()?.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_second);
-    let managers = object["metadata"]["managedFields"].as_array().into_iter().flatten();
-    let owners = managers.filter(|one| one["fieldsV1"]["f:metadata"]["f:annotations"]["f:mcdns.io/cordon"].is_object());
-    let editors = owners.filter(|one| !one["manager"].as_str().is_some_and(|name| name.starts_with("velero")));
-    editors.filter_map(|one| time(&one["time"])).max() > time(&object["metadata"]["creationTimestamp"])
+/// The latest time of the managers of the cordon annotation, or of all managers.
+fn last_write(metadata: &Value, of_cordon: bool) -> Option<i64> {
+    let has_cordon = |one: &Value| one["fieldsV1"]["f:metadata"]["f:annotations"]["f:mcdns.io/cordon"].is_object();
+    let managers = metadata["managedFields"].as_array()?.iter().filter(|one| !of_cordon || has_cordon(one));
+    let editors = managers.filter(|one| !one["manager"].as_str().is_some_and(|name| name.starts_with("velero")));
+    editors.filter_map(|one| time(&one["time"])).max()
+}
+
+fn time(value: &Value) -> Option<i64> {
+    value.as_str()?.parse().ok().map(jiff::Timestamp::as_second)
 }
 
 #[cfg(test)]

@@ -73,7 +73,8 @@ fn links(sites: &[usize], roles: [SiteRole; 3]) -> Change {
     Change::Site(SiteEvent::Links(sites.iter().map(|site| (NAMES[*site].into(), link(*site))).collect()))
 }
 
-/// What the Kubernetes source reports of an object. Its generation stands for its resource version.
+/// What the Kubernetes source reports of an object. Its generation stands for its resource version, and the
+/// label `written` for its managed fields.
 fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Change> {
     let Resource::Cluster(fact) = &object.resource else { return None };
     let seen = Sighting {
@@ -81,6 +82,7 @@ fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Chan
         revision: object.object_generation?.unsigned_abs(),
         restore: fact.labels.get(RESTORE_LABEL).cloned(),
         cordoned: fact.cordoned,
+        written: fact.labels.get("written").and_then(|time| time.parse().ok()),
     };
     let key = fact.entry_key(&key.name).unwrap_or_else(|| key.clone());
     Some(Change::Site(SiteEvent::Operations(Event::Sightings([(key, Some((seen, evidence)))].into()))))

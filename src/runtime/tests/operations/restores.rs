@@ -151,6 +151,22 @@ fn an_older_report_shows_a_restore_that_has_raised_the_resource_version() {
 }
 
 #[test]
+fn managed_fields_show_a_restored_cordon_that_has_a_raised_resource_version() {
+    for mut network in read_only() {
+        let first = network.edit(false);
+        let steps = [(true, 50, true), (false, 10, false), (true, 50, false), (false, 10, false), (true, 51, true)];
+        for ((cordoned, written, expected), revision) in steps.into_iter().zip(100..) {
+            let mut object = changed(&first, cordoned, revision);
+            if let Resource::Cluster(fact) = &mut Arc::make_mut(&mut object).resource {
+                fact.labels.insert("written".to_owned(), written.to_string());
+            }
+            network.sites[PARIS].deliver(&entry(), Some(object), Evidence::Found, None);
+            network.settle_as(expected);
+        }
+    }
+}
+
+#[test]
 fn a_watched_edit_counts_although_it_brings_back_an_earlier_object() {
     let mut network = Network::linked(false);
     let manifests = [network.edit(false), network.edit(true)];
