@@ -176,9 +176,11 @@ async fn an_older_policy_replaces_a_primary_without_backends_but_no_unknown_one(
     let (place, federation, [mut a, mut b]) = setup().await;
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     federation.set_policy(Some(policy("tiers=c/b")));
-    publish(&mut a, &federation).await;
+    let newer = Federation::service("c eu-west-1 52.0.0.9");
+    newer.set_policy(Some(policy("tiers=c/b")));
+    publish(&mut a, &newer).await;
     b.run(35).await;
-    for (cluster, expected) in [("c eu-west-1 52.0.0.4", "3 100%"), ("c eu-west-1 52.0.0.3", "2 100%")] {
+    for (cluster, expected) in [("c eu-west-1 52.0.0.4", "9 100%"), ("c eu-west-1 52.0.0.9", "2 100%")] {
         federation.set_clusters(cluster);
         federation.set_ready("c", 0);
         publish(&mut b, &federation).await;
@@ -192,8 +194,9 @@ async fn a_holder_with_an_older_policy_follows_a_changed_address() {
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     federation.set_policy(Some(policy("tiers=c/b")));
     publish(&mut a, &federation).await;
+    federation.set_clusters("c eu-west-1 52.0.0.5");
     b.run(35).await;
-    for (cluster, expected) in [("c eu-west-1 52.0.0.3", "3 100%"), ("c eu-west-1 52.0.0.4", "4 100%")] {
+    for (cluster, expected) in [("c eu-west-1 52.0.0.5", "5 100%"), ("c eu-west-1 52.0.0.4", "4 100%")] {
         federation.set_clusters(cluster);
         publish(&mut b, &federation).await;
         assert_eq!(place.global(""), expected);

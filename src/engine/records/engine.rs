@@ -28,6 +28,7 @@ use super::{
     domains::keep_zones,
     dynamic::Dynamic,
     foreign::Foreign,
+    former::TargetHistory,
     hold::{Counts, Holds},
     host_users::HostUsers,
     partial::KnownTargets,
@@ -72,6 +73,7 @@ pub struct Engine {
     pub(super) waiting_names: Option<Arc<WaitingNames>>,
     pub(super) waits: Waits,
     pub(super) known_targets: KnownTargets,
+    pub(super) target_history: TargetHistory,
     /// The time of the last observation; none without a clock.
     pub(super) now: Option<Timestamp>,
     pub(super) snapshot: Snapshot,
@@ -137,6 +139,7 @@ impl Engine {
             waiting_names: None,
             waits: Waits::default(),
             known_targets: KnownTargets::default(),
+            target_history: TargetHistory::default(),
             now: None,
             snapshot: Snapshot::default(),
             staged: BTreeSet::new(),

@@ -40,6 +40,7 @@ mod engine;
 mod explain;
 mod findings;
 mod foreign;
+mod former;
 mod hold;
 mod host_users;
 mod memory;

@@ -173,6 +173,6 @@ impl Engine {
 }
 
 /// A load balancer is published by its host name or by its addresses.
-fn with_addresses(target: ClusterTarget) -> impl Iterator<Item = Target> {
+pub(super) fn with_addresses(target: ClusterTarget) -> impl Iterator<Item = Target> {
     target.addresses.into_iter().map(Target::Address).chain([target.target])
 }

@@ -49,6 +49,7 @@ impl Engine {
         for key in &gone.cloned().collect::<Vec<_>>() {
             self.note_targets(key, None);
         }
+        self.target_history.retain(|key| self.records.contains_key(key));
         self.waits.retain(|key| self.records.contains_key(key));
         self.traffic.retain(|key| self.records.contains_key(key));
         let before = std::mem::take(&mut self.foreign);
@@ -154,6 +155,7 @@ impl Engine {
             self.traffic.note_record(key, state.is_some());
         }
         if before.is_some() && state.is_none() {
+            self.target_history.forget(key);
             self.note_targets(key, None);
         }
         let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), self.now);
@@ -200,6 +202,7 @@ impl Engine {
         let hosts = hosts.collect();
         let (claimant, rules) = (Claimant::new(key, &claim, self.ranks_last(key)), claim.rules);
         self.note_targets(key, Some(&computed));
+        self.target_history.note(key, &computed);
         let unsettled = self.unsettled(key, &computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
         let usage = RecordUsage::of(&computed);

@@ -339,6 +339,8 @@ reasons! {
         ZoneStoreRefused = "zone-store-refused",
         /// The stored dynamic records or keys of a zone are invalid.
         ZoneStoreDamaged = "zone-store-damaged",
+        /// Dynamic records without versions may come from an old backup, and wait for a decision.
+        RecordsSetAside = "records-set-aside",
         /// The host or the volume that stores the dynamic records or the keys of a zone is unavailable.
         ZoneStoreUnavailable = "zone-store-unavailable",
         /// A site has no DNSSEC keys for a zone, and waits for those of another site.
@@ -353,6 +355,8 @@ reasons! {
         LeaseExcluded = "lease-excluded",
         /// A destination has the records of a site that was linked after all sites that this host knows.
         LeaseLinkMissing = "lease-link-missing",
+        /// A webhook provider does not store the lease of linked sites.
+        LeaseNotStored = "lease-not-stored",
         /// Only the coordinator may publish to a provider, and the coordinator does not have that publisher.
         PublisherNotAtCoordinator = "publisher-not-at-coordinator",
     }

@@ -77,8 +77,6 @@ pub(super) struct Election {
     error: Option<PublishError>,
     /// Names that this site has wanted or changed. It may delete them although it is behind.
     pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
-    /// The targets of current clusters that those names have had, as RDATA.
-    pub(super) own_targets: BTreeMap<OwnerName, BTreeSet<Vec<u8>>>,
     /// Some of those changes may come from a report that was outdated when it arrived.
     pub(super) has_older_edit: bool,
     /// The [`OtherAgents`] of another writer whose reports may be older here, each with the sequence number that would
@@ -107,6 +105,12 @@ impl Election {
 
     fn arbiter(&self) -> Arbiter {
         self.store.unwrap_or(Arbiter::Coordinator)
+    }
+
+    /// Whether the provider fails to store a coordinator's lease. Dead addresses must still go, so the coordinator publishes
+    /// without one, and assumes that any silent site has published more than it has reported here.
+    fn is_unstored(&self) -> bool {
+        self.store == Some(Arbiter::Coordinator) && self.error.is_some() && self.record.is_none()
     }
 
     /// Whether the view lets this site publish here.
@@ -151,7 +155,7 @@ impl Election {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             (self.record, self.outranks_since) = (None, None);
             self.own_names.clear();
-            self.own_targets.clear();
+            self.settle_term();
             return false;
         }
         if self.term.is_none() {
@@ -167,7 +171,7 @@ impl Election {
         if is_due && self.arbiter() == Arbiter::Coordinator {
             let is_blocked = self.is_excluded() || self.error.as_ref().is_some_and(|one| one.retry() == Retry::Slowly);
             self.next_call = now + if is_blocked { BLOCKED_POLL_PERIOD } else { POLL_PERIOD };
-            return self.term.is_none_or(|term| term.is_leased && self.has_news());
+            return self.is_unstored() || self.term.is_none_or(|term| term.is_leased && self.has_news());
         }
         if is_due {
             let expiry = self.unchanged_since.map(|since| since + EXPIRY).filter(|expiry| now < *expiry);
@@ -276,6 +280,7 @@ impl Election {
         if error.as_ref().map(PublishError::kind) != self.error.as_ref().map(PublishError::kind) {
             self.error = error.filter(|_| self.view.is_linked());
         }
+        self.settle_term();
     }
 
     pub(super) fn note_publishing(&mut self, has_failed: bool) {
@@ -417,8 +422,10 @@ impl Election {
 
     /// The sites of which the destination may have newer facts than this holder.
     pub(super) fn behind(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
-        let others = self.view.sites.iter().filter(|(name, _)| self.holds_lease() && **name != self.view.name);
-        others.filter(|(name, site)| site.version() < self.published(name) || self.doubted.contains_key(*name))
+        self.view.sites.iter().filter(|(name, _)| **name != self.view.name).filter(|(name, site)| {
+            let is_older = site.version() < self.published(name) || self.doubted.contains_key(*name);
+            self.holds_lease() && is_older || self.is_unstored() && !site.is_heard
+        })
     }
 
     /// Whether a site may repeat older entries than those that were published. After a mere restart, it does not.
@@ -434,7 +441,12 @@ impl Election {
         let is_unlisted = self.known.other_agents.is_some() && !self.known.reports.contains_key(name);
         let newest = published.1.saturating_add(published.2.into());
         let is_skipped = |sequence| published.1 > 0 && site.skipped.iter().any(|range| range.contains(&sequence));
-        is_noted || is_before_report || is_unlisted || is_skipped(published.1) || is_skipped(newest)
+        self.is_unstored()
+            || is_noted
+            || is_before_report
+            || is_unlisted
+            || is_skipped(published.1)
+            || is_skipped(newest)
     }
 
     /// The clusters whose addresses may come from a backup.
@@ -448,6 +460,8 @@ impl Election {
             Some(Gap::Link)
         } else if self.view.lacks_report {
             self.term.map(|_| Gap::Report)
+        } else if self.is_unstored() {
+            self.behind().any(|(_, site)| site.is_server).then_some(Gap::Configuration(i64::MAX))
         } else {
             self.missing_edits().map(|(_, gap)| gap).max().filter(|_| self.holds_lease())
         }
@@ -492,7 +506,7 @@ impl Election {
     /// Ends a term that the view no longer allows, and begins one that needs no lease.
     fn settle_term(&mut self) {
         let (is_candidate, is_linked) = (self.is_candidate(), self.view.is_linked());
-        let needs_no_lease = self.store.is_none() || !is_linked && !self.is_leased;
+        let needs_no_lease = self.store.is_none() || self.is_unstored() || !is_linked && !self.is_leased;
         self.term.take_if(|term| !is_candidate || if term.is_leased { !is_linked } else { !needs_no_lease });
         if self.term.is_none() && is_candidate && needs_no_lease {
             self.begin_term(false);
@@ -515,7 +529,12 @@ impl Election {
             is_held: self.term.is_some(),
             behind: self.behind().map(|(name, _)| name.clone()).collect(),
             gap: self.gap(),
-            repeated: if self.holds_lease() { self.repeated().cloned().collect() } else { BTreeSet::new() },
+            is_unstored: self.is_unstored(),
+            repeated: if self.holds_lease() || self.is_unstored() {
+                self.repeated().cloned().collect()
+            } else {
+                BTreeSet::new()
+            },
             is_excluded: self.is_excluded(),
             error: self.error.clone(),
         }

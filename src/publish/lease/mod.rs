@@ -140,6 +140,8 @@ pub struct LeaseStatus {
     pub repeated: BTreeSet<ClusterName>,
     /// There is a lease that this site may not hold.
     pub is_excluded: bool,
+    /// The provider does not store the lease, so the coordinator publishes without one.
+    pub is_unstored: bool,
     /// Why the lease cannot be read or written.
     pub error: Option<PublishError>,
 }
@@ -310,14 +312,6 @@ impl ZoneLease {
                 *known = knowledge.max(*known);
             }
         }
-    }
-
-    /// Adds to the targets that a name has had, and returns all of them.
-    pub(crate) fn note_targets(&self, name: &OwnerName, targets: impl Iterator<Item = Vec<u8>>) -> BTreeSet<Vec<u8>> {
-        let mut election = self.election();
-        let known = election.own_targets.entry(name.clone()).or_default();
-        known.extend(targets);
-        known.clone()
     }
 
     pub(crate) fn knowledge_of(&self, name: &OwnerName) -> Option<Knowledge> {

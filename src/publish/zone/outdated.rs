@@ -130,7 +130,6 @@ impl<'a> Outdated<'a> {
         published: &Group,
     ) -> Option<RoutedName> {
         let mut next = self.knows_all_targets(name).then(|| name.clone())?;
-        let mut down = self.removed_targets(name);
         let external = name.policy.iter().flat_map(|policy| &policy.spec.external_targets);
         self.restrict(&mut next, published.sets(), &external.map(|target| target.name.clone()).collect());
         if !has_target(zone, published) || next.wanted.targets.iter().all(|one| is_published(one, published.sets())) {
@@ -139,19 +138,11 @@ impl<'a> Outdated<'a> {
         let failed = source.failed_targets(&name.wanted.owner);
         let has_healthy = next.wanted.targets.iter().any(|one| !failed.contains(&one.target));
         // A passing health check outweighs the status of a cluster.
-        down.extend(failed.difference(&healthy_targets(name)).filter_map(in_wire_format));
+        let down: BTreeSet<_> = failed.difference(&healthy_targets(name)).filter_map(in_wire_format).collect();
         let left = zone.retaining(published, |target| !down.contains(target));
         let has = |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
         let loses_family = next.wanted.rrsets.iter().any(|wanted| has(published, wanted) && !has(&left, wanted));
         (has_healthy && (loses_family || !has_target(zone, &left))).then_some(next)
-    }
-
-    /// The targets that this holder has seen leave a current cluster.
-    fn removed_targets(&self, name: &RoutedName) -> BTreeSet<Vec<u8>> {
-        let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
-        let all = candidates.chain(&name.wanted.targets);
-        let current = all.clone().filter(|one| !self.clusters.contains(&one.cluster));
-        &self.lease.note_targets(&name.wanted.owner, current.flat_map(forms)) - &all.flat_map(forms).collect()
     }
 
     /// The published sets without the targets to withdraw; `None` if there are none, or no others.

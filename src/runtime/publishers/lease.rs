@@ -86,6 +86,11 @@ pub(super) fn finding(
             format!("run `mcdns {command}`; if no other site publishes any longer, delete the record {record} there");
         return Some(Diagnostic::new(Reason::LeaseExcluded, message).help(help));
     }
+    if let Some(error) = lease.error.as_ref().filter(|_| lease.is_unstored) {
+        let message = format!("{zone} at {publisher}: the lease record cannot be stored: {error}");
+        let help = "correct the provider; until then, names only lose addresses or fail over while a server is silent";
+        return Some(Diagnostic::new(Reason::LeaseNotStored, message).help(help));
+    }
     if lease.gap == Some(Gap::Link) {
         let message = format!("{zone} at {publisher}: the lease names a newer link than any Site in this host");
         let help =

@@ -40,7 +40,7 @@ async fn the_lease_precedes_changes_and_is_not_renewed() {
 }
 
 #[tokio::test]
-async fn a_provider_that_cannot_store_the_lease_is_refused_with_a_remedy() {
+async fn a_provider_that_cannot_store_the_lease_is_published_to_with_caution() {
     for (filter, truncates, remedy) in [
         ("svc.example.com", false, "_mcdns-lease-6754af96.example.com; add it to the provider's domain filter"),
         ("example.com", true, "several TXT values"),
@@ -49,10 +49,14 @@ async fn a_provider_that_cannot_store_the_lease_is_refused_with_a_remedy() {
         peer.set_filter(json!({"include": [filter]}));
         peer.set_truncates(truncates);
         let mut a = site(&peer, "a", &["a", "b"]);
-        assert_eq!((a.run(10).await, a.publish(&www()).await.done), (false, 0));
+        assert_eq!((a.run(10).await, a.publish(&www()).await.done), (true, 1));
         assert!(a.lease.status().error.is_some_and(|error| error.to_string().contains(remedy)), "{:?}", a.lease);
+        a.view.sites.get_mut("b").expect("a site").is_heard = false;
+        assert!(a.run(130).await && a.lease.status().behind.contains("b") && a.lease.status().gap.is_some());
         peer.set_filter(json!({}));
         peer.set_truncates(false);
-        assert_eq!((a.run(60).await, a.publish(&www()).await.done), (true, 1));
+        assert!(a.run(60).await);
+        let status = a.lease.status();
+        assert_eq!((status.is_unstored, status.gap, status.error), (false, None, None));
     }
 }

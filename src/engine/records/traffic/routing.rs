@@ -138,7 +138,8 @@ impl Engine {
         policies
     }
 
-    /// Returns the targets of a name's record that fail their check, or whose cluster is withdrawn or has no ready backend.
+    /// Returns the targets of a name's record that fail their check, that it has given up, or whose cluster is
+    /// withdrawn or has no ready backend.
     #[doc(hidden)]
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
@@ -147,6 +148,7 @@ impl Engine {
         else {
             return failed;
         };
+        failed.extend(self.target_history.former(&record, &computed));
         let mut down = Vec::new();
         for one in &computed.chosen.contributions {
             match (one.choice, workload.export_in(&one.cluster)) {
