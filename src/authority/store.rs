@@ -7,6 +7,7 @@
 //! | Marker | An entry in the `ConfigMap` of all zones | The second file |
 
 use std::{
+    collections::BTreeSet,
     fmt::{self, Write as _},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
@@ -57,6 +58,8 @@ const MARKER_ATTEMPTS: usize = 10;
 pub(crate) const VERSIONS_KEY: &str = "versions.v1";
 /// Part of the name of the file with their copy.
 const VERSIONS_FILE: &str = "versions";
+/// The entry with the records that may be new, or may have been deleted before the first link.
+pub(crate) const SET_ASIDE_KEY: &str = "set-aside.v1.zone";
 /// The annotation of a `ConfigMap` without versions that has the Unix time of its last update.
 const UPDATED: &str = "mcdns.io/updated";
 /// How many bytes of data a `ConfigMap` holds.
@@ -155,6 +158,7 @@ struct Host {
 }
 
 /// A document as it was read.
+#[derive(Clone)]
 pub(crate) struct Stored {
     /// `None` if it does not exist, and an error if it exists without usable text.
     text: Result<Option<String>, StoreError>,
@@ -179,6 +183,23 @@ impl Stored {
     /// The Unix time of the last update that got no version; 0 if it is unknown.
     pub(crate) fn updated(&self) -> u64 {
         self.object.as_ref().and_then(|object| object.annotations().get(UPDATED)?.parse().ok()).unwrap_or_default()
+    }
+
+    /// The lines of [`SET_ASIDE_KEY`].
+    pub(crate) fn set_aside(&self) -> impl Iterator<Item = &str> {
+        let text = self.object.as_ref().and_then(|object| object.data["data"][SET_ASIDE_KEY].as_str());
+        text.unwrap_or_default().lines().filter(|line| !line.trim().is_empty())
+    }
+
+    /// The same version with more such lines, which the next write stores.
+    pub(crate) fn with_set_aside(&self, text: &str) -> Self {
+        let lines: BTreeSet<_> = self.set_aside().chain(text.lines()).collect();
+        let mut this = self.clone();
+        if let Some(object) = &mut this.object {
+            object.data["data"][SET_ASIDE_KEY] =
+                lines.into_iter().flat_map(|line| [line, "\n"]).collect::<String>().into();
+        }
+        this
     }
 
     /// The UID of the object in the host.

@@ -3,7 +3,10 @@
 use hickory_proto::op::ResponseCode;
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_engine::DynamicRecords;
-use mcdns_model::site::records::{Content, EntryId};
+use mcdns_model::{
+    check::{Diagnostic, Reason, shorten},
+    site::records::{Content, EntryId},
+};
 use mcdns_sites::records::{Document, Ledger, OwnLink};
 
 use super::{
@@ -14,7 +17,7 @@ use super::{
 use crate::{
     lock,
     sites::{Membership, SiteView},
-    store::{Storage as _, StoreError, Stored},
+    store::{SET_ASIDE_KEY, Storage as _, StoreError, Stored, VERSIONS_KEY},
 };
 
 impl DynamicZone {
@@ -40,24 +43,28 @@ impl DynamicZone {
         link: OwnLink,
     ) -> Result<(), StoreError> {
         let random = getrandom::u64().map_err(|error| StoreError::Unavailable(error.to_string()))?;
-        let omitted = text::write(&ledger.omitted(&before.records));
+        let omitted = ledger.omitted(&before.records);
+        let extended = (!omitted.is_empty()).then(|| stored.with_set_aside(&text::write(&omitted)));
         let author = *lock(&self.author);
         ledger.update(records, named, mcdns_runtime::now(), &mut lock(&self.author), random);
-        let result = self.save(stored, before, &ledger.document(link)).await;
+        let result = self.save(extended.as_ref().unwrap_or(stored), before, &ledger.document(link)).await;
         // After any other failure, the change may have been stored.
         if result == Err(StoreError::Conflict) {
             *lock(&self.author) = author;
-        } else {
-            for record in omitted.lines() {
-                tracing::warn!(
-                    object = %self.store,
-                    record,
-                    "a record that no other server has counts as part of an old backup, and is dropped; to keep it, \
-                     add it again with an update, or with an edit that leaves versions.v1"
-                );
-            }
         }
         result
+    }
+
+    /// The finding about the records that were set aside, if there are any.
+    pub(super) fn set_aside_finding(&self) -> Option<Diagnostic> {
+        let first = shorten(lock(&self.first_set_aside).as_deref()?);
+        let message = format!(
+            "{}: {VERSIONS_KEY} was missing, so records that no other server has may come from an old backup; they are \
+             kept in {SET_ASIDE_KEY}, and are not served (first: {first})",
+            self.store
+        );
+        let help = format!("move the lines that you want to records.v1.zone, and delete the key {SET_ASIDE_KEY}");
+        Some(Diagnostic::new(Reason::RecordsSetAside, message).help(help))
     }
 }
 

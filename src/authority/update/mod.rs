@@ -57,6 +57,8 @@ pub struct DynamicZone {
     /// Held from a read of the records to their write, because a file has no compare-and-swap.
     turn: tokio::sync::Mutex<()>,
     author: Mutex<Author>,
+    /// The first line of [`Stored::set_aside`].
+    first_set_aside: Mutex<Option<String>>,
     counts: Mutex<BTreeMap<u16, u64>>,
 }
 
@@ -86,8 +88,9 @@ impl DynamicZone {
         };
         let copy = store.read_copy().and_then(|text| text.map(parse).transpose());
         let (damaged_copy, served) = (copy.clone().err(), Mutex::new(copy.ok().flatten()));
-        let (marked, turn, author, counts) = Default::default();
-        let this = Self { store, grants, served, damaged_copy, is_guarded, marked, turn, author, counts };
+        let (marked, turn, author, first_set_aside, counts) = Default::default();
+        let this =
+            Self { store, grants, served, damaged_copy, is_guarded, marked, turn, author, first_set_aside, counts };
         // Files are read without waiting, so that the first answers have the records.
         if !this.store.has_host() {
             match this.read().now_or_never() {
@@ -160,16 +163,19 @@ impl DynamicZone {
 
     /// Reads the document and serves it.
     async fn refresh(&self) -> Result<(Stored, Document), StoreError> {
-        let was_unread = self.records().is_none();
+        let mut has_news = self.records().is_none();
         let result = self.read().await;
         let problem = match &result {
             Ok((stored, document, text)) => {
                 self.serve(document, text).await;
+                let first = stored.set_aside().next();
+                has_news |=
+                    std::mem::replace(&mut *lock(&self.first_set_aside), first.map(str::to_owned)).as_deref() != first;
                 self.mark(stored).await.err().map(StoreError::unmarked)
             }
             Err(error) => Some(error.clone()),
         };
-        if self.store.note(problem) || was_unread && result.is_ok() {
+        if self.store.note(problem) || has_news && result.is_ok() {
             self.store.runtime.execute(Input::Source(self.event()), |_, _| ()).await;
         }
         result.map(|(stored, document, _)| (stored, document))
@@ -231,7 +237,8 @@ impl DynamicZone {
 
     /// The status and the hold.
     fn event(&self) -> SourceEvent {
-        let status = self.status();
+        let mut status = self.status();
+        status.findings.extend(self.set_aside_finding());
         let hold = self.store.hold().zip(status.findings.first());
         let hold = hold.map(|(checksum, finding)| HoldSummary::new("records", &checksum, finding.message.clone()));
         SourceEvent::new(self.store.source, vec![Change::Holds(hold.into_iter().collect())], Some(status))

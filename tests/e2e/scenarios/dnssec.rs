@@ -322,9 +322,14 @@ fn linked_sites_share_keys_and_records_and_a_survivor_continues() {
         |site| stored(site)["records.v1.zone"].as_str().is_some_and(|text| text.matches("challenge").count() == 2);
     e2e::until_equal("both sites store both challenges", &true, || has_both("ohio") && has_both("tokyo"));
     let current = stored("tokyo")["records.v1.zone"].take();
-    let restored = json!({"data": {"records.v1.zone": unlinked["data"]["records.v1.zone"], "versions.v1": null}});
+    let edited = unlinked["data"]["records.v1.zone"].as_str().expect("text").to_owned() + "manual 60 IN TXT kept\n";
+    let restored = json!({"data": {"records.v1.zone": edited, "versions.v1": null}});
     sites["ohio"].api().patch(kinds::CONFIG_MAP, &records, "", &restored);
     e2e::until_equal("ohio catches up", &current, || stored("ohio")["records.v1.zone"].take());
+    assert!(stored("ohio")["set-aside.v1.zone"].as_str().is_some_and(|text| text.contains("manual")));
+    sites["ohio"].mcdns.until_page("/api/v1/findings", |_, body| body.contains("records-set-aside"));
+    sites["ohio"].api().patch(kinds::CONFIG_MAP, &records, "", &json!({"data": {"set-aside.v1.zone": null}}));
+    sites["ohio"].mcdns.until_page("/api/v1/findings", |_, body| !body.contains("records-set-aside"));
 
     sites["ohio"].kill();
     sites["tokyo"].replace_pod();
