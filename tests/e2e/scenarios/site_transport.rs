@@ -14,6 +14,8 @@ fn reports_outlast_a_lost_copy_an_old_token_and_a_lost_api_server() {
     sites["ohio"].mcdns.until_data(WEB, &[&address]);
     assert!(sites.run(&format!("explain {WEB} --context ohio")).contains(&address));
 
+    // The answer may come from the copy at tokyo.
+    wait_for("a copy", || sites["ohio"].api().read(kinds::SITE_REPORT, "mcdns-site-factory/report"));
     sites["ohio"].api().delete(kinds::SITE_REPORT, "mcdns-site-factory/report");
     wait_for("a new copy", || sites["ohio"].api().read(kinds::SITE_REPORT, "mcdns-site-factory/report"));
 
