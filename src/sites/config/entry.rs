@@ -187,8 +187,9 @@ impl Entry {
             _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp).clone(),
         });
         let due = wanted.filter(|wanted| self.local.as_ref().and_then(|one| one.stamp()) != Some(wanted));
-        let in_force =
-            winner.map(|(site, copy)| in_force(copy, (!is_own(copy)).then_some(site), local).created_at(created));
+        let copies = rule::presume_undone(copies, &links.read);
+        let in_force = rule::winner(&copies)
+            .map(|(site, copy)| in_force(copy, (!is_own(copy)).then_some(site), local).created_at(created));
         self.statement = if links.shares { ObjectStatement { copy: own, defeats }.into() } else { Arc::default() };
         Decision { in_force, conflicts: rule::conflicts(&copies), due }
     }

@@ -77,16 +77,21 @@ struct LinkState {
     has_joined: bool,
     /// The servers whose statements may be incomplete; `None` until the links are known.
     unread: Option<BTreeSet<SiteName>>,
+    /// The other servers, whose reports are complete.
+    read: BTreeSet<SiteName>,
 }
 
 impl LinkState {
     fn of(roster: &Roster) -> Self {
-        let unread = roster.servers().filter(|(_, peer)| !peer.header().is_some_and(|header| header.is_complete));
+        let (read, unread): (Vec<_>, _) =
+            roster.servers().partition(|(_, peer)| peer.header().is_some_and(|header| header.is_complete));
+        let [read, unread] = [read, unread].map(|servers| servers.into_iter().map(|(name, _)| name.clone()).collect());
         Self {
             name: roster.name().clone(),
             shares: roster.is_server(),
             has_joined: roster.has_joined(),
-            unread: roster.is_known().then(|| unread.map(|(name, _)| name.clone()).collect()),
+            unread: roster.is_known().then_some(unread),
+            read,
         }
     }
 

@@ -1,6 +1,11 @@
 //! Which copy of an object is in force: the most recently changed valid one that has not lost.
 
-use std::{cmp::Reverse, collections::BTreeMap, fmt, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use mcdns_model::{
     ObjectKey,
@@ -108,6 +113,19 @@ pub(super) fn add_defeats(copies: &Copies, (site, winner): (&SiteName, &SiteCopy
     }
 }
 
+/// Voids the losses to a server in `read`, whose report is complete, that has no copy and reports no deletion.
+///
+/// That server was restored and has not learnt of the loss yet, or its copy is still on the way. The result must not be
+/// stored, because a deletion may be on the way too.
+pub(super) fn presume_undone(mut copies: Copies, read: &BTreeSet<SiteName>) -> Copies {
+    let absent: Vec<_> = read.iter().filter(|site| !copies.contains_key(*site)).collect();
+    let winners = copies.values_mut().filter_map(|copy| copy.stamp.lost_to.as_mut());
+    for winner in winners.filter(|winner| absent.contains(&&winner.site)) {
+        winner.gone.get_or_insert(Departure::Undone);
+    }
+    copies
+}
+
 /// Returns the copy in force. An invalid one wins only if no other can, so that the engine reports its mistake.
 pub(super) fn winner(copies: &Copies) -> Option<(&SiteName, &SiteCopy)> {
     // A restore has undone the winning edit if its site is back at an older version.
@@ -136,7 +154,9 @@ pub(super) fn conflicts(copies: &Copies) -> Vec<Conflict> {
 
 /// Returns the objects that would go out of force without a site, given the reports of all servers.
 pub fn sole_copies(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<SiteCopy> {
-    by_object(reports).values().filter_map(|statements| sole_copy(leaving, statements)).collect()
+    let read = reports.iter().filter(|(_, report)| report.site.as_ref().is_some_and(|header| header.is_complete));
+    let read = read.map(|(site, _)| site.clone()).collect();
+    by_object(reports).values().filter_map(|statements| sole_copy(leaving, statements, &read)).collect()
 }
 
 /// Returns the objects with a loss that would be forgotten without a site, given the reports of all servers.
@@ -166,11 +186,11 @@ pub(super) fn has_sole_tombstone(leaving: &str, statements: &Statements) -> bool
     defeats.iter().any(|(site, defeat)| kept.get(site).map(order) < Some(order(defeat)))
 }
 
-pub(super) fn sole_copy(leaving: &str, statements: &Statements) -> Option<SiteCopy> {
+pub(super) fn sole_copy(leaving: &str, statements: &Statements, read: &BTreeSet<SiteName>) -> Option<SiteCopy> {
     let mut copies = stated_copies(statements);
     let mut defeats = tombstones(statements.values());
     apply_defeats(&mut copies, &mut defeats);
-    let mut before = winner(&copies)?.1.clone();
+    let mut before = winner(&presume_undone(copies.clone(), read))?.1.clone();
     copies.remove(leaving);
     let stays = winner(&copies).is_some_and(|(_, after)| after.stamp.hash == before.stamp.hash);
     // No tombstone may cover it at its new site.

@@ -53,6 +53,7 @@ impl Server {
                 shares: false,
                 has_joined: index > 0,
                 unread: Some([].into()),
+                read: BTreeSet::new(),
             },
             host: BTreeMap::new(),
             inbox: BTreeMap::new(),
@@ -121,6 +122,7 @@ impl Server {
         if !has_state {
             self.config.await_host();
         }
+        self.links.read.retain(|site| self.inbox.contains_key(site));
         for (site, report) in &self.inbox {
             for (key, statement) in report {
                 self.config.receive(site, key, Some(statement));
@@ -164,6 +166,7 @@ impl Server {
         for key in before.keys().chain(report.keys()).filter(|key| before.get(key) != report.get(key)) {
             self.config.receive(&NAMES[site].into(), key, report.get(key));
         }
+        self.links.read.extend((*self.links.name != *NAMES[site]).then(|| NAMES[site].into()));
         self.resolve();
         before != *report
     }
@@ -319,6 +322,41 @@ fn a_loser_applies_while_a_restore_has_removed_the_winner() {
         servers[1].restart(false);
         assert_eq!(agreed(&mut servers), None);
     }
+}
+
+#[test]
+fn a_loser_applies_although_the_restored_site_reads_no_report() {
+    let mut servers = linked();
+    for (site, ttl) in [(0, 10), (1, 20)] {
+        servers[site].apply(ttl);
+        settle(&mut servers, &ALL);
+    }
+    (servers[1].host, servers[1].inbox) = Default::default();
+    servers[1].restart(false);
+    let report = servers[1].report();
+    for site in [0, 2] {
+        servers[site].read(1, &report);
+        assert_eq!(servers[site].ttl(), Some(10));
+        settle(&mut servers, &[0, 2]);
+        servers[site].restart(false);
+        assert_eq!(servers[site].ttl(), Some(10));
+    }
+    let statements = &servers[0].config.entries[&key("web")].reported;
+    assert!(rule::sole_copy("tokyo", statements, &servers[0].links.read).is_some(), "an unlink must keep it in force");
+    assert_eq!(agreed(&mut servers), Some(10));
+}
+
+#[test]
+fn a_loser_applies_until_the_winner_or_its_deletion_arrives() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    settle(&mut servers, &ALL);
+    servers[1].apply(20);
+    settle(&mut servers, &[1, 2]);
+    settle(&mut servers, &[0, 2]);
+    assert_eq!(servers[0].ttl(), Some(10));
+    servers[1].delete();
+    assert_eq!(agreed(&mut servers), None);
 }
 
 #[test]
@@ -671,7 +709,8 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
         servers[site].apply(ttl);
         settle(&mut servers, &ALL);
     }
-    let sole = |server: &Server, site| rule::sole_copy(site, &server.config.entries[&key("web")].reported);
+    let sole =
+        |server: &Server, site| rule::sole_copy(site, &server.config.entries[&key("web")].reported, &server.links.read);
     assert_eq!(sole(&servers[0], "ohio"), None);
     let copy = sole(&servers[0], "tokyo").unwrap();
     let object = servers[0].edited(key("web"), record(20)).object.unwrap().with_stamp(copy.stamp);
