@@ -449,8 +449,9 @@ impl Store {
             annotations.remove(UPDATED);
         }
         let (key, data) = (self.document.data_key(), &mut object.data["data"]);
+        let set_aside = data[SET_ASIDE_KEY].as_str().map_or(0, str::len);
         match self.document {
-            Document::Records if !versions.is_empty() && text.len() + versions.len() > MAX_DATA => {
+            Document::Records if !versions.is_empty() && text.len() + versions.len() + set_aside > MAX_DATA => {
                 return Err(StoreError::Unavailable(format!(
                     "it is full, because {VERSIONS_KEY} keeps each deletion until all server sites have stored it \
                      (bring back or unlink a server that `mcdns sites` shows as silent)"
