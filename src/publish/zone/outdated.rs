@@ -5,6 +5,8 @@
 //!
 //! With a [`Gap`], the published form of any name may be newer than the wanted one. Names then only lose targets, and
 //! stay as they are when none would be left, unless those are known to be down and a current cluster can replace them.
+//!
+//! Without a stored lease, a silent server may be publishing too. Only targets that are known to be down are then withdrawn.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +23,7 @@ use mcdns_plan::{Change, Content, CurrentZone, Desired, Group, Ownership, Record
 
 use super::{
     PublishedZone, WantedSource,
-    partial::{healthy_targets, in_wire_format},
+    partial::{healthy_targets, in_wire_format, merge, plain_addresses},
 };
 use crate::{
     RoutedName,
@@ -33,6 +35,8 @@ pub(super) struct Outdated<'a> {
     lease: &'a ZoneLease,
     clusters: BTreeSet<ClusterName>,
     gap: Option<Gap>,
+    /// Another server may have taken over unnoticed.
+    may_be_replaced: bool,
     /// The names that may be written in spite of the gap.
     writable: BTreeSet<OwnerName>,
     pub(super) reason: String,
@@ -41,14 +45,15 @@ pub(super) struct Outdated<'a> {
 impl<'a> Outdated<'a> {
     /// `None` if the holder has all that the lease names.
     pub(super) fn of(lease: &'a ZoneLease) -> Option<Self> {
-        let (LeaseStatus { behind, gap, repeated, .. }, clusters) = lease.outdated();
+        let (LeaseStatus { behind, gap, repeated, is_unstored, .. }, clusters) = lease.outdated();
         let reason = match gap {
             Some(Gap::Link) => "the name may come from a site whose link is missing here".to_owned(),
             Some(Gap::Report) => "the name may depend on a server whose report is missing here".to_owned(),
             _ if behind.is_empty() => format!("cluster {} has not been read since its site started", repeated.first()?),
             _ => format!("site {} may have newer facts than its last report here", behind.first()?),
         };
-        Some(Self { lease, clusters, gap, writable: BTreeSet::new(), reason })
+        let may_be_replaced = is_unstored && gap.is_some();
+        Some(Self { lease, clusters, gap, may_be_replaced, writable: BTreeSet::new(), reason })
     }
 
     /// False if any name may have targets of a site of which nothing is known.
@@ -68,6 +73,7 @@ impl<'a> Outdated<'a> {
         &mut self,
         zone: &PublishedZone,
         source: &dyn WantedSource,
+        scope: Option<&BTreeSet<OwnerName>>,
         names: &mut [RoutedName],
         known: &BTreeMap<OwnerName, BTreeSet<Target>>,
         current: &CurrentZone,
@@ -83,6 +89,18 @@ impl<'a> Outdated<'a> {
         let mut reduced = BTreeMap::new();
         // A name with known targets that is not wanted only loses those.
         self.writable = known.keys().cloned().collect();
+        if self.may_be_replaced {
+            let wanted: BTreeSet<_> = names.iter().map(|name| &name.wanted.owner).collect();
+            let owners: Vec<_> = scope.map_or_else(|| current.names.keys().collect(), |scope| scope.iter().collect());
+            let unwanted = owners.into_iter().filter(|owner| !wanted.contains(owner));
+            for published in
+                unwanted.filter_map(|owner| current.names.get(owner)).filter(|one| one.ownership == Ownership::Ours)
+            {
+                let left = without_failed(zone, source, &published.group, &BTreeSet::new());
+                reduced.extend(has_target(zone, &left).then(|| self.reduced_to(left)));
+            }
+            self.writable.extend(reduced.keys().cloned());
+        }
         for name in names {
             let owner = name.wanted.owner.clone();
             let standing = current.names.get(&owner);
@@ -99,12 +117,16 @@ impl<'a> Outdated<'a> {
                 *name = next;
                 true
             } else if let Some(published) = published {
-                let left = self.remainder(zone, name, known.get(&owner), &published.group);
-                let reason = format!("addresses are only withdrawn: {}", self.reason);
-                reduced.extend(left.map(|group| (owner.clone(), Desired::Group { group, reason })));
+                let left = if self.may_be_replaced {
+                    without_failed(zone, source, &published.group, &healthy_targets(name))
+                } else {
+                    self.without_unwanted(zone, name, known.get(&owner), &published.group)
+                };
+                reduced.extend(remainder(zone, name, &published.group, &left).map(|group| self.reduced_to(group)));
                 // An emptied level refers to the one above, which adds no address.
                 let is_emptied = name.wanted.targets.is_empty() && has_target(zone, &published.group);
-                reduced.contains_key(&owner) || is_emptied && self.knows_all_targets(name)
+                let may_be_live = self.may_be_replaced && has_target(zone, &left);
+                reduced.contains_key(&owner) || is_emptied && !may_be_live && self.knows_all_targets(name)
             } else {
                 false
             };
@@ -115,6 +137,11 @@ impl<'a> Outdated<'a> {
             }
         }
         reduced
+    }
+
+    fn reduced_to(&self, group: Group) -> (OwnerName, Desired) {
+        let reason = format!("addresses are only withdrawn: {}", self.reason);
+        (group.owner().clone(), Desired::Group { group, reason })
     }
 
     fn knows_all_targets(&self, name: &RoutedName) -> bool {
@@ -137,38 +164,35 @@ impl<'a> Outdated<'a> {
         }
         let failed = source.failed_targets(&name.wanted.owner);
         let has_healthy = next.wanted.targets.iter().any(|one| !failed.contains(&one.target));
-        // A passing health check outweighs the status of a cluster.
-        let down: BTreeSet<_> = failed.difference(&healthy_targets(name)).filter_map(in_wire_format).collect();
-        let left = zone.retaining(published, |target| !down.contains(target));
+        let left = zone.without(published, &(&failed - &healthy_targets(name)));
         let has = |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
         let loses_family = next.wanted.rrsets.iter().any(|wanted| has(published, wanted) && !has(&left, wanted));
+        if self.may_be_replaced && has_target(zone, &left) {
+            merge(
+                &mut next.wanted,
+                left.sets().iter().filter(|set| zone.leads_to_target(set)).filter_map(plain_addresses).collect(),
+            );
+        }
         (has_healthy && (loses_family || !has_target(zone, &left))).then_some(next)
     }
 
-    /// The published sets without the targets to withdraw; `None` if there are none, or no others.
-    fn remainder(
+    /// The published sets without the targets that this site would not publish.
+    fn without_unwanted(
         &self,
         zone: &PublishedZone,
         name: &RoutedName,
         known: Option<&BTreeSet<Target>>,
         published: &Group,
-    ) -> Option<Group> {
+    ) -> Group {
         let healthy: BTreeSet<_> = healthy_targets(name).iter().filter_map(in_wire_format).collect();
         let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
         let known: BTreeSet<_> =
             candidates.flat_map(forms).chain(known.into_iter().flatten().filter_map(in_wire_format)).collect();
-        let left = zone.retaining(published, |target| {
+        zone.retaining(published, |target| {
             healthy.contains(target)
                 || !self.knows_all_targets(name) && !known.contains(target)
                 || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(zone.apex()))
-        });
-        // An address family that is still wanted keeps its last addresses.
-        let emptied = published.sets().iter().filter(|set| {
-            name.wanted.rrsets.iter().any(|wanted| wanted.record_type == set.record_type)
-                && left.sets().iter().all(|other| other.record_type != set.record_type)
-        });
-        let group = Group::new(published.owner().clone(), left.sets().iter().chain(emptied).cloned());
-        (group != *published && has_target(zone, &left)).then_some(group)
+        })
     }
 
     /// Removes the unpublished targets of the outdated clusters, and of the `withheld` pools.
@@ -203,6 +227,27 @@ impl<'a> Outdated<'a> {
             (wanted.unsettled, *policy) = (Some(self.reason.clone()), None);
         }
     }
+}
+
+/// The published sets without the targets that are down. A passing health check outweighs the status of a cluster.
+fn without_failed(
+    zone: &PublishedZone,
+    source: &dyn WantedSource,
+    published: &Group,
+    healthy: &BTreeSet<Target>,
+) -> Group {
+    zone.without(published, &(&source.failed_targets(published.owner()) - healthy))
+}
+
+/// The sets to write if only the targets in `left` should stay; `None` if those are all, or none.
+fn remainder(zone: &PublishedZone, name: &RoutedName, published: &Group, left: &Group) -> Option<Group> {
+    // An address family that is still wanted keeps its last addresses.
+    let emptied = published.sets().iter().filter(|set| {
+        name.wanted.rrsets.iter().any(|wanted| wanted.record_type == set.record_type)
+            && left.sets().iter().all(|other| other.record_type != set.record_type)
+    });
+    let group = Group::new(published.owner().clone(), left.sets().iter().chain(emptied).cloned());
+    (group != *published && has_target(zone, left)).then_some(group)
 }
 
 fn has_target(zone: &PublishedZone, group: &Group) -> bool {

@@ -80,7 +80,7 @@ impl PublishedZone {
         }
     }
 
-    fn without(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
+    pub(super) fn without(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
         let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(in_wire_format).collect();
         self.retaining(group, |target| !targets.contains(target))
     }
@@ -110,13 +110,13 @@ pub(super) fn in_wire_format(target: &Target) -> Option<Vec<u8>> {
 }
 
 /// Returns the RRset of a set that has addresses and no routing.
-fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
+pub(super) fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
     let (Content::Data(data), ttl) = (&set.content, set.ttl?) else { return None };
     let is_plain = set.identifier.is_none() && set.record_type != RecordType::CNAME;
     is_plain.then(|| Rrset::new(set.record_type, ttl, data.iter().cloned().collect::<Vec<_>>()))
 }
 
-fn merge(wanted: &mut WantedName, others: Vec<Rrset>) {
+pub(super) fn merge(wanted: &mut WantedName, others: Vec<Rrset>) {
     wanted.rrsets.retain(|rrset| rrset.record_type != RecordType::CNAME);
     for other in others {
         match wanted.rrsets.iter_mut().find(|rrset| rrset.record_type == other.record_type) {

@@ -128,7 +128,8 @@ impl PublishedZone {
         let mut wanted = wanted.unwrap_or_default();
         let known =
             if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
-        let reduced = outdated.as_mut().map(|outdated| outdated.review(self, source, &mut wanted, &known, current));
+        let reduced =
+            outdated.as_mut().map(|outdated| outdated.review(self, source, names, &mut wanted, &known, current));
         let routed = self.amend(&mut wanted, &known, current);
         self.translate(wanted, current, &mut wishes).await?;
         wishes.desired.extend(routed.into_iter().chain(reduced.into_iter().flatten()));

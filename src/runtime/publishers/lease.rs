@@ -87,8 +87,8 @@ pub(super) fn finding(
         return Some(Diagnostic::new(Reason::LeaseExcluded, message).help(help));
     }
     if let Some(error) = lease.error.as_ref().filter(|_| lease.is_unstored) {
-        let message = format!("{zone} at {publisher}: the lease record cannot be stored: {error}");
-        let help = "correct the provider; until then, names only lose addresses or fail over while a server is silent";
+        let message = format!("{zone} at {publisher}: the lease record cannot be read or stored: {error}");
+        let help = "correct the provider; without a lease, only failed addresses change whenever a server is silent";
         return Some(Diagnostic::new(Reason::LeaseNotStored, message).help(help));
     }
     if lease.gap == Some(Gap::Link) {

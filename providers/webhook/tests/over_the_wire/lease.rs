@@ -1,7 +1,14 @@
 //! The lease at a provider without conditional writes. The battery has the takeovers.
 
+use std::{collections::BTreeSet, net::IpAddr};
+
 use mcdns_core::{dns::OwnerName, plan::ManagerId};
-use mcdns_publish::battery::{TestSite, Wishes};
+use mcdns_model::steering::{ClusterTarget, Target};
+use mcdns_plan::WantedName;
+use mcdns_publish::{
+    WantedSource,
+    battery::{TestSite, Wishes},
+};
 use serde_json::json;
 
 use super::peer::{Manners, Peer};
@@ -58,5 +65,65 @@ async fn a_provider_that_cannot_store_the_lease_is_published_to_with_caution() {
         assert!(a.run(60).await);
         let status = a.lease.status();
         assert_eq!((status.is_unstored, status.gap, status.error), (false, None, None));
+        let moved = Wishes::of(&apex(), &["www.svc 60 A 192.0.2.2"]).expect("records");
+        assert_eq!(a.publish(&moved).await.done, 1);
+    }
+}
+
+/// One name of a workload, with its wanted and its failed addresses. Without wanted ones, the name is omitted.
+struct Workload(&'static str, &'static str);
+
+fn addresses(text: &str) -> impl Iterator<Item = IpAddr> {
+    text.split_whitespace().map(|address| address.parse().expect("an address"))
+}
+
+impl WantedSource for Workload {
+    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        let (v6, v4): (Vec<_>, _) = self.0.split_whitespace().partition(|address| address.contains(':'));
+        let families = [("A", v4), ("AAAA", v6)].into_iter().filter(|(_, data)| !data.is_empty());
+        let lines: Vec<_> =
+            families.map(|(family, data)| format!("www.svc 60 {family} {}", data.join(" / "))).collect();
+        let mut names =
+            Wishes::of(apex, &lines.iter().map(String::as_str).collect::<Vec<_>>()).ok()?.wanted_names(apex)?;
+        for name in &mut names {
+            let target =
+                |one| ClusterTarget { cluster: "c1".into(), target: Target::Address(one), addresses: [one].into() };
+            name.targets = addresses(self.0).map(target).collect();
+        }
+        Some(names)
+    }
+
+    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
+        Some(self.wanted_names(apex)?.into_iter().find(|name| name.owner == *owner))
+    }
+
+    fn failed_targets(&self, _: &OwnerName) -> BTreeSet<Target> {
+        addresses(self.1).map(Target::Address).collect()
+    }
+
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        owners.clone()
+    }
+}
+
+#[tokio::test]
+async fn without_a_lease_a_replaced_coordinator_withdraws_only_failed_addresses() {
+    let published = "192.0.2.1 192.0.2.2 2001:db8::2";
+    for (wanted, failed, expected) in [
+        ("192.0.2.1", "", published),
+        ("192.0.2.3", "192.0.2.1", "192.0.2.2 2001:db8::2"),
+        ("192.0.2.3", "192.0.2.1 192.0.2.2", "192.0.2.3 2001:db8::2"),
+        ("", "192.0.2.1", "192.0.2.2 2001:db8::2"),
+        ("", published, ""),
+    ] {
+        let peer = Peer::start(Manners::default()).await;
+        peer.set_filter(json!({"include": ["svc.example.com"]}));
+        let [mut a, mut b] = ["a", "b"].map(|name| site(&peer, name, &["a", "b"]));
+        (b.view.is_coordinator, b.view.coordinator_term) = (true, 2);
+        assert_eq!((b.run(10).await, b.publish(&Workload(published, "")).await.done), (true, 1));
+        a.view.sites.get_mut("b").expect("a site").is_heard = false;
+        assert_eq!((a.run(10).await, a.publish(&Workload(wanted, failed)).await.error), (true, None));
+        let step = b.publish(&Workload(expected, "")).await;
+        assert_eq!((step.done, step.error), (0, None), "{wanted}; {failed}");
     }
 }
