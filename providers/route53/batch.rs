@@ -7,12 +7,15 @@
 //! A part is never split. UPSERT is never used: one batch deletes the records as they were read and creates the wanted
 //! ones, so that Route 53 itself compares, and a writer that was frozen cannot undo newer changes. An UPSERT counts
 //! twice towards the limits, so this costs nothing.
+//!
+//! Each DELETE and CREATE costs a token. Without a lease, a name's unchanged sets are replaced too: nothing else shows
+//! that a successor has rewritten one of them. A lease excludes late writers, so there a few [`witnesses`] are enough.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aws_sdk_route53::types::{Change as RawChange, ChangeAction, ResourceRecordSet};
 use mcdns_dns::OwnerName;
-use mcdns_plan::{Change, Group, Ownership, RecordSet, Standing};
+use mcdns_plan::{Change, Group, Mark, Ownership, RecordSet, Standing};
 use mcdns_publish::ownership::{MarkStep, TxtRegistry};
 
 use crate::{
@@ -64,6 +67,8 @@ pub(crate) struct Known<'a> {
     pub others: &'a [(RecordSet, Ownership)],
     /// The IDs of managed health checks, by description.
     pub checks: &'a BTreeMap<String, String>,
+    /// The request is conditional on the lease.
+    pub is_leased: bool,
 }
 
 impl Size {
@@ -122,6 +127,17 @@ impl Part {
             after: standing(change, known, step.keep.iter().chain(&step.write).cloned().collect()),
             size: Size::default(),
         };
+        if known.is_leased
+            && let ([old], [wanted]) = (&old_groups[..], &new_groups[..])
+            && let Some(same) = witnesses(registry, apex, old, wanted, &step)
+        {
+            let (mut gone, mut new) = ([&gone[..], &same].concat(), [&new[..], &same].concat());
+            sets(&old_groups, &new_groups, false, &mut gone, &mut new);
+            part.fill(&gone, &new, known)?;
+            if part.size.fits(limits) {
+                return Ok(part);
+            }
+        }
         // Replace everything, so that all of it is compared; if that is too large, only what differs.
         for whole in [true, false] {
             let (mut gone, mut new) = (gone.clone(), new.clone());
@@ -206,6 +222,58 @@ pub(crate) fn changes(parts: &[Part]) -> Vec<RawChange> {
     of(ChangeAction::Delete).chain(of(ChangeAction::Create)).collect()
 }
 
+/// The tokens of a change without a lease, which is the most that it costs.
+pub(crate) fn cost(registry: &TxtRegistry, apex: &OwnerName, change: &Change) -> Result<usize, String> {
+    let unfolded = |group: Option<&Group>| group.map(unfold).transpose().map(Option::unwrap_or_default);
+    let mut before = change.before().cloned();
+    let (old, new) = (unfolded(before.as_ref().map(|before| &before.group))?, unfolded(change.after())?);
+    // A simulated name has the ownership records that we would have written.
+    if let Some(before) = before.as_mut().filter(|one| one.ownership == Ownership::Ours && one.marks.is_empty()) {
+        before.marks = mark_step(registry, apex, None, &old)?.write;
+    }
+    let step = mark_step(registry, apex, before.as_ref(), &new)?;
+    let sets = if old == new { 0 } else { old.iter().chain(&new).map(|group| group.sets().len()).sum() };
+    Ok(sets + step.write.len() + before.map_or(0, |before| before.marks.len()) - step.keep.len())
+}
+
+/// The change tokens of a request.
+pub(crate) fn tokens(changes: &[RawChange]) -> u32 {
+    u32::try_from(changes.len()).unwrap_or(u32::MAX)
+}
+
+/// What a lease holder replaces by itself beside the sets that differ; none if replacing all sets costs no more.
+///
+/// Each changed type has one set written, so that the deletions of others cannot leave it empty, and one ownership record
+/// compared, so that it is still ours.
+fn witnesses<'a>(
+    registry: &TxtRegistry,
+    apex: &OwnerName,
+    before: &Group,
+    after: &'a Group,
+    step: &'a MarkStep,
+) -> Option<Vec<(&'a OwnerName, &'a RecordSet)>> {
+    let types = |group: &Group| group.sets().iter().map(|set| set.record_type).collect::<BTreeSet<_>>();
+    if types(before) != types(after) {
+        return None;
+    }
+    let mut same = Vec::new();
+    for changed in types(after).into_iter().filter(|one| !before.sets_of(*one).eq(after.sets_of(*one))) {
+        if after.sets_of(changed).all(|set| before.sets().contains(set)) {
+            same.push((after.owner(), after.sets_of(changed).next()?));
+        }
+        let marks = registry.marks(apex, &before.filtered(|set| set.record_type == changed)).ok()?;
+        let is_of_type =
+            |mark: &Mark| marks.iter().any(|one| one.owner == mark.owner && one.set.identifier == mark.set.identifier);
+        if !step.remove.iter().any(is_of_type) {
+            let mark = step.keep.iter().find(|mark| is_of_type(mark)).map(|mark| (&mark.owner, &mark.set))?;
+            if !same.contains(&mark) {
+                same.push(mark);
+            }
+        }
+    }
+    (same.len() < after.sets().iter().filter(|set| before.sets().contains(set)).count()).then_some(same)
+}
+
 /// Replaces a stored set by itself.
 pub(crate) fn replacement(set: &ResourceRecordSet) -> Vec<RawChange> {
     let change = |action| RawChange::builder().action(action).resource_record_set(set.clone()).build();
@@ -253,7 +321,7 @@ fn sets<'a>(
 }
 
 /// What the name holds after the change.
-fn standing(change: &Change, known: &Known<'_>, marks: Vec<mcdns_plan::Mark>) -> Option<Standing> {
+fn standing(change: &Change, known: &Known<'_>, marks: Vec<Mark>) -> Option<Standing> {
     let others: Vec<(RecordSet, Ownership)> = match change.before() {
         Some(before) => before.beside.iter().map(|beside| (beside.set.clone(), beside.ownership.clone())).collect(),
         None => known.others.to_vec(),

@@ -1,5 +1,3 @@
-use mcdns_core::plan::Mark;
-
 use super::*;
 
 const LIMITS: Limits = Limits { records: 1000, characters: 32_000 };
@@ -29,7 +27,7 @@ fn part(change: &Change, limits: Limits) -> Result<Part, String> {
         &registry(),
         &name("example.com"),
         change,
-        &Known { spelled: &spelled, others: &[], checks: &BTreeMap::new() },
+        &Known { spelled: &spelled, others: &[], checks: &BTreeMap::new(), is_leased: false },
         limits,
     )
 }
@@ -132,7 +130,7 @@ fn a_deletion_says_what_stands_there_in_its_own_spelling() {
     raw.resource_records.as_mut().expect("records")[0].value = "Other.Example.NET".to_owned();
     let spelled = Spelled::from([((name("c.example.com"), set.clone()), raw)]);
     let before = standing(Group::new(name("c.example.com"), [set]));
-    let known = Known { spelled: &spelled, others: &[], checks: &BTreeMap::new() };
+    let known = Known { spelled: &spelled, others: &[], checks: &BTreeMap::new(), is_leased: false };
     let change = Change::Delete { before, reason: String::new() };
     let part = Part::new(&registry(), &name("example.com"), &change, &known, LIMITS).expect("a part");
     assert_eq!(lines(&part)[1], "DELETE CNAME c.example.com. Other.Example.NET");

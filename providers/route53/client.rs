@@ -1,7 +1,7 @@
 //! The calls to Route 53, and the account that they are made for.
 //!
 //! ```text
-//!   Route53 (publisher) ─┐                     ┌─ Limiter: so many requests a second, changes first
+//!   Route53 (publisher) ─┐                     ┌─ Limiter: token buckets, leases and changes first
 //!   Route53 (publisher) ─┴─► Account (shared) ─┼─ one change at a time for each hosted zone
 //!                                              ├─ hosted zones and their tags, kept for a while
 //!                                              └─ SDK client, made at the first call, without retries of its own
@@ -13,7 +13,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::Future,
-    sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{
+        Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -30,12 +33,15 @@ use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use mcdns_aws::http_client;
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
+use mcdns_publish::Budget;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use crate::{
     access::{Access, connect},
+    batch::tokens,
     limiter::{Limiter, Urgency},
+    quotas::Kind,
     settings::Settings,
     trouble::Trouble,
     wire::{name_text, parse_name},
@@ -65,7 +71,9 @@ pub(crate) struct Account {
     access: Access,
     /// None until the next call, which reads credentials from where they are now.
     client: tokio::sync::Mutex<Option<Client>>,
-    limiter: Limiter,
+    pub limiter: Limiter,
+    /// The bucket of changes, which the loop waits for.
+    pub budget: Budget,
     listed: tokio::sync::Mutex<Listed>,
     writing: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
@@ -112,13 +120,15 @@ impl Account {
         let mut accounts = lock(&ACCOUNTS);
         accounts.retain(|_, account| account.strong_count() > 0);
         if let Some(known) = accounts.get(&access).and_then(Weak::upgrade) {
-            known.limiter.lower(settings.requests_per_second);
+            known.limiter.lower(settings);
+            known.budget.lower(settings.quotas.changes());
             return known;
         }
         let account = Arc::new(Self {
             access: access.clone(),
             client: tokio::sync::Mutex::default(),
-            limiter: Limiter::new(settings.requests_per_second),
+            limiter: Limiter::new(settings),
+            budget: Budget::new(settings.quotas.changes()),
             listed: tokio::sync::Mutex::default(),
             writing: Mutex::default(),
         });
@@ -260,7 +270,8 @@ impl Account {
     }
 
     /// Makes all changes or none, and returns the id of the change. Changes of one zone are made one after the other.
-    pub(crate) async fn change(&self, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
+    pub(crate) async fn change(&self, urgency: Urgency, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
+        let (tokens, was_throttled) = (tokens(&changes), AtomicBool::new(false));
         let batch = ChangeBatch::builder().set_changes(Some(changes)).build();
         let batch = batch.map_err(|error| Trouble::Refused(vec![error.to_string()]))?;
         let turn = lock(&self.writing).entry(zone.to_owned()).or_default().clone();
@@ -272,20 +283,34 @@ impl Account {
             }
             _ => Trouble::of(error),
         };
+        let refused = |error: &SdkError<ChangeResourceRecordSetsError, HttpResponse>| {
+            let trouble = refused(error);
+            // If a lease is throttled twice, the batches of all zones stop, and leave the refill to its next attempt.
+            if urgency == Urgency::Lease
+                && matches!(trouble, Trouble::Throttled(_))
+                && was_throttled.swap(true, Ordering::Relaxed)
+            {
+                self.budget.spend(u32::MAX);
+            }
+            trouble
+        };
         let request = |client: Client| {
             client.change_resource_record_sets().hosted_zone_id(zone).change_batch(batch.clone()).send()
         };
         // Without an answer, the change may have been made, so it is not simply repeated.
-        let answer = self.call_as(Urgency::Change, 1, request, refused).await?;
-        match answer.change_info {
+        let answer = self.call_as(urgency, 1, request, refused).await;
+        if matches!(answer, Ok(_) | Err(Trouble::Refused(_) | Trouble::Garbage(_) | Trouble::Unavailable(_))) {
+            self.budget.spend(tokens);
+        }
+        match answer?.change_info {
             Some(info) => Ok(info.id.trim_start_matches("/change/").to_owned()),
             None => Err(Trouble::Garbage("the change was made, but has no id".to_owned())),
         }
     }
 
     /// True if a change is in force everywhere.
-    pub(crate) async fn in_sync(&self, change: &str) -> Result<bool, Trouble> {
-        let answer = self.call(Urgency::Background, READ_ATTEMPTS, |client| client.get_change().id(change).send());
+    pub(crate) async fn in_sync(&self, urgency: Urgency, change: &str) -> Result<bool, Trouble> {
+        let answer = self.call(urgency, READ_ATTEMPTS, |client| client.get_change().id(change).send());
         Ok(answer.await?.change_info.is_some_and(|info| info.status == ChangeStatus::Insync))
     }
 
@@ -332,7 +357,7 @@ impl Account {
     }
 
     /// Makes a call, with retries while the service is throttling or busy, and up to `silent` attempts if there is no
-    /// answer.
+    /// answer. A throttled [`Urgency::Change`] is not retried.
     async fn call_as<T, E, F>(
         &self,
         urgency: Urgency,
@@ -346,12 +371,18 @@ impl Account {
         let mut attempt = 1;
         loop {
             let client = self.connected().await;
-            self.limiter.take(urgency).await;
+            self.limiter.request(urgency).await;
             let trouble = match request(client).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => meaning(&error),
             };
+            let wait = jittered(BACKOFF.delay(attempt - 1));
+            if matches!(trouble, Trouble::Throttled(_)) {
+                // The limit applies to the whole account, not only to this call.
+                self.limiter.pause(Kind::Requests, wait);
+            }
             let most = match trouble {
+                Trouble::Throttled(_) if urgency == Urgency::Change => 1,
                 Trouble::Throttled(_) | Trouble::Busy(_) => ATTEMPTS,
                 Trouble::Unavailable(_) => silent,
                 Trouble::Denied(_) => {
@@ -363,14 +394,8 @@ impl Account {
             if attempt >= most {
                 return Err(trouble);
             }
-            let wait = jittered(BACKOFF.delay(attempt - 1));
             debug!(attempt, ?wait, ?trouble, "retrying a call");
-            if matches!(trouble, Trouble::Throttled(_)) {
-                // The limit applies to the whole account, not only to this call.
-                self.limiter.quiet(wait);
-            } else {
-                sleep(wait).await;
-            }
+            sleep(wait).await;
             attempt += 1;
         }
     }

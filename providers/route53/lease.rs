@@ -33,7 +33,7 @@ const PAGE: i32 = 10;
 impl Route53 {
     /// The limits of a request, without the room that the lease needs.
     pub(crate) fn limits_of(&self, batch: &Batch) -> Limits {
-        let lease_records = if batch.leadership.fence().is_some_and(Fence::is_leased) { 2 } else { 0 };
+        let lease_records = if is_leased(batch) { 2 } else { 0 };
         Limits {
             records: self.limits.records.min(BATCH_RECORDS - lease_records),
             characters: self.limits.characters.min(BATCH_CHARACTERS - lease_records * MAX_VALUE),
@@ -43,9 +43,9 @@ impl Route53 {
     /// Sends one request of a batch, unless another site holds the lease.
     pub(crate) async fn send(&self, batch: &Batch, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
         let write = Write::begin(&*batch.leadership).await.map_err(Trouble::Lease)?;
-        let Some(swap) = write.swap() else { return self.account.change(zone, changes).await };
+        let Some(swap) = write.swap() else { return self.account.change(Urgency::Change, zone, changes).await };
         let changes = self.with_swap(&batch.apex, swap, changes).map_err(Trouble::Lease)?;
-        let result = self.account.change(zone, changes).await;
+        let result = self.account.change(Urgency::Change, zone, changes).await;
         match &result {
             Ok(_) => write.confirm(),
             Err(Trouble::Refused(texts)) => {
@@ -100,7 +100,7 @@ impl LeaseStore for Route53 {
         Box::pin(async move {
             let Some(name) = record_name(&self.manager, apex) else { return Ok(None) };
             let (zone, start) = (self.zone(apex, Duration::MAX).await?, Start::name(&name));
-            let sets = match self.account.page_as(Urgency::Change, &zone.id, Some(&start), Some(PAGE)).await {
+            let sets = match self.account.page_as(Urgency::Lease, &zone.id, Some(&start), Some(PAGE)).await {
                 Ok(page) => lease_sets(&name, &page.sets),
                 Err(trouble) => return Err(self.failed(trouble, apex).await),
             };
@@ -117,7 +117,7 @@ impl LeaseStore for Route53 {
     ) -> BoxFuture<'a, Result<Option<String>, PublishError>> {
         Box::pin(async move {
             let zone = self.zone(apex, Duration::MAX).await?;
-            match self.account.change(&zone.id, self.with_swap(apex, swap, Vec::new())?).await {
+            match self.account.change(Urgency::Lease, &zone.id, self.with_swap(apex, swap, Vec::new())?).await {
                 Ok(receipt) => Ok(Some(receipt)),
                 Err(trouble) => {
                     if matches!(trouble, Trouble::Forbidden(_)) {
@@ -128,6 +128,11 @@ impl LeaseStore for Route53 {
             }
         })
     }
+}
+
+/// True if each request of the batch replaces the lease.
+pub(crate) fn is_leased(batch: &Batch) -> bool {
+    batch.leadership.fence().is_some_and(Fence::is_leased)
 }
 
 /// The lease, or the sets that are in its place.

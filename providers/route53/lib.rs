@@ -10,7 +10,7 @@
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
 //! * `policy`, `nested`, `checks`: traffic policies as nested record sets, their helper names and their health checks.
 //! * `batch`, `verdict`, `forbidden`: what goes into a request, and what follows when it is refused or not allowed.
-//! * `access`, `proxy`, `client`, `limiter`, `trouble`: accounts, calls, their rate, and errors.
+//! * `access`, `proxy`, `client`, `limiter`, `quotas`, `trouble`: accounts, calls, their rate, and errors.
 //! * `zones`, `reading`: the hosted zone to use, and its content.
 //! * `lease`: the record that lets one of several linked sites write.
 //! * `verify`: waits until a change is in force.
@@ -35,6 +35,7 @@ mod lease;
 mod limiter;
 mod nested;
 mod policy;
+mod quotas;
 mod reading;
 mod routing;
 mod settings;
@@ -45,7 +46,7 @@ mod verify;
 mod wire;
 mod zones;
 
-pub use settings::{HELP as SETTINGS_HELP, overlap};
+pub use settings::{HELP as SETTINGS_HELP, help as settings_help, overlap};
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -58,8 +59,8 @@ use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
-    Unpublishable, ZoneStore,
+    ApplyReport, Batch, Budget, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName,
+    Translation, Unpublishable, ZoneStore,
     lease::LeaseStore,
     ownership::{TxtRegistry, ownable_types},
 };
@@ -70,6 +71,8 @@ use self::{
     checks::{Checks, Descriptions},
     client::{Account, Start},
     forbidden::Forbidden,
+    limiter::Urgency,
+    quotas::Kind,
     reading::Reading,
     settings::Settings,
     translate::Translator,
@@ -78,8 +81,8 @@ use self::{
     zones::HostedZone,
 };
 
-/// Groups per call of `apply`: so many that at most a twentieth of its requests are not full, and few enough that other
-/// changes wait for no more than about ten seconds.
+/// Groups per call of `apply`: so many that at most a twentieth of its requests are not full, if the budget allows
+/// batches of that size.
 const MAX_GROUPS: usize = 10_000;
 /// A list of zones that lacks the wanted one is requested again if it is older than this.
 const ZONES_ANEW: Duration = Duration::from_secs(30);
@@ -290,6 +293,31 @@ impl Publisher for Route53 {
         Box::pin(self.maintain_checks(apex, current, leadership))
     }
 
+    fn budget(&self) -> Option<&Budget> {
+        Some(&self.account.budget)
+    }
+
+    fn cost(&self, apex: &OwnerName, change: &Change) -> u32 {
+        // A change that cannot be expressed is refused without a request.
+        batch::cost(&self.registry, apex, change).ok().and_then(|cost| cost.try_into().ok()).unwrap_or(1)
+    }
+
+    fn setup_time(&self, apex: &OwnerName, changes: &[&Change]) -> Duration {
+        self.time_to_create(self.count_missing(apex, changes.iter().copied()))
+    }
+
+    fn missing_checks(&self, apex: &OwnerName, changes: &[Change]) -> usize {
+        self.count_missing(apex, changes.iter())
+    }
+
+    fn check_creation_time(&self, checks: usize) -> Duration {
+        self.account.limiter.time_from_full(Kind::CreateCheck, checks)
+    }
+
+    fn monitors(&self, set: &RecordSet) -> bool {
+        policy::is_monitored(set)
+    }
+
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
         Some(self)
     }
@@ -387,13 +415,13 @@ impl Route53 {
             return Err(PublishError::NotLeader);
         }
         let zone = self.zone(&batch.apex, Duration::MAX).await?;
-        let mut report = ApplyReport { outcomes: self.create_checks(batch).await, receipt: None };
+        let (unchecked, mut report) = (self.create_checks(batch).await, ApplyReport::default());
         let (mut parts, limits) = (Vec::new(), self.limits_of(batch));
         for change in &batch.changes {
-            if report.outcomes.contains_key(change.owner()) {
+            if unchecked.contains_key(change.owner()) {
                 continue;
             }
-            match self.part(&batch.apex, change, limits) {
+            match self.part(batch, change, limits) {
                 Ok(part) => parts.push(part),
                 Err(words) => {
                     report.outcomes.insert(change.owner().clone(), Outcome::Refused(words));
@@ -403,14 +431,22 @@ impl Route53 {
         let suspects = self.seen().get(&batch.apex).map(|seen| seen.forbidden.clone()).unwrap_or_default();
         let mut forbidden = Forbidden::new(suspects);
         let mut open = forbidden.requests(parts, limits);
-        let mut full = 0;
+        let (mut full, mut was_refused) = (0, false);
         while let Some(parts) = open.pop_front() {
             if !batch.leadership.holds() {
                 open.push_front(parts);
                 leave(&mut report, open, &PublishError::NotLeader);
                 break;
             }
-            match self.send(batch, &zone.id, changes(&parts)).await {
+            let result = self.send(batch, &zone.id, changes(&parts)).await;
+            let is_bisecting = std::mem::replace(&mut was_refused, matches!(result, Err(Trouble::Refused(_))));
+            match result {
+                // The refusal may have used up the tokens. Handed back without any result, the batch would only repeat it.
+                Err(Trouble::Throttled(_)) if is_bisecting && report.outcomes.is_empty() => {
+                    let tokens = batch::tokens(&changes(&parts)) + 2;
+                    tokio::time::sleep(self.account.budget.limit().refill_time(tokens.into())).await;
+                    open.push_front(parts);
+                }
                 Ok(receipt) => {
                     // Changes of one hosted zone are made one after the other: the last tells of all.
                     report.receipt = Some(receipt);
@@ -454,6 +490,9 @@ impl Route53 {
         self.release_checks(batch, report.receipt.as_ref());
         let (outcomes, suspects) = forbidden.end();
         report.outcomes.extend(outcomes);
+        // The loop acts on one error, and a wait for checks must not hide that of a request.
+        let left = report.outcomes.values().find(|outcome| matches!(outcome, Outcome::Left(_))).cloned();
+        report.outcomes.extend(unchecked.into_iter().map(|(owner, outcome)| (owner, left.clone().unwrap_or(outcome))));
         match suspects {
             Some(suspects) => self.seen().entry(batch.apex.clone()).or_default().forbidden = suspects,
             None => self.account.connect_anew().await,
@@ -467,20 +506,22 @@ impl Route53 {
         let samples = self.seen().get(apex).map(|seen| seen.samples.clone()).unwrap_or_default();
         for sample in samples {
             let changes = batch::replacement(&sample);
-            if matches!(self.account.change(&zone.id, changes).await, Ok(_) | Err(Trouble::Refused(_))) {
+            if matches!(self.account.change(Urgency::Change, &zone.id, changes).await, Ok(_) | Err(Trouble::Refused(_)))
+            {
                 return true;
             }
         }
         false
     }
 
-    fn part(&self, apex: &OwnerName, change: &Change, limits: Limits) -> Result<Part, String> {
-        let seen = self.seen();
+    fn part(&self, batch: &Batch, change: &Change, limits: Limits) -> Result<Part, String> {
+        let (apex, seen) = (&batch.apex, self.seen());
         let (seen, checks, nothing) = (seen.get(apex), self.checks(), (Spelled::new(), BTreeMap::new()));
         let known = Known {
             spelled: seen.map_or(&nothing.0, |seen| &seen.spelled),
             others: seen.and_then(|seen| seen.others.get(change.owner())).map_or(&[], Vec::as_slice),
             checks: checks.get(apex).map_or(&nothing.1, Checks::ids),
+            is_leased: lease::is_leased(batch),
         };
         Part::new(&self.registry, apex, change, &known, limits)
     }

@@ -1,9 +1,10 @@
-//! Limits the rate of calls for an account.
+//! Keeps the calls of an account within its [quotas](crate::quotas).
 //!
-//! AWS allows five requests per second for each account, over all zones and clients; more are answered with
-//! `Throttling`. So all publishers of one account share one limiter, which counts every call, including retries.
-//! Readings and polls leave one request per second to changes, so that a changed name does not wait for a comparison of
-//! ten thousand.
+//! All publishers of one account share one limiter, which counts every call, including retries. It cannot see other
+//! clients of the account, so its buckets are estimates that `Throttling` corrects.
+//!
+//! Leases and batches get their requests in the order of arrival, before any reading, and a zone has one of them at a
+//! time. Only the loop waits for change tokens, so a lease never does.
 
 use std::{
     collections::VecDeque,
@@ -11,7 +12,12 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    quotas::{Kind, Quota},
+    settings::Settings,
+};
 
 /// A second, and a little more for variations in network delay.
 const WINDOW: Duration = Duration::from_millis(1_040);
@@ -19,126 +25,217 @@ const WINDOW: Duration = Duration::from_millis(1_040);
 /// The urgency of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Urgency {
-    /// A changed name waits for it.
+    /// Reads or replaces a lease.
+    Lease,
+    /// The loop of a zone waits for it. If it is throttled, the loop decides what goes next.
     Change,
-    /// It may wait.
+    /// A reading or a poll.
     Background,
 }
 
-/// The requests of the last second.
+/// The buckets of an account.
 #[derive(Debug)]
-pub(crate) struct Limiter(Mutex<Inner>);
+pub(crate) struct Limiter {
+    inner: Mutex<Inner>,
+    /// The queue of the calls that are not in the background.
+    queue: tokio::sync::Mutex<()>,
+}
 
 #[derive(Debug)]
 struct Inner {
+    /// In the order of [`Kind`].
+    buckets: [Bucket; 3],
+    /// `requestsPerSecond`, and the requests of the last second.
     most: usize,
     made: VecDeque<Instant>,
-    quiet_until: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Bucket {
+    quota: Quota,
+    /// Negative while in debt.
+    tokens: f64,
+    at: Instant,
+    /// Optional calls wait until then.
+    paused_until: Instant,
 }
 
 impl Limiter {
-    /// Allows `most` requests in any second.
-    pub(crate) fn new(most: u32) -> Self {
-        let most = usize::try_from(most).unwrap_or(usize::MAX).max(1);
-        Self(Mutex::new(Inner { most, made: VecDeque::new(), quiet_until: None }))
+    /// Starts with full buckets.
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let at = Instant::now();
+        let buckets =
+            settings.buckets().map(|quota| Bucket { quota, tokens: quota.burst.into(), at, paused_until: at });
+        let inner = Inner { buckets, most: usize::MAX, made: VecDeque::new() };
+        let limiter = Self { inner: Mutex::new(inner), queue: tokio::sync::Mutex::default() };
+        limiter.lower(settings);
+        limiter
     }
 
-    /// Lowers the limit to `most`; the lowest limit of all publishers that share it applies.
-    pub(crate) fn lower(&self, most: u32) {
+    /// Adds a publisher; the lowest limits of all that share the limiter apply.
+    pub(crate) fn lower(&self, settings: &Settings) {
         let mut inner = self.lock();
-        inner.most = inner.most.min(usize::try_from(most).unwrap_or(usize::MAX)).max(1);
-    }
-
-    /// Waits until a request may be made, and counts it.
-    pub(crate) async fn take(&self, urgency: Urgency) {
-        loop {
-            let Some(wait) = self.lock().wait(urgency, Instant::now()) else { return };
-            sleep_until(wait).await;
+        inner.most = inner.most.min(settings.requests_per_second.map_or(usize::MAX, |most| most as usize));
+        for (Bucket { quota, .. }, other) in inner.buckets.iter_mut().zip(settings.buckets()) {
+            *quota = Quota { burst: quota.burst.min(other.burst), per_second: quota.per_second.min(other.per_second) };
         }
     }
 
-    /// Pauses all calls for this long, because the service is throttling.
-    pub(crate) fn quiet(&self, pause: Duration) {
+    /// Waits until a request may be made, and counts it.
+    pub(crate) async fn request(&self, urgency: Urgency) {
+        loop {
+            let turn = self.queue.lock().await;
+            let wait = self.lock().take_request(urgency);
+            if wait.is_zero() {
+                return;
+            }
+            if urgency != Urgency::Background {
+                sleep(wait).await;
+                return self.lock().count_request();
+            }
+            drop(turn);
+            sleep(wait).await;
+        }
+    }
+
+    /// Counts a call in the bucket of its action.
+    pub(crate) fn spend(&self, kind: Kind) {
+        self.lock().bucket(kind).tokens -= 1.0;
+    }
+
+    /// The time until this many optional calls can be made without taking a request that a batch needs.
+    pub(crate) fn time_until_spare(&self, kind: Kind, calls: usize) -> Duration {
         let mut inner = self.lock();
-        let until = Instant::now() + pause;
-        inner.quiet_until = Some(inner.quiet_until.map_or(until, |known| known.max(until)));
+        let request = inner.time_until_request(Urgency::Background);
+        let bucket = inner.bucket(kind);
+        bucket.time_until(calls).max(bucket.paused_until - bucket.at).max(request)
+    }
+
+    /// The time that this many calls take from a full bucket.
+    pub(crate) fn time_from_full(&self, kind: Kind, calls: usize) -> Duration {
+        let mut inner = self.lock();
+        let bucket = inner.bucket(kind);
+        Bucket { tokens: bucket.quota.burst.into(), ..*bucket }.time_until(calls)
+    }
+
+    /// Pauses optional calls, and halves the bucket, which others may have used.
+    pub(crate) fn pause(&self, kind: Kind, pause: Duration) {
+        let mut inner = self.lock();
+        let bucket = inner.bucket(kind);
+        bucket.tokens = bucket.tokens.min(bucket.tokens / 2.0);
+        bucket.paused_until = bucket.paused_until.max(bucket.at + pause);
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Inner {
-    /// Counts a request, or returns when to try again.
-    fn wait(&mut self, urgency: Urgency, now: Instant) -> Option<Instant> {
-        if let Some(until) = self.quiet_until.filter(|until| *until > now) {
-            return Some(until);
+    /// A bucket, refilled until now.
+    fn bucket(&mut self, kind: Kind) -> &mut Bucket {
+        let (bucket, now) = (&mut self.buckets[kind as usize], Instant::now());
+        let refill = (now - bucket.at).as_secs_f64() * bucket.quota.per_second;
+        (bucket.tokens, bucket.at) = ((bucket.tokens + refill).min(bucket.quota.burst.into()), now);
+        bucket
+    }
+
+    /// Counts a request, or returns how long it has to wait.
+    fn take_request(&mut self, urgency: Urgency) -> Duration {
+        let wait = self.time_until_request(urgency);
+        if wait.is_zero() {
+            self.count_request();
         }
-        self.quiet_until = None;
+        wait
+    }
+
+    fn count_request(&mut self) {
+        self.bucket(Kind::Requests).tokens -= 1.0;
+        self.made.push_back(Instant::now());
+    }
+
+    /// Background calls leave a fifth of the bucket, and one request of each second.
+    fn time_until_request(&mut self, urgency: Urgency) -> Duration {
+        let now = Instant::now();
         while self.made.front().is_some_and(|made| *made + WINDOW <= now) {
             self.made.pop_front();
         }
-        let most = match urgency {
-            Urgency::Change => self.most,
-            Urgency::Background => (self.most - 1).max(1),
+        let Bucket { quota, paused_until, .. } = *self.bucket(Kind::Requests);
+        let (most, reserve, earliest) = match urgency {
+            Urgency::Background => ((self.most - 1).max(1), quota.burst as usize / 5, paused_until),
+            Urgency::Lease | Urgency::Change => (self.most, 0, now),
         };
-        if self.made.len() < most {
-            self.made.push_back(now);
-            return None;
-        }
-        // When enough requests have left the window to allow this one.
-        self.made.get(self.made.len() - most).map(|made| *made + WINDOW)
+        let in_window = self.made.iter().nth_back(most - 1).map_or(now, |made| *made + WINDOW);
+        self.bucket(Kind::Requests).time_until(1 + reserve).max(earliest.max(in_window) - now)
+    }
+}
+
+impl Bucket {
+    /// The time until it has had this many tokens.
+    fn time_until(&self, tokens: usize) -> Duration {
+        let missing = f64::from(u32::try_from(tokens).unwrap_or(u32::MAX)) - self.tokens;
+        Duration::from_secs_f64(missing.max(0.0) / self.quota.per_second)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn no_second_has_more_requests_than_the_limit() {
-        let limiter = Limiter::new(5);
-        let mut made = Vec::new();
-        for _ in 0..23 {
-            limiter.take(Urgency::Change).await;
-            made.push(Instant::now());
-        }
-        assert!(made.windows(6).all(|six| six[5] - six[0] > Duration::from_secs(1)), "{made:?}");
-        assert!(made[22] - made[0] < Duration::from_millis(4_500), "the limit is used");
+    fn settings(section: &Value) -> Settings {
+        Settings::read(section).expect("settings")
+    }
+
+    /// Tenths of a second of virtual time.
+    async fn tenths(work: impl Future) -> u128 {
+        let began = Instant::now();
+        work.await;
+        (began.elapsed().as_millis() + 50) / 100
+    }
+
+    async fn requests(limiter: &Limiter, urgency: Urgency, count: usize) -> u128 {
+        tenths(futures::future::join_all((0..count).map(|_| limiter.request(urgency)))).await
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_does_not_wait_for_readings() {
-        let limiter = Limiter::new(5);
-        for _ in 0..4 {
-            limiter.take(Urgency::Background).await;
-        }
-        let began = Instant::now();
-        limiter.take(Urgency::Change).await;
-        assert_eq!(Instant::now(), began);
-        limiter.take(Urgency::Background).await;
-        assert!(Instant::now() - began >= Duration::from_secs(1));
+    async fn no_second_has_more_than_the_lowest_requests_per_second() {
+        let limiter = Limiter::new(&settings(&json!({})));
+        limiter.lower(&settings(&json!({"requestsPerSecond": 5})));
+        limiter.lower(&settings(&json!({"requestsPerSecond": 9})));
+        assert_eq!(requests(&limiter, Urgency::Background, 8).await, 10);
+        assert_eq!(requests(&limiter, Urgency::Change, 1).await, 0);
+        assert_eq!(requests(&limiter, Urgency::Change, 20).await, 42);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_was_throttled_is_quiet_for_all() {
-        let limiter = Limiter::new(5);
-        let began = Instant::now();
-        limiter.quiet(Duration::from_secs(3));
-        limiter.quiet(Duration::from_secs(1));
-        limiter.take(Urgency::Change).await;
-        assert_eq!(Instant::now() - began, Duration::from_secs(3));
+    async fn readings_leave_requests_and_pause_alone() {
+        let limiter = Limiter::new(&settings(&json!({})));
+        assert_eq!(requests(&limiter, Urgency::Background, 60).await, 20);
+        limiter.pause(Kind::Requests, Duration::from_secs(3));
+        assert_eq!(requests(&limiter, Urgency::Change, 5).await, 0);
+        assert_eq!(requests(&limiter, Urgency::Background, 1).await, 30);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_most_careful_of_those_who_share_it_wins() {
-        let limiter = Limiter::new(5);
-        limiter.lower(1);
-        limiter.lower(4);
-        limiter.take(Urgency::Background).await;
-        let began = Instant::now();
-        limiter.take(Urgency::Change).await;
-        assert!(Instant::now() - began >= Duration::from_secs(1));
+    async fn a_lease_gets_its_turn_among_endless_calls() {
+        let limiter = Limiter::new(&settings(&json!({"quotas": {"requests": {"burst": 1, "perSecond": 1}}})));
+        let busy = async |urgency| {
+            for _ in 0..100 {
+                limiter.request(urgency).await;
+            }
+        };
+        let lease = requests(&limiter, Urgency::Lease, 1);
+        let ((), (), waited) = tokio::join!(busy(Urgency::Background), busy(Urgency::Change), lease);
+        assert!(waited <= 20, "{waited}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn checks_are_created_every_two_seconds_after_the_burst() {
+        let limiter = Limiter::new(&settings(&json!({})));
+        (0..50).for_each(|_| limiter.spend(Kind::CreateCheck));
+        assert_eq!(limiter.time_until_spare(Kind::CreateCheck, 1), Duration::from_secs(2));
+        assert_eq!(limiter.time_from_full(Kind::CreateCheck, 150), Duration::from_secs(200));
     }
 }

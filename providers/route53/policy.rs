@@ -315,7 +315,7 @@ impl Builder<'_> {
                     let inner = self.emit(inner, false, helpers, nested)?;
                     *helpers += 1;
                     nested.extend(inner.into_iter().map(|set| nested::fold_set(*helpers, set)));
-                    self.alias_to(nested::helper(&self.wanted.owner, *helpers)?)?
+                    self.alias_to(nested::helper(&self.wanted.owner, *helpers)?)
                 }
             };
             if set.properties.contains_key(MANAGED_CHECK) {
@@ -334,17 +334,26 @@ impl Builder<'_> {
     }
 
     /// An alias that is healthy while a set of the helper is.
-    fn alias_to(&self, helper: OwnerName) -> Result<RecordSet, String> {
-        let zone = self.translator.zone.ok_or("the hosted zone has not been read")?;
-        let properties = [(TARGET_ZONE.to_owned(), zone.id.clone()), (EVALUATE.to_owned(), "true".to_owned())].into();
-        Ok(RecordSet {
+    fn alias_to(&self, helper: OwnerName) -> RecordSet {
+        // Only estimates are made before the hosted zone is read.
+        let zone = self.translator.zone.map_or("unread", |zone| &zone.id);
+        let properties = [(TARGET_ZONE.to_owned(), zone.to_owned()), (EVALUATE.to_owned(), "true".to_owned())].into();
+        RecordSet {
             record_type: self.record_type,
             identifier: None,
             ttl: None,
             content: Content::Alias(helper),
             properties,
-        })
+        }
     }
+}
+
+/// True if Route 53 itself stops answering with a set when its target fails.
+pub(crate) fn is_monitored(set: &RecordSet) -> bool {
+    let has_check = [MANAGED_CHECK, HEALTH_CHECK].iter().any(|check| set.properties.contains_key(*check));
+    let evaluates = set.properties.get(EVALUATE).is_some_and(|value| value == "true")
+        && matches!(&set.content, Content::Alias(host) if has_target_health(host));
+    set.identifier.is_some() && (has_check || evaluates)
 }
 
 /// A choice among branches, or the only one.

@@ -19,10 +19,11 @@ use mcdns_publish::{
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use crate::access::Access;
+use crate::{
+    access::Access,
+    quotas::{Quota, Quotas},
+};
 
-/// Requests in a second that one AWS account may make of Route 53, all clients together (AWS, "Quotas").
-const REQUESTS_PER_SECOND: u32 = 5;
 /// Most records of one request, an UPSERT counted twice (AWS, "Quotas").
 pub(crate) const BATCH_RECORDS: usize = 1000;
 /// Most characters of values in one request, an UPSERT counted twice (AWS, "Quotas").
@@ -81,8 +82,10 @@ pub(crate) struct Settings {
     pub batch_records: usize,
     /// Most characters of a request.
     pub batch_characters: usize,
-    /// Requests per second for the whole account.
-    pub requests_per_second: u32,
+    /// Most requests in any second for the whole account, whatever `quotas` allows.
+    pub requests_per_second: Option<u32>,
+    /// The token buckets of the account.
+    pub quotas: Quotas,
     /// Names and form of ownership records.
     pub ownership: TxtSettings,
 }
@@ -100,7 +103,7 @@ pub(crate) enum ZoneType {
     Private,
 }
 
-/// Help texts by key: what to write.
+/// Help texts of the keys of the first release: what to write.
 pub const HELP: [(&str, &str); 20] = [
     ("endpoint", "a URL, such as http://127.0.0.1:4566"),
     ("stsEndpoint", "a URL, such as https://sts.eu-central-1.amazonaws.com"),
@@ -124,6 +127,13 @@ pub const HELP: [(&str, &str); 20] = [
     ("ownership", "a mapping of prefix, suffix, wildcardReplacement, formerOwners, encrypt and keyFile"),
 ];
 
+/// Help texts of all keys.
+pub fn help() -> Vec<(&'static str, &'static str)> {
+    let quotas = "a mapping of requests, changes, createHealthCheck and deleteHealthCheck, such as \
+                  {changes: {burst: 3000, perSecond: 200}}";
+    HELP.into_iter().chain([("quotas", quotas)]).collect()
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Self {
@@ -145,7 +155,8 @@ impl Default for Settings {
             managed_health_checks: false,
             batch_records: BATCH_RECORDS,
             batch_characters: BATCH_CHARACTERS,
-            requests_per_second: REQUESTS_PER_SECOND,
+            requests_per_second: None,
+            quotas: Quotas::default(),
             ownership: TxtSettings::default(),
         }
     }
@@ -166,7 +177,7 @@ impl Settings {
     ///
     /// `KEY: what is wrong; help: what would be right`, for each fault.
     pub(crate) fn read(section: &Value) -> Result<Self, Vec<String>> {
-        let (settings, mut faults): (Self, _) = read_section(section, &HELP);
+        let (settings, mut faults): (Self, _) = read_section(section, &help());
         faults.extend(settings.out_of_range());
         if faults.is_empty() { Ok(settings) } else { Err(faults) }
     }
@@ -178,6 +189,11 @@ impl Settings {
     /// `KEY: what is wrong; help: what would be right`.
     pub(crate) fn registry(&self, manager: &ManagerId) -> Result<TxtRegistry, String> {
         self.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"))
+    }
+
+    /// The buckets of calls, with their defaults.
+    pub(crate) fn buckets(&self) -> [Quota; 3] {
+        self.quotas.resolve(self.requests_per_second)
     }
 
     /// Only the account can tell which of its zones the settings choose.
@@ -198,9 +214,9 @@ impl Settings {
             ("batchRecords", self.batch_records, 8..=BATCH_RECORDS),
             // The minimum has room for a long TXT record and its ownership record.
             ("batchCharacters", self.batch_characters, 4096..=BATCH_CHARACTERS),
-            ("requestsPerSecond", self.requests_per_second as usize, 1..=100_000),
+            ("requestsPerSecond", self.requests_per_second.unwrap_or(1) as usize, 1..=100_000),
         ];
-        let mut faults = Vec::new();
+        let mut faults = self.quotas.faults();
         for (key, value, range) in ranges {
             if !range.contains(&value) {
                 let (least, most) = range.into_inner();
@@ -299,7 +315,7 @@ mod tests {
         let settings = Settings::read(&json!({})).expect("settings");
         assert_eq!(
             (settings.batch_records, settings.batch_characters, settings.requests_per_second),
-            (1000, 32_000, 5)
+            (1000, 32_000, None)
         );
         assert!(settings.evaluate_target_health && !settings.prefer_cname && !settings.managed_health_checks);
         assert_eq!(settings.zone_type, ZoneType::Any);
@@ -313,7 +329,7 @@ mod tests {
             "zoneType": "private", "zoneIds": ["/hostedzone/Z1", "Z2"], "zoneTags": {"team": "dns", "v": 2},
             "zonesCache": "30m", "evaluateTargetHealth": false, "preferCname": true,
             "aliasZones": {"elb.mars-1.amazonaws.com": "Z9"}, "healthChecks": {"c1": "b6c1"}, "managedHealthChecks": true,
-            "batchRecords": 100, "batchCharacters": 8000, "requestsPerSecond": 2,
+            "batchRecords": 100, "batchCharacters": 8000, "requestsPerSecond": 2, "quotas": {"changes": {"burst": 9}},
             "ownership": {"prefix": "txt.", "formerOwners": ["default"]}
         });
         let settings = Settings::read(&section).expect("settings");
@@ -322,7 +338,7 @@ mod tests {
         assert_eq!(settings.zone_tags["v"], "2");
         assert_eq!(settings.zones_cache, Duration::from_mins(30));
         let keys: BTreeSet<&str> = section.as_object().expect("a mapping").keys().map(String::as_str).collect();
-        let known: BTreeSet<&str> = HELP.iter().map(|(key, _)| *key).collect();
+        let known: BTreeSet<&str> = help().iter().map(|(key, _)| *key).collect();
         assert_eq!(keys, known, "help and example have every key");
     }
 
@@ -334,6 +350,8 @@ mod tests {
     #[case(json!({"stsEndpoint": "ftp://me:se cr@t@h"}), "stsEndpoint: `ftp://h` is not a valid URL; help: write a URL, such as https://sts.eu-central-1.amazonaws.com")]
     #[case(json!({"zoneIds": ["../x"]}), "zoneIds: `../x` is not a valid hosted zone id; help: write a list of ids, such as [Z0123456789ABCDEFGHIJ]")]
     #[case(json!({"batchRecords": 1001}), "batchRecords: 1001 is out of range; help: write a number from 8 to 1000")]
+    #[case(json!({"quotas": {"changes": {"burst": 0}}}), "quotas.changes.burst: 0 is out of range; help: write a number from 1 to 1000000")]
+    #[case(json!({"quotas": {"createHealthCheck": {"perSecond": -1}}}), "quotas.createHealthCheck.perSecond: -1 is out of range; help: write a number from 0.01 to 1000000")]
     #[case(json!({"zonesCache": "soon"}), "zonesCache: `soon` is not a valid duration; help: write a duration, such as 1h")]
     #[case(json!({"externalId": "x"}), "externalId: there is no role to assume; help: add assumeRole")]
     #[case(json!({"region": []}), "region: is not text; help: write a region, such as us-east-1 or cn-northwest-1")]

@@ -11,7 +11,7 @@ use mcdns_publish::PublishError;
 use tokio::time::sleep;
 use tracing::{debug, warn};
 
-use crate::{Route53, trouble::Trouble};
+use crate::{Route53, limiter::Urgency, trouble::Trouble};
 
 /// Delays between checks of a pending change.
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(10) };
@@ -30,7 +30,7 @@ impl Route53 {
         let (mut waited, mut wait) = (Duration::ZERO, BACKOFF.first);
         let publisher = &self.name;
         loop {
-            let pending = match self.account.in_sync(change).await {
+            let pending = match self.account.in_sync(Urgency::Background, change).await {
                 Ok(is_in_sync) => {
                     self.told.store(false, Ordering::Relaxed);
                     if is_in_sync {

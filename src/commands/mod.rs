@@ -88,7 +88,7 @@ impl CommandLine {
             Command::Settings(command) if command.schema => {
                 let schema = mcdns_config::schema_with(&[
                     ("etcd", &mcdns_etcd::SETTINGS_HELP),
-                    ("route53", &mcdns_route53::SETTINGS_HELP),
+                    ("route53", &mcdns_route53::settings_help()),
                     ("webhook", &mcdns_webhook::SETTINGS_HELP),
                 ]);
                 output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)

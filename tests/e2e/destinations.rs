@@ -55,7 +55,7 @@ impl Destinations {
         let mut command = Command::new(tools::COREDNS.path());
         let process = Kept::start(logged(command.env_clear().arg("-conf").arg(corefile), &scratch.file("log")));
         let api = route53.endpoint().trim_start_matches("http://").parse().expect("an address");
-        route53.set_rate(Some(5));
+        route53.set_throttling(true);
         let (zone, gates) = (route53.create_zone("example.com", false, &[]), [endpoint, api].map(Gate::start));
         Self { route53, gates, zone, etcd, coredns, _process: process, _scratch: scratch }
     }

@@ -17,11 +17,11 @@ use crate::{
 impl Account {
     /// All health checks of the account. If a page is cut short, missing checks are created again, and the next listing
     /// finds the duplicates; nothing that is in use is deleted.
-    pub(super) async fn health_checks(&self) -> Result<Vec<HealthCheck>, Trouble> {
+    pub(super) async fn health_checks(&self, urgency: Urgency) -> Result<Vec<HealthCheck>, Trouble> {
         let (mut found, mut marker) = (Vec::new(), None);
         for _ in 0..MOST_PAGES {
             let request = |client: Client| client.list_health_checks().set_marker(marker.clone()).send();
-            let page = self.call(Urgency::Background, READ_ATTEMPTS, request).await?;
+            let page = self.call(urgency, READ_ATTEMPTS, request).await?;
             found.extend(page.health_checks);
             if !page.is_truncated {
                 return Ok(found);
@@ -34,7 +34,7 @@ impl Account {
         Err(Trouble::Garbage("a list of health checks does not end".to_owned()))
     }
 
-    /// Creates a check and returns its ID. Repeating the call with the same reference creates no second one.
+    /// Creates a check and returns its ID. Without an answer, only a listing shows whether it exists.
     pub(super) async fn create_health_check(
         &self,
         reference: &str,
@@ -43,7 +43,7 @@ impl Account {
         let request = |client: Client| {
             client.create_health_check().caller_reference(reference).health_check_config(config.clone()).send()
         };
-        let created = self.call(Urgency::Change, READ_ATTEMPTS, request).await?.health_check;
+        let created = self.call(Urgency::Change, 1, request).await?.health_check;
         let id = created.map(|check| check.id).filter(|id| !id.is_empty());
         id.ok_or_else(|| Trouble::Garbage("the new health check has no ID".to_owned()))
     }
@@ -60,7 +60,7 @@ impl Account {
                 _ => Ok(()),
             }
         };
-        self.call(Urgency::Background, READ_ATTEMPTS, request).await
+        self.call(Urgency::Change, READ_ATTEMPTS, request).await
     }
 
     /// Those of at most ten checks that have a tag with this key.
@@ -69,7 +69,7 @@ impl Account {
             let request = client.list_tags_for_resources().resource_type(TagResourceType::Healthcheck);
             request.set_resource_ids(Some(ids.to_vec())).send()
         };
-        let sets = self.call(Urgency::Background, READ_ATTEMPTS, request).await?.resource_tag_sets.into_iter();
+        let sets = self.call(Urgency::Change, READ_ATTEMPTS, request).await?.resource_tag_sets.into_iter();
         let tagged = sets.filter(|set| set.tags().iter().any(|tag| tag.key() == Some(key)));
         Ok(tagged.filter_map(|set| set.resource_id).collect())
     }
@@ -80,6 +80,6 @@ impl Account {
             let request = client.change_tags_for_resource().resource_type(TagResourceType::Healthcheck);
             request.resource_id(id).set_add_tags(Some(tags.collect())).send()
         };
-        self.call(Urgency::Background, READ_ATTEMPTS, request).await.map(drop)
+        self.call(Urgency::Change, READ_ATTEMPTS, request).await.map(drop)
     }
 }

@@ -15,27 +15,28 @@
 
 mod calls;
 mod config;
+mod creation;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    hash::{BuildHasher as _, RandomState},
     sync::{MutexGuard, PoisonError},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
-use aws_sdk_route53::types::HealthCheckType;
 use aws_sdk_route53::types::{HealthCheck, ResourceRecordSet};
 use mcdns_dns::OwnerName;
 use mcdns_plan::{Change, CurrentZone, Group, RecordSet};
-use mcdns_publish::{Batch, Leadership, Outcome, PublishError};
+use mcdns_publish::{Batch, Leadership, PublishError};
 use sha2::{Digest, Sha256};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 pub(crate) use self::config::{of_address, of_host};
 use crate::{
     Route53,
     client::TAGGED_AT_ONCE,
+    limiter::Urgency,
+    quotas::Kind,
     reading::{self, Reading},
     trouble::Trouble,
     wire::HEALTH_CHECK,
@@ -50,6 +51,10 @@ const MANAGER_TAG: &str = "mcdns.io/manager";
 const REFUSAL_LIFETIME: Duration = Duration::from_mins(30);
 /// Most deletions between two steps of the loop, which waits for them.
 const DELETED_AT_ONCE: usize = 10;
+/// The pause of creations or deletions after one was throttled.
+const PAUSE: Duration = Duration::from_secs(2);
+/// How long maintenance keeps the loop waiting when it cannot make a call yet.
+const POLL: Duration = Duration::from_millis(50);
 
 /// The managed checks of one zone.
 #[derive(Debug, Default)]
@@ -184,7 +189,7 @@ impl Route53 {
             hosted_zone.clone_into(&mut checks.hosted_zone);
             checks.retire(self.retired_checks(apex, sets));
         });
-        match self.list_checks(apex).await {
+        match self.list_checks(Urgency::Background, apex).await {
             Err(Trouble::Forbidden(words)) => {
                 let why = format!("health checks cannot be listed: {words}");
                 self.with_checks(apex, |checks| checks.unlisted = Some(why));
@@ -197,8 +202,8 @@ impl Route53 {
         Ok(reading)
     }
 
-    async fn list_checks(&self, apex: &OwnerName) -> Result<(), Trouble> {
-        let mut listed = self.account.health_checks().await?;
+    async fn list_checks(&self, urgency: Urgency, apex: &OwnerName) -> Result<(), Trouble> {
+        let mut listed = self.account.health_checks(urgency).await?;
         self.with_checks(apex, |checks| {
             let managers = self.settings.ownership.former_owners.iter().map(String::as_str);
             let managers = managers.chain([self.manager.as_str()]);
@@ -206,78 +211,6 @@ impl Route53 {
             listed.retain(|check| prefixes.iter().any(|prefix| check.caller_reference.starts_with(prefix)));
             checks.replace(listed);
         });
-        Ok(())
-    }
-
-    /// Creates the checks that a batch needs, and returns the outcome of each change that has to do without.
-    pub(crate) async fn create_checks(&self, batch: &Batch) -> BTreeMap<OwnerName, Outcome> {
-        let (mut outcomes, mut failure) = (BTreeMap::new(), None);
-        for group in batch.changes.iter().filter_map(Change::after) {
-            let mut obstacle = None;
-            for description in descriptions(group) {
-                if self.with_checks(&batch.apex, |checks| checks.ids.contains_key(description)) {
-                    continue;
-                }
-                let refusal = || self.with_checks(&batch.apex, |checks| checks.obstacle(group));
-                if failure.is_none() && refusal().is_none() {
-                    failure = self.create_check(batch, description).await.err();
-                }
-                // After a refusal, the loop plans the name again, and the translation does without checks.
-                obstacle = failure.clone().map(Outcome::Left).or_else(|| refusal().map(Outcome::Unknown));
-                if obstacle.is_some() {
-                    break;
-                }
-            }
-            outcomes.extend(obstacle.map(|outcome| (group.owner().clone(), outcome)));
-        }
-        outcomes
-    }
-
-    /// Creates a check, or notes why Route 53 refuses to.
-    async fn create_check(&self, batch: &Batch, description: &String) -> Result<(), PublishError> {
-        let (apex, _turn) = (&batch.apex, self.checking.lock().await);
-        if self.with_checks(apex, |checks| checks.is_incomplete) {
-            self.list_checks(apex).await.map_err(|trouble| trouble.for_loop(apex))?;
-        }
-        if self.with_checks(apex, |checks| checks.ids.contains_key(description)) {
-            return Ok(());
-        }
-        if !batch.leadership.holds() {
-            return Err(PublishError::NotLeader);
-        }
-        let prefix = self.with_checks(apex, |checks| {
-            (checks.is_incomplete, checks.needs_maintenance) = (true, true);
-            reference_prefix(self.manager.as_str(), &checks.hosted_zone, apex)
-        });
-        let reference = format!("{prefix}{:016x}", RandomState::new().hash_one(SystemTime::now()));
-        let config = config::parse(description);
-        let created = match &config {
-            Some(config) => self.account.create_health_check(&reference, config).await,
-            None => Err(Trouble::Refused(vec![format!("`{description}` is incomplete")])),
-        };
-        let (refused, words) = match created {
-            Ok(id) => {
-                info!(publisher = self.name, zone = %apex, id, check = description, "health check created");
-                if config.is_some_and(|config| config.r#type == HealthCheckType::Https) {
-                    info!(publisher = self.name, id, "Route 53 checks with at most TLS 1.2; the target must accept it");
-                }
-                self.with_checks(apex, |checks| {
-                    checks.is_incomplete = false;
-                    checks.existing.insert(id.clone());
-                    checks.ids.insert(description.clone(), id);
-                });
-                return Ok(());
-            }
-            Err(Trouble::Forbidden(words)) => (None, words),
-            Err(Trouble::Refused(texts)) => {
-                let words = texts.join("; ");
-                ((!words.contains("TooManyHealthChecks")).then(|| description.clone()), words)
-            }
-            Err(trouble) => return Err(trouble.for_loop(apex)),
-        };
-        warn!(publisher = self.name, zone = %apex, check = description, words, "health check not created");
-        let why = format!("a health check cannot be created: {words}");
-        self.with_checks(apex, |checks| checks.refusals.insert(refused, (Instant::now(), why)));
         Ok(())
     }
 
@@ -305,14 +238,25 @@ impl Route53 {
         if !self.checks().get(apex).is_some_and(|checks| checks.needs_maintenance) {
             return false;
         }
-        let _turn = self.checking.lock().await;
+        let Some(_turn) = self.checking.try_lock().ok().filter(|_| self.has_spare(Kind::DeleteCheck)) else {
+            sleep(POLL).await;
+            return true;
+        };
         let progress = self.maintain_some(apex, zone, leadership).await.unwrap_or_else(|trouble| {
+            if matches!(trouble, Trouble::Throttled(_)) {
+                self.account.limiter.pause(Kind::DeleteCheck, PAUSE);
+                return Progress::More;
+            }
             let error = trouble.for_loop(apex);
             warn!(publisher = self.name, zone = %apex, %error, "cannot delete or tag health checks");
             Progress::Done
         });
         self.with_checks(apex, |checks| checks.needs_maintenance = progress != Progress::Done);
         progress == Progress::More
+    }
+
+    fn has_spare(&self, kind: Kind) -> bool {
+        self.account.limiter.time_until_spare(kind, 1).is_zero()
     }
 
     async fn maintain_some(
@@ -322,14 +266,15 @@ impl Route53 {
         leadership: &dyn Leadership,
     ) -> Result<Progress, Trouble> {
         if self.with_checks(apex, |checks| checks.is_incomplete) {
-            self.list_checks(apex).await?;
+            self.list_checks(Urgency::Change, apex).await?;
         }
         if let Some(change) = self.with_checks(apex, |checks| checks.released_by.clone()) {
             // As for records, a change that cannot be followed counts as in force.
-            if self.account.in_sync(&change).await == Ok(false) {
-                return Ok(Progress::Waiting);
+            match self.account.in_sync(Urgency::Change, &change).await {
+                Ok(false) => return Ok(Progress::Waiting),
+                Err(trouble @ Trouble::Throttled(_)) => return Err(trouble),
+                _ => self.with_checks(apex, |checks| checks.released_by = None),
             }
-            self.with_checks(apex, |checks| checks.released_by = None);
         }
         let unused = self.with_checks(apex, |checks| checks.unused(zone));
         if let Some(fence) = leadership.fence().filter(|_| !unused.is_empty()) {
@@ -342,7 +287,11 @@ impl Route53 {
             }
             renewal.map_err(Trouble::Lease)?;
         }
-        for id in &unused {
+        for (index, id) in unused.iter().enumerate() {
+            // The first one always goes, because the renewal may have taken the spare request.
+            if index > 0 && !self.has_spare(Kind::DeleteCheck) {
+                break;
+            }
             if !leadership.holds() {
                 return Ok(Progress::Done);
             }
@@ -352,6 +301,7 @@ impl Route53 {
                 checks.existing.remove(id);
                 checks.is_incomplete = true;
             });
+            self.account.limiter.spend(Kind::DeleteCheck);
             self.account.delete_health_check(id).await?;
             self.with_checks(apex, |checks| checks.is_incomplete = false);
             info!(publisher = self.name, zone = %apex, id, "health check deleted");
@@ -380,6 +330,9 @@ impl Route53 {
                 self.account.tag_health_check(&id, &tags).await?;
             }
             self.with_checks(apex, |checks| checks.tagged.insert(id));
+            if !self.has_spare(Kind::Requests) {
+                break;
+            }
         }
         Ok(Progress::More)
     }

@@ -23,7 +23,7 @@ use crate::common::{APEX, Place, manager, name, wishes};
 /// Longest time that a test waits for an event.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-fn many(count: usize) -> Wishes {
+pub(crate) fn many(count: usize) -> Wishes {
     let lines: Vec<String> =
         (0..count).map(|index| format!("n{index} 60 A 10.0.{}.{}", index / 250, index % 250)).collect();
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
@@ -125,16 +125,16 @@ async fn publishers_of_one_account_stay_below_its_rate_together() {
 }
 
 #[rstest]
-#[case::throttled(Fault::Throttled)]
-#[case::busy(Fault::PriorRequestNotComplete)]
+#[case::throttled(Fault::Throttled, 3)]
+#[case::busy(Fault::PriorRequestNotComplete, 1)]
 #[tokio::test]
-async fn not_now_is_asked_again_and_changes_nothing_twice(#[case] fault: Fault) {
+async fn not_now_is_asked_again_and_changes_nothing_twice(#[case] fault: Fault, #[case] batches: usize) {
     let place = Place::new();
     let mut writer = place.writer(&json!({}));
     writer.converge(&Wishes::default()).await;
     place.service.fail("ChangeResourceRecordSets", fault, 2);
     let step = writer.step(&many(3), Scope::Zone).await;
-    assert_eq!((step.done, step.error, step.calls), (3, None, 1));
+    assert_eq!((step.done, step.error, step.calls), (3, None, batches));
     assert_eq!(place.calls("ChangeResourceRecordSets"), 3);
     assert_eq!(place.service.batches(&place.zone).len(), 1);
 }
@@ -149,6 +149,7 @@ async fn a_throttle_without_end_is_told_and_nothing_is_in_doubt() {
     let error = publisher.apply(&batch).await.expect_err("throttled");
     assert!(matches!(&error, PublishError::Throttled { words, .. } if words == "Throttling: Rate exceeded"), "{error}");
     assert!(!error.leaves_doubt());
+    assert_eq!(place.calls("ChangeResourceRecordSets"), 1, "the loop decides what goes next");
     assert!(place.service.batches(&place.zone).is_empty());
 }
 

@@ -126,11 +126,10 @@ async fn no_check_leaks_after_a_crash_at_any_call(#[case] afterwards: Option<&st
 #[tokio::test]
 async fn lost_answers_create_no_second_check() {
     let (place, federation) = (Place::new(), federation());
-    place.service.fail("CreateHealthCheck", Fault::CutAfter, 3);
+    place.service.fail("CreateHealthCheck", Fault::CutAfter, 1);
     let mut writer = place.writer(&managed());
     let step = writer.step(&federation.source(), Scope::Zone).await;
-    assert_eq!((step.again, step.done), ([name(GLOBAL)].into(), 4), "the other names are published");
-    writer.step(&federation.source(), Scope::Names([name(GLOBAL)].into())).await;
+    assert!(step.again.is_empty() && step.error.is_none(), "{step:?}");
     assert_eq!(checked(&place), "1! 2! 3!");
 }
 

@@ -9,6 +9,7 @@ mod health_checks;
 mod lease;
 mod partial;
 mod policies;
+mod quotas;
 mod records;
 mod refusals;
 mod routing;

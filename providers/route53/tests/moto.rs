@@ -50,6 +50,7 @@ async fn moto_understands_what_we_ask() {
         "region": "us-east-1",
         "credentialsFile": credentials.path(),
         "requestsPerSecond": 100_000,
+        "quotas": support::route53::unlimited_quotas(),
     });
     let publisher = || mcdns_route53::publisher("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
     let mut writer = Writer::new(publisher(), name(APEX));
@@ -120,6 +121,7 @@ async fn moto_changes_between_plain_records_and_each_policy() {
             "region": "us-east-1",
             "credentialsFile": credentials.path(),
             "requestsPerSecond": 100_000,
+            "quotas": support::route53::unlimited_quotas(),
             "zoneIds": [zone.expect("a zone").hosted_zone.expect("a zone").id],
             "managedHealthChecks": true,
         });

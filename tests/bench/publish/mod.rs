@@ -1,6 +1,7 @@
 //! Publishing: from what is wanted to what other systems hold and answer.
 
 mod etcd;
+pub(crate) mod outage;
 mod route53;
 mod skydns;
 

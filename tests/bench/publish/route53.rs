@@ -1,8 +1,8 @@
-//! A zone in a Route 53 that is part of this program, answers five requests a second, and takes nothing that the real
-//! one would refuse.
+//! The requests that a large zone needs in the strict fake of Route 53, with a raised quota of changes.
 
 use std::{
     fs,
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -17,7 +17,7 @@ use mcdns_publish::{
     PublishedZone, Publisher, Scope, Step,
     battery::{Wishes, wish},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use support::{
     federation::APEX,
     route53::{Change, Route53},
@@ -31,9 +31,11 @@ use crate::{
 };
 
 const NAMES: usize = 10_000;
-/// Requests a second of an account (Route 53 Developer Guide, "Quotas").
-const RATE: u32 = 5;
-/// Records and characters of a request (the same).
+/// A raised burst of changes. With AWS's default, the first publication alone takes more than three minutes.
+const BURST: u32 = 1_000_000;
+pub(super) const CREDENTIALS: &str =
+    "[default]\naws_access_key_id = AKIAIOSFODNN7EXAMPLE\naws_secret_access_key = secret\n";
+/// Records and characters of a request (Route 53 Developer Guide, "Quotas").
 const RECORDS: usize = 1_000;
 const CHARACTERS: usize = 32_000;
 /// How long a change is PENDING: of the order that Amazon tells of, and short enough to wait for.
@@ -47,16 +49,13 @@ const STRIDE: usize = 300;
 pub(super) async fn measure(report: &mut Report) -> anyhow::Result<()> {
     let service = Route53::start();
     service.set_quota(10 * NAMES);
-    service.set_rate(Some(RATE));
+    service.set_throttling(true);
+    service.set_bucket("changes", BURST, 100.0);
     service.set_pending(PENDING);
     let id = service.create_zone(APEX, false, &[]);
     let credentials = tempfile::NamedTempFile::new().context("no temporary file")?;
-    fs::write(
-        credentials.path(),
-        "[default]\naws_access_key_id = AKIAIOSFODNN7EXAMPLE\naws_secret_access_key = secret\n",
-    )?;
-    let section = json!({"endpoint": service.endpoint(), "stsEndpoint": service.endpoint(), "region": "us-east-1",
-        "credentialsFile": credentials.path(), "requestsPerSecond": RATE});
+    fs::write(credentials.path(), CREDENTIALS)?;
+    let section = section(&service, credentials.path(), &json!({"changes": {"burst": BURST}}));
     let apex: OwnerName = APEX.parse()?;
     let made = mcdns_route53::publisher("aws", std::slice::from_ref(&apex), &manager()?, &section);
     let publisher = made.map_err(|faults| anyhow!(faults.join("; ")))?;
@@ -68,6 +67,12 @@ pub(super) async fn measure(report: &mut Report) -> anyhow::Result<()> {
     let mut wishes = wishes(NAMES)?;
     first(report, &service, &id, &mut zone, &wishes).await?;
     changes(report, &service, &publisher, &mut zone, &mut wishes).await
+}
+
+/// The settings of a publisher that reaches only the fake.
+pub(super) fn section(service: &Route53, credentials: &Path, quotas: &Value) -> Value {
+    json!({"endpoint": service.endpoint(), "stsEndpoint": service.endpoint(), "region": "us-east-1",
+        "credentialsFile": credentials, "quotas": quotas})
 }
 
 /// Everything from nothing: how many requests, and how many it takes at least.
@@ -88,7 +93,7 @@ async fn first(
     let measured = format!("{ratio:.2} times: {} batches, {least} at least, {seconds:.1} s", batches.len());
     report.at_most("10,000 names to Route 53 from nothing", "at most 1.05 times the minimum", 1.05, ratio, measured);
     let throttled = service.throttled();
-    report.information(format!("requests that it refuses meanwhile as above {RATE} a second"), throttled.to_string());
+    report.information("requests that it throttles meanwhile", throttled.to_string());
     Ok(())
 }
 
@@ -125,8 +130,6 @@ async fn changes(
         polls += made("GetChange");
         most = most.max(all - made("GetChange"));
         ensure!(made("ChangeResourceRecordSets") > 0, "change {change} was not sent");
-        // The second of the requests before is over.
-        tokio::time::sleep(Duration::from_secs(1)).await;
     }
     progress(format_args!("{CHANGES} changes of one name each"));
     let what = "one name changes in a zone of 10,000 in Route 53";

@@ -133,7 +133,7 @@ fn settle(inner: &mut Inner, asked: &Asked) -> (Result<String, Refusal>, Option<
     let fault = inner.fault(action);
     let refusal = match &fault {
         Some(fault) => refusal(fault, &identity, action, zone_id.as_deref()),
-        None if sts_form.is_none() && inner.too_many() => Some(Refusal::throttled()),
+        None if sts_form.is_none() && inner.too_many(action) => Some(Refusal::throttled()),
         None => None,
     };
     let without_effect = matches!(fault, Some(Fault::Hang | Fault::Cut | Fault::Garbage));
@@ -413,6 +413,10 @@ fn change(inner: &mut Inner, zone_id: &str, body: &str) -> Result<String, Refusa
     let now = Instant::now();
     if inner.busy.get(zone_id).is_some_and(|&until| now < until) {
         return Err(Refusal::prior_request());
+    }
+    let cost = changes.iter().map(|change| if change.action == batch::Action::Upsert { 2 } else { 1 }).sum();
+    if !inner.buckets.take("changes", cost, now) {
+        return Err(Refusal::throttled());
     }
     if let Some(problem) = changes.iter().find_map(|change| inner.refused.get(&change.set.name)) {
         return Err(Refusal::invalid_batch(std::slice::from_ref(problem)));

@@ -17,7 +17,7 @@
 //! * Names come back in lower case with octal codes (`\052`), lists sorted by reversed labels, in pages of at most 300. An
 //!   UPSERT that says the same in other words (`2001:0db8::1`) leaves the old words.
 //! * Changes are [PENDING](Route53::set_pending) for a while, a zone is [busy](Route53::set_busy) for a while, an account
-//!   has so many [requests a second](Route53::set_rate).
+//!   has [token buckets](Route53::set_throttling) for requests, changes and health checks.
 //! * Health checks have a quota, need public addresses, and use up their caller reference. [`Query`] gives the answers that
 //!   routed sets, aliases and health checks lead to.
 //! * Requests are signed for `route53` in its region, `us-east-1` as a rule; that the signature itself is right is not checked.
@@ -31,6 +31,7 @@
 mod alias;
 mod answer;
 mod batch;
+mod buckets;
 mod health;
 mod name;
 mod policy;
@@ -58,7 +59,7 @@ pub use self::{
     record::{AliasTarget, RecordSet, Routing},
     resolve::Query,
 };
-use self::{health::HealthChecks, name::Name, policy::Policy, zone::Zone};
+use self::{buckets::Buckets, health::HealthChecks, name::Name, policy::Policy, zone::Zone};
 
 /// Sets that a zone may have unless Amazon raises it (Route 53 Developer Guide, "Quotas").
 const QUOTA: usize = 10_000;
@@ -144,6 +145,7 @@ struct Inner {
     pending: Duration,
     busy_for: Duration,
     rate: Option<u32>,
+    buckets: Buckets,
     quota: usize,
     /// When the requests of the last second came.
     recent: VecDeque<Instant>,
@@ -300,7 +302,7 @@ impl Route53 {
         self.lock().log.clone()
     }
 
-    /// Requests that were one too many in their second.
+    /// Requests that were answered with `Throttling`.
     pub fn throttled(&self) -> usize {
         self.lock().log.iter().filter(|call| call.refused.as_deref() == Some("Throttling")).count()
     }
@@ -321,7 +323,20 @@ impl Route53 {
         self.lock().busy_for = busy;
     }
 
-    /// How many requests are answered in any second: all unless set; the service has 5.
+    /// Turns on AWS's token buckets, all full, or removes all buckets.
+    pub fn set_throttling(&self, is_on: bool) {
+        self.lock().buckets = Buckets::default();
+        for (name, capacity, per_second) in buckets::AWS.into_iter().filter(|_| is_on) {
+            self.set_bucket(name, capacity, per_second);
+        }
+    }
+
+    /// Sets and fills one bucket: `requests`, `changes`, or that of an action.
+    pub fn set_bucket(&self, name: &'static str, capacity: u32, per_second: f64) {
+        self.lock().buckets.set(name, capacity, per_second);
+    }
+
+    /// How many requests are answered in any second, whatever the buckets hold: all unless set.
     pub fn set_rate(&self, rate: Option<u32>) {
         self.lock().rate = rate;
     }
@@ -391,6 +406,7 @@ impl Inner {
             pending: Duration::ZERO,
             busy_for: Duration::ZERO,
             rate: None,
+            buckets: Buckets::default(),
             quota: QUOTA,
             recent: VecDeque::new(),
             faults: Vec::new(),
@@ -418,10 +434,13 @@ impl Inner {
         Some(fault)
     }
 
-    /// True if this request is one too many in the last second.
-    fn too_many(&mut self) -> bool {
-        let Some(rate) = self.rate else { return false };
+    /// True if this request finds a bucket empty, or is one too many in the last second.
+    fn too_many(&mut self, action: &str) -> bool {
         let now = Instant::now();
+        if !(self.buckets.take("requests", 1, now) && self.buckets.take(action, 1, now)) {
+            return true;
+        }
+        let Some(rate) = self.rate else { return false };
         while self.recent.front().is_some_and(|&then| now.duration_since(then) >= Duration::from_secs(1)) {
             self.recent.pop_front();
         }
@@ -431,6 +450,12 @@ impl Inner {
         }
         full
     }
+}
+
+/// The provider's setting `quotas` for a service that does not throttle.
+pub fn unlimited_quotas() -> serde_json::Value {
+    let most = serde_json::json!({"burst": 1_000_000, "perSecond": 1_000_000});
+    serde_json::json!({"changes": most, "createHealthCheck": most, "deleteHealthCheck": most})
 }
 
 fn lock(inner: &Mutex<Inner>) -> MutexGuard<'_, Inner> {

@@ -83,6 +83,7 @@ impl Place {
             "region": "us-east-1",
             "credentialsFile": self.credentials.path(),
             "requestsPerSecond": 100_000,
+            "quotas": route53::unlimited_quotas(),
         });
         if let (Some(section), Some(more)) = (section.as_object_mut(), more.as_object()) {
             section.extend(more.clone());

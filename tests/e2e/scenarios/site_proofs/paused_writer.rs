@@ -39,7 +39,7 @@ fn the_write_of_a_deposed_holder_fails() {
         proof.until_everywhere(&running, "current", &current);
 
         // Throttling must not be the reason for the failure.
-        proof.destinations.route53.set_rate(None);
+        proof.destinations.route53.set_throttling(false);
         let (taken_over, calls) = (proof.destinations.mark(), proof.destinations.route53.log().len());
         for gate in gates {
             gate.release();

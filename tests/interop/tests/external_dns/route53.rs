@@ -116,6 +116,7 @@ impl Place {
             "region": "us-east-1",
             "credentialsFile": self.credentials.path(),
             "requestsPerSecond": 100_000,
+            "quotas": support::route53::unlimited_quotas(),
             "ownership": ownership,
         });
         let (apex, manager): (OwnerName, ManagerId) =

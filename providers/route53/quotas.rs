@@ -1,0 +1,88 @@
+//! The setting `quotas`: the token buckets of an account.
+//!
+//! The defaults are from the Route 53 Developer Guide, "Throttling for Amazon Route 53 API requests".
+
+use mcdns_plan::RateLimit;
+use serde::Deserialize;
+
+/// The largest burst and rate.
+const MAX: f64 = 1_000_000.0;
+/// Change tokens that batches leave: enough to renew ten leases at once.
+const LEASE_RESERVE: u32 = 20;
+
+/// What a bucket of calls counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Requests,
+    CreateCheck,
+    DeleteCheck,
+}
+
+/// The capacity and refill of a bucket.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Quota {
+    pub burst: u32,
+    pub per_second: f64,
+}
+
+/// The figures that differ from AWS's defaults.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default, expecting = "a mapping")]
+pub(crate) struct Quotas {
+    requests: Override,
+    changes: Override,
+    create_health_check: Override,
+    delete_health_check: Override,
+}
+
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "a mapping of burst and perSecond")]
+struct Override {
+    burst: Option<u32>,
+    per_second: Option<f64>,
+}
+
+impl Quotas {
+    /// The quotas in the order of [`Kind`]. A `requestsPerSecond` above AWS's defaults implies that they were raised.
+    pub(crate) fn resolve(&self, requests_per_second: Option<u32>) -> [Quota; 3] {
+        let requests = requests_per_second.unwrap_or_default();
+        [
+            (self.requests, requests.max(50), f64::from(requests.max(10))),
+            (self.create_health_check, 50, 0.5),
+            (self.delete_health_check, 15, 3.0),
+        ]
+        .map(|(set, burst, rate)| Quota {
+            burst: set.burst.unwrap_or(burst),
+            per_second: set.per_second.unwrap_or(rate),
+        })
+    }
+
+    /// The part of the bucket of changes that batches may use.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is validated")]
+    pub(crate) fn changes(&self) -> RateLimit {
+        let (burst, per_second) = (self.changes.burst.unwrap_or(1500), self.changes.per_second.unwrap_or(100.0));
+        RateLimit { capacity: burst - LEASE_RESERVE.min(burst / 10), per_second: per_second as u32 }
+    }
+
+    /// `KEY: what is wrong; help: what would be right`, for each figure that is out of range.
+    pub(crate) fn faults(&self) -> Vec<String> {
+        let mut faults = Vec::new();
+        // The lowest rates leave room beside the renewals of leases.
+        for (bucket, set, least_rate) in [
+            ("requests", self.requests, 1.0),
+            ("changes", self.changes, 10.0),
+            ("createHealthCheck", self.create_health_check, 0.01),
+            ("deleteHealthCheck", self.delete_health_check, 0.01),
+        ] {
+            for (key, value, least) in
+                [("burst", set.burst.map(f64::from), 1.0), ("perSecond", set.per_second, least_rate)]
+            {
+                if let Some(value) = value.filter(|value| !(least..=MAX).contains(value)) {
+                    let help = format!("write a number from {least} to {MAX}");
+                    faults.push(format!("quotas.{bucket}.{key}: {value} is out of range; help: {help}"));
+                }
+            }
+        }
+        faults
+    }
+}

@@ -1,0 +1,178 @@
+//! Publishing under token buckets.
+
+use std::sync::Arc;
+
+use mcdns_core::{
+    model::Timestamp,
+    plan::{GuardOptions, PlanOptions},
+    records::EmptyLevels,
+};
+use mcdns_publish::{Destination, Leadership, Publishing, Scope, Timing, battery::TestSite};
+use rstest::rstest;
+use serde_json::json;
+use support::route53::Fault;
+use tokio::sync::watch;
+
+use crate::{
+    calls::many,
+    common::{
+        APEX, Place,
+        federation::{Federation, GLOBAL, policy},
+        manager, name, wishes,
+    },
+    policies::{THREE, managed, published, until},
+};
+
+const HOST: &str = "www.example.com.";
+const FIVE: &str = "a r 52.0.0.1; b r 52.0.0.2; c r 52.0.0.3; d r 52.0.0.4; e r 52.0.0.5";
+
+fn tokens(place: &Place) -> usize {
+    place.service.batches(&place.zone).iter().map(Vec::len).sum()
+}
+
+#[tokio::test]
+async fn a_publication_beyond_the_burst_is_not_throttled() {
+    let place = Place::new();
+    place.service.set_bucket("changes", 200, 1000.0);
+    place.writer(&json!({"quotas": {"changes": {"burst": 200, "perSecond": 1000}}})).converge(&many(150)).await;
+    assert_eq!((tokens(&place), place.service.throttled()), (300, 0));
+}
+
+#[tokio::test]
+async fn a_name_may_cost_more_than_the_burst() {
+    let place = Place::new();
+    let mut writer = place.writer(&json!({"quotas": {"changes": {"burst": 1}}}));
+    writer.converge(&many(2)).await;
+    writer.converge(&wishes(&["n0 60 A 192.0.2.1", "n1 60 A 192.0.2.2"])).await;
+    assert_eq!(tokens(&place), 8);
+}
+
+#[tokio::test]
+async fn a_refusal_that_empties_the_bucket_is_still_bisected() {
+    let place = Place::new();
+    place.service.set_bucket("changes", 16, 100.0);
+    place.service.refuse("n0.example.com", Some("no reason"));
+    let mut writer = place.writer(&json!({"quotas": {}}));
+    assert_eq!((writer.step(&many(8), Scope::Zone).await.done, writer.zone.quarantine().len()), (7, 1));
+}
+
+#[tokio::test]
+async fn the_cost_of_a_plan_is_what_it_spends() {
+    let (place, federation) =
+        (Place::new(), Federation::service("a r 52.0.0.1 2600::1; b s 52.0.0.2 2600::2; c s 52.0.0.3 2600::3"));
+    let mut writer = place.writer(&managed());
+    for words in ["", "weights=a:1+b:2", "check tiers=a+b weights=*:1", "check", "tiers=c"] {
+        federation.set_policy(Some(policy(words)));
+        let plan = writer.zone.preview(&federation.source(), Timestamp(0)).await.expect("a plan");
+        let cost: u32 = plan.changes.iter().map(|change| writer.publisher.cost(&name(APEX), change)).sum();
+        let before = tokens(&place);
+        writer.settle(&federation).await;
+        assert_eq!(tokens(&place) - before, cost as usize, "{words}");
+    }
+}
+
+#[tokio::test]
+async fn a_late_writer_fails_if_a_successor_rewrote_another_set() {
+    let place = Place::new();
+    let names = |v4: u8, v6: u8| wishes(&[&format!("www 60 A 192.0.2.{v4}"), &format!("www 60 AAAA 2001:db8::{v6}")]);
+    let mut late = place.writer(&json!({}));
+    late.converge(&names(1, 1)).await;
+    place.writer(&json!({})).converge(&names(1, 2)).await;
+    assert_eq!(late.change(&names(9, 1), &[HOST]).await.done, 0);
+}
+
+/// A linked site that has published five weighted sets.
+async fn linked() -> (Place, Federation, TestSite) {
+    let (place, federation) = (Place::new(), Federation::ingress(&["www.example.com"], FIVE));
+    federation.set_policy(Some(policy("weights=*:1")));
+    let publisher = place.publisher(&json!({"quotas": {"changes": {"perSecond": 10}}}));
+    let mut site = TestSite::new(publisher, manager(), name(APEX), "a", &["a", "b"]);
+    site.run(1).await;
+    assert_eq!(site.publish(&federation.source()).await.done, 1);
+    (place, federation, site)
+}
+
+#[rstest]
+#[case::removed("e r")]
+#[case::changed("e r 52.0.0.9")]
+#[case::added("f r 52.0.0.6")]
+#[tokio::test]
+async fn a_lease_holder_skips_unchanged_sets_of_its_own_names(
+    #[case] cluster: &str,
+    #[values(false, true)] is_taken: bool,
+) {
+    let (place, federation, mut site) = linked().await;
+    for mut set in
+        place.service.records(&place.zone).into_iter().filter(|set| is_taken && set.name.starts_with("_owner"))
+    {
+        set.values[0] = set.values[0].replace("prod", "other");
+        place.service.put_foreign(&place.zone, set);
+    }
+    federation.set_clusters(cluster);
+    let before = tokens(&place);
+    site.zone.converge(&federation.source(), Scope::Names([name(HOST)].into()), Timestamp(0)).await;
+    assert_eq!(tokens(&place) - before, if is_taken { 0 } else { 4 + 2 });
+    assert_eq!(site.publish(&federation.source()).await.done, 0);
+}
+
+#[tokio::test]
+async fn a_lease_is_renewed_with_an_empty_budget_and_after_throttling() {
+    let (place, _, mut site) = linked().await;
+    site.zone.publisher().budget().expect("a budget").spend(u32::MAX);
+    place.service.fail("ChangeResourceRecordSets", Fault::Throttled, 2);
+    let before = tokens(&place);
+    site.run(11).await;
+    assert!(tokens(&place) > before && site.lease.status().is_held && site.lease.status().error.is_none());
+}
+
+#[rstest]
+#[case::no_tokens(json!({"createHealthCheck": {"burst": 1, "perSecond": 0.01}}), None)]
+#[case::throttled(json!({}), Some(Fault::Throttled))]
+#[case::failing(json!({}), Some(Fault::InternalFailure))]
+#[tokio::test]
+async fn a_name_that_waits_for_checks_answers_and_fails_over(
+    #[case] quotas: serde_json::Value,
+    #[case] fault: Option<Fault>,
+) {
+    let (place, federation) = (Place::new(), Federation::service(THREE));
+    federation.set_policy(Some(policy("check tiers=a+b weights=a:3+b:1+c:1")));
+    if let Some(fault) = fault.clone() {
+        place.service.fail("CreateHealthCheck", fault, u32::MAX);
+    }
+    let destination = Destination {
+        publisher: place.publisher(&json!({"managedHealthChecks": true, "quotas": quotas})),
+        zones: vec![name(APEX)],
+        beside: Vec::new(),
+        options: PlanOptions::default(),
+        empty_levels: EmptyLevels::Omit,
+    };
+    let (leadership, guard): (Arc<dyn Leadership>, _) = (Arc::new(watch::channel(true).1), GuardOptions::default());
+    let publishing =
+        Publishing::start(vec![destination], &manager(), &federation.shared(), &leadership, guard, Timing::default());
+    until(|| place.global("") == "1 75%, 2 25%").await;
+    for (failing, expected) in [(&["52.0.0.1"][..], "2 100%"), (&["52.0.0.1", "52.0.0.2"], "3 100%")] {
+        let update = federation.fail(failing);
+        publishing.observed(&federation.engine(), &update);
+        until(|| place.global("") == expected).await;
+    }
+    if fault.is_some() {
+        place.service.mend();
+        until(|| place.global("52.0.0.2") == "1 100%").await;
+    }
+    assert_eq!(place.calls("DeleteHealthCheck"), 0);
+    place.assert_no_gap(&[GLOBAL]);
+}
+
+#[tokio::test]
+async fn checks_beyond_the_bursts_are_all_created_and_deleted() {
+    let (federation, quota) = (Federation::service(FIVE), json!({"burst": 1, "perSecond": 20}));
+    let section =
+        json!({"managedHealthChecks": true, "quotas": {"createHealthCheck": quota, "deleteHealthCheck": quota}});
+    let (place, mut writer) = published(&federation, policy("check"), &section).await;
+    assert_eq!((place.calls("CreateHealthCheck"), &*place.global("52.0.0.2")), (5, "1 3 4 5 100%"));
+    place.service.fail("DeleteHealthCheck", Fault::Throttled, 1);
+    federation.set_policy(None);
+    writer.settle(&federation).await;
+    assert!(place.service.health_checks().is_empty());
+    place.assert_no_gap(&[GLOBAL]);
+}

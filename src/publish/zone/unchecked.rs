@@ -1,0 +1,59 @@
+//! Publishes a name without the provider's health checks while it waits for them.
+//!
+//! The checked form keeps failing addresses, so no part of it is safe without its checks. The interim form has the
+//! targets that mcdns's own checks leave. The checked form stays in the queue, and replaces it in one change.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, Group, Policy, type_family, urgencies};
+
+use super::{PublishedZone, WantedSource, is_same, references::References};
+
+impl PublishedZone {
+    /// The names of the changes that need new checks.
+    pub(super) fn lacking_checks<'a>(&self, changes: impl IntoIterator<Item = &'a Change>) -> BTreeSet<OwnerName> {
+        let lacks = |change: &&Change| self.publisher.missing_checks(&self.apex, std::slice::from_ref(*change)) > 0;
+        changes.into_iter().filter(lacks).map(|change| change.owner().clone()).collect()
+    }
+
+    /// Makes these queued names as urgent as their interim changes.
+    pub(super) async fn promote_unchecked(&mut self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) {
+        let changes = self.unchecked_changes(source, names).await;
+        for (change, urgency) in changes.iter().zip(urgencies(&self.apex, &changes)) {
+            self.queue.promote(change.owner(), urgency);
+        }
+    }
+
+    /// The batch with interim changes, unless all its checks can be created at once.
+    pub(super) async fn with_unchecked(&self, source: &dyn WantedSource, batch: Vec<Arc<Change>>) -> Vec<Arc<Change>> {
+        let changes: Vec<&Change> = batch.iter().map(|change| &**change).collect();
+        if self.publisher.setup_time(&self.apex, &changes).is_zero() {
+            return batch;
+        }
+        let interim = self.unchecked_changes(source, &self.lacking_checks(changes)).await;
+        let mut interim: HashMap<_, _> = interim.into_iter().map(|change| (change.owner().clone(), change)).collect();
+        batch.into_iter().map(|change| interim.remove(change.owner()).map_or(change, Arc::new)).collect()
+    }
+
+    async fn unchecked_changes(&self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) -> Vec<Change> {
+        // With create-only, the interim form would stay for ever, and keep addresses that fail later.
+        let applies = !names.is_empty() && self.options.policy != Policy::CreateOnly;
+        let Some(current) = self.current.as_ref().filter(|_| applies) else { return Vec::new() };
+        let Ok((mut plan, _)) = self.draft_as(source, Some(names), current, false).await else { return Vec::new() };
+        let others = |group: &Group| group.filtered(|set| type_family(set.record_type) != RecordType::A);
+        let held = self.last.held_names().cloned().collect();
+        let references = References { zone: self, current, held: &held };
+        plan.changes.retain(|change| {
+            // The guard has passed the queued change, so this one may differ only in its targets.
+            let queued = self.queue.get(change.owner()).and_then(|entry| entry.change.after()).map(others);
+            change.after().zip(queued).is_some_and(|(after, queued)| others(after) == queued && *after != queued)
+                && references.blocker(change).is_none()
+                && self.quarantine.get(change.owner()).is_none_or(|refused| !is_same(&refused.change, change))
+        });
+        plan.changes
+    }
+}
