@@ -24,7 +24,7 @@ pub(crate) struct Benchmarks {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u32>,
-    /// With `scale`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale` and `memory`: only the shapes whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// Also build from nothing, in a folder of its own, and say how long that took.
@@ -50,6 +50,8 @@ pub(crate) enum Benchmark {
     Console,
     /// How CPU time and memory grow with each dimension of the input.
     Scale,
+    /// Memory and start time with large directories, against gdnsd and Knot.
+    Memory,
     /// From API servers to answers, and what that costs.
     Control,
     /// Start, memory and latency with names that are discovered from labels.
@@ -60,8 +62,12 @@ pub(crate) enum Benchmark {
     Sites,
     /// What publishers need, and how soon other systems answer.
     Publish,
-    /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
+    /// The time to take a failed cluster out of Route 53, under AWS's limits.
+    Route53,
+    /// Steered answers against gdnsd and Knot.
     Traffic,
+    /// The time to fail over, and probes at scale against gdnsd.
+    Probes,
     /// Online signing against Knot, a flood of random names, and the delay of dynamic updates.
     Dnssec,
     /// CPU time per `clusterset.local` answer, against CoreDNS.
@@ -77,7 +83,11 @@ pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
     let with_servers = includes(Benchmark::Dns);
     let mut folders: Vec<PathBuf> = search_path();
     tools::debian::provide(top)?;
-    if includes(Benchmark::Traffic) || includes(Benchmark::Dnssec) {
+    if includes(Benchmark::Traffic)
+        || includes(Benchmark::Probes)
+        || includes(Benchmark::Dnssec)
+        || includes(Benchmark::Memory)
+    {
         tools::debian::provide_steering_servers(top)?;
     }
     if with_servers || includes(Benchmark::ClusterSet) {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use mcdns_engine::{Engine, RecordCondition};
 use mcdns_model::{
     NamespacedName,
-    traffic::{AddressVerdict, ProbeKey, ProbeResult, Protocol, Vote},
+    traffic::{AddressVerdict, Probe, ProbeResult, Protocol, Vote},
     units::TimeSpan,
 };
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,9 @@ pub struct ProbeSummary {
     pub path: Option<String>,
     /// Such as `2s`.
     pub interval: String,
+    /// The time between probes while the verdict is in doubt, if it is shorter.
+    #[serde(rename = "retryInterval", skip_serializing_if = "Option::is_none")]
+    pub retry_interval: Option<String>,
     /// After thresholds and the quorum; `Pending` before the first result.
     pub verdict: AddressVerdict,
     /// Why it does not pass.
@@ -117,17 +120,19 @@ pub(crate) fn policies(engine: &Engine, query: &PoliciesQuery) -> Page<PolicySum
 
 pub(crate) fn probes(engine: &Engine, query: &ProbesQuery) -> Page<ProbeSummary> {
     let pending = ProbeResult::new(AddressVerdict::Pending);
-    let all = engine.probes().map(|(probe, result)| (probe, result.unwrap_or(&pending)));
-    let matches = |(probe, result): &(&ProbeKey, &ProbeResult)| {
+    let all = engine.probe_results().map(|(probe, result)| (probe, result.unwrap_or(&pending)));
+    let matches = |(probe, result): &(&Probe, &ProbeResult)| {
         query.verdict.is_none_or(|verdict| verdict == result.verdict)
-            && query.address.is_none_or(|address| address == probe.address)
+            && query.address.is_none_or(|address| address == probe.key.address)
     };
     Page::of(all.filter(matches), query.offset, query.limit, |(probe, result)| ProbeSummary {
-        target: probe.socket_address().to_string(),
-        protocol: probe.check.protocol.to_string(),
-        host: probe.check.host.clone(),
-        path: matches!(probe.check.protocol, Protocol::Http | Protocol::Https).then(|| probe.check.path.clone()),
-        interval: TimeSpan(probe.check.interval).to_string(),
+        target: probe.key.socket_address().to_string(),
+        protocol: probe.key.check.protocol.to_string(),
+        host: probe.key.check.host.clone(),
+        path: matches!(probe.key.check.protocol, Protocol::Http | Protocol::Https)
+            .then(|| probe.key.check.path.clone()),
+        interval: TimeSpan(probe.key.check.interval).to_string(),
+        retry_interval: probe.retry_interval.map(|retry| TimeSpan(retry).to_string()),
         verdict: result.verdict,
         reason: result.reason.clone(),
         votes: result.votes.clone(),

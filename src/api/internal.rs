@@ -6,9 +6,7 @@ use serde_json::Value;
 
 use crate::{
     meta::Condition,
-    traffic::{
-        ExternalTarget, Failover, HealthCheck, Proximity, RecordHealth, RecoveringTier, TargetRef, TierRange, Weights,
-    },
+    traffic::{ExternalTarget, Failover, Proximity, RecordHealth, RecoveringTier, TargetRef, TierRange, Weights},
 };
 
 /// `spec` of a TrafficPolicy.
@@ -26,7 +24,7 @@ pub struct PolicySpec {
     pub failover: Option<Failover>,
     /// How each address is probed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub health_check: Option<HealthCheck>,
+    pub health_check: Option<HealthCheckSpec>,
     /// Most addresses in one answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_addresses: Option<i64>,
@@ -41,6 +39,57 @@ pub struct PolicySpec {
     /// Picks one pool per answer, in proportion to the weights.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weights: Option<Weights>,
+}
+
+/// `spec.healthCheck`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct HealthCheckSpec {
+    /// PEM certificates to trust instead of the system's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca: Option<String>,
+    /// Passing HTTP status codes: a code, a range such as `200-299`, or a list of them. The default is `200-399`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expected_statuses: Option<Value>,
+    /// Consecutive failures after which an address fails. The default is 3.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure_threshold: Option<i64>,
+    /// Host header and TLS server name. For a record with hosts, the default is its first host that is no wildcard.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// Accepts any certificate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub insecure_skip_verify: Option<bool>,
+    /// Time between two probes, at least `200ms`. The default is `2s`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interval: Option<String>,
+    /// How long the last known targets of an unreadable cluster are kept while they pass. The default is `24h`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_stale: Option<String>,
+    /// Path and query of the HTTP request. The default is `/`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+    /// Port to probe. The default is 80 for HTTP and 443 for HTTPS; TCP and GRPC require it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<i64>,
+    /// `TCP`, `HTTP`, `HTTPS` or `GRPC`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<String>,
+    /// Time between two probes while a verdict is in doubt, from `100ms` to the interval. The default is the interval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retry_interval: Option<String>,
+    /// Service name in the gRPC health request. By default, the request is about the whole server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
+    /// Consecutive successes after which a failing address passes. The default is 2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub success_threshold: Option<i64>,
+    /// Time limit of a probe, at most the interval. The default is `1s`, or the interval if that is shorter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<String>,
+    /// Runs a GRPC check over TLS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls: Option<bool>,
 }
 
 /// `status` of a TrafficPolicy.

@@ -7,10 +7,9 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 #[allow(deprecated, reason = "the released path")]
-pub use crate::compat::{TrafficPolicySpec, TrafficPolicyStatus};
+pub use crate::compat::{HealthCheck, TrafficPolicySpec, TrafficPolicyStatus};
 use crate::{
     federation::LabelSelector,
     meta::{Condition, LoadBalancerStatus, Metadata},
@@ -27,54 +26,6 @@ pub struct TargetRef {
     pub kind: String,
     /// Name of the object.
     pub name: String,
-}
-
-/// `spec.healthCheck`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-pub struct HealthCheck {
-    /// PEM certificates to trust instead of the system's.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ca: Option<String>,
-    /// Passing HTTP status codes: a code, a range such as `200-299`, or a list of them. The default is `200-399`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub expected_statuses: Option<Value>,
-    /// Consecutive failures after which an address fails. The default is 3.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failure_threshold: Option<i64>,
-    /// Host header and TLS server name. For a record with hosts, the default is its first host that is no wildcard.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub host: Option<String>,
-    /// Accepts any certificate.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub insecure_skip_verify: Option<bool>,
-    /// Time between two probes, at least `200ms`. The default is `2s`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub interval: Option<String>,
-    /// How long the last known targets of an unreadable cluster are kept while they pass. The default is `24h`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_stale: Option<String>,
-    /// Path and query of the HTTP request. The default is `/`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub path: Option<String>,
-    /// Port to probe. The default is 80 for HTTP and 443 for HTTPS; TCP and GRPC require it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub port: Option<i64>,
-    /// `TCP`, `HTTP`, `HTTPS` or `GRPC`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub protocol: Option<String>,
-    /// Service name in the gRPC health request. By default, the request is about the whole server.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub service: Option<String>,
-    /// Consecutive successes after which a failing address passes. The default is 2.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub success_threshold: Option<i64>,
-    /// Time limit of a probe, at most the interval. The default is `1s`, or the interval if that is shorter.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timeout: Option<String>,
-    /// Runs a GRPC check over TLS.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tls: Option<bool>,
 }
 
 /// `spec.failover`.

@@ -9,6 +9,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use mcdns_dns::Ttl;
@@ -62,6 +63,8 @@ pub struct StoredObject {
     ttl: Option<Ttl>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     policy_ttl: Option<Ttl>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    retry_interval: Option<Duration>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_host: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -115,7 +118,10 @@ impl StoredObject {
         let Self { ref fact, created, object_generation, ref uid, ref origin, ttl, policy_ttl, is_host, .. } = *self;
         let mut resource = fact.successor(key);
         match &mut resource {
-            Resource::TrafficPolicy(policy) => Arc::make_mut(policy).ttl = policy_ttl,
+            Resource::TrafficPolicy(policy) => {
+                let policy = Arc::make_mut(policy);
+                (policy.ttl, policy.retry_interval) = (policy_ttl, self.retry_interval);
+            }
             Resource::Cluster(cluster) => cluster.is_host = is_host,
             Resource::Ingress(ingress) => Arc::make_mut(ingress).backends.clone_from(&self.ingress_backends),
             Resource::Gateway(object) => {
@@ -147,6 +153,7 @@ impl From<&Object> for StoredObject {
             ttl,
             sharing: sharing.clone(),
             policy_ttl: if let Resource::TrafficPolicy(policy) = resource { policy.ttl } else { None },
+            retry_interval: if let Resource::TrafficPolicy(policy) = resource { policy.retry_interval } else { None },
             is_host: matches!(resource, Resource::Cluster(cluster) if cluster.is_host),
             ingress_backends: if let Resource::Ingress(one) = resource { one.backends.clone() } else { [].into() },
             gateway_details: match resource {

@@ -2,25 +2,27 @@
 
 use std::{
     collections::HashMap,
-    future::ready,
     pin::pin,
     sync::{Arc, LazyLock, Mutex, Weak},
 };
 
-use http::{HeaderValue, Request, Uri, header, uri::Authority};
-use http_body_util::Empty;
+use futures::FutureExt as _;
+use http::{
+    HeaderValue, Request, Uri, header,
+    uri::{Authority, PathAndQuery},
+};
 use mcdns_model::traffic::{ProbeKey, ProbeLimits, Protocol};
 use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt as _},
     sync::Semaphore,
     task::spawn_blocking,
 };
 
 use crate::{
     connection::{self, Failure, Outcome},
-    grpc, lock, time_limit,
+    grpc, http_status, lock, time_limit,
     tls::{self, Trust},
 };
 
@@ -114,22 +116,27 @@ impl Client {
         time_limit::within(target.key.check.timeout, attempt).await.unwrap_or(Err(Failure::TIMEOUT))
     }
 
-    async fn ask(&self, stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Outcome {
+    async fn ask(&self, mut stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Outcome {
         let check = &target.key.check;
-        let request = Request::builder().header(header::USER_AGENT, &self.user_agent);
         match check.protocol {
             Protocol::Tcp => Ok(()),
             Protocol::Grpc => {
+                let request = Request::builder().header(header::USER_AGENT, &self.user_agent);
                 let scheme = if check.tls { "https" } else { "http" };
                 let uri = Uri::builder().scheme(scheme).authority(target.authority.clone());
                 Box::pin(grpc::check(stream, request, uri, &check.service)).await
             }
             Protocol::Http | Protocol::Https => {
-                let request = request.uri(&check.path).header(header::HOST, target.authority.as_str());
-                let request = request.header(header::CONNECTION, "close").body(Empty::new());
-                let request = request.or(Err(Failure::Local("healthCheck.path is not a valid path")))?;
-                let status = connection::request(stream, request, |response| ready(Ok(response.status()))).await?;
-                let status = status.as_u16();
+                let path: PathAndQuery =
+                    check.path.parse().or(Err(Failure::Local("healthCheck.path is not a valid path")))?;
+                let (host, agent) = (&target.authority, self.user_agent.to_str().unwrap_or(USER_AGENT));
+                let request =
+                    format!("GET {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n");
+                let status = http_status::fetch(&mut stream, request.as_bytes()).await?;
+                if target.tls.is_some() {
+                    // Servers log a missing close_notify as an error.
+                    let _ = stream.shutdown().now_or_never();
+                }
                 let is_expected =
                     check.expected_statuses.iter().any(|(first, last)| (*first..=*last).contains(&status));
                 if is_expected { Ok(()) } else { Err(Failure::HttpStatus(status)) }

@@ -18,8 +18,8 @@ use tokio::{
 
 /// Size limit of a response's header, in bytes.
 pub(crate) const MAX_HEADER: usize = 64 << 10;
-/// Most fields in it. hyper reserves memory for all of them with each response.
-const MAX_FIELDS: usize = 1024;
+/// Most fields in it.
+pub(crate) const MAX_FIELDS: usize = 1024;
 
 /// The result of one probe.
 pub(crate) type Outcome = Result<(), Failure>;
@@ -41,6 +41,8 @@ impl Failure {
     pub(crate) const NO_DESCRIPTOR: Self = Self::Local("too many open files");
     pub(crate) const QUEUED: Self = Self::Local("probes use half of the limit on open files");
     pub(crate) const TIMEOUT: Self = Self::Remote("timed out");
+    pub(crate) const LARGE_HEADER: Self = Self::Remote("the response header exceeds 64 KiB or 1,024 fields");
+    pub(crate) const NOT_HTTP: Self = Self::Remote("the response is not valid HTTP/1.1");
     pub(crate) const CLOSED: Self = Self::Remote("connection closed before the response was complete");
 
     /// Classifies an error that occurred after the first packet was sent.
@@ -87,8 +89,7 @@ impl fmt::Display for Failure {
 pub(crate) async fn connect(address: SocketAddr) -> Result<TcpStream, Failure> {
     let start = || {
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
-        let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
-        socket.set_nonblocking(true)?;
+        let socket = nonblocking_socket(Domain::for_address(address))?;
         socket.set_tcp_nodelay(true)?;
         socket.set_linger(Some(Duration::ZERO))?;
         match socket.connect(&address.into()) {
@@ -107,6 +108,17 @@ pub(crate) async fn connect(address: SocketAddr) -> Result<TcpStream, Failure> {
     }
 }
 
+#[cfg(target_os = "linux")]
+fn nonblocking_socket(domain: Domain) -> io::Result<Socket> {
+    Socket::new(domain, Type::STREAM.nonblocking(), None)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn nonblocking_socket(domain: Domain) -> io::Result<Socket> {
+    let socket = Socket::new(domain, Type::STREAM, None)?;
+    socket.set_nonblocking(true).map(|()| socket)
+}
+
 /// Sends one HTTP/1.1 request, and returns what `read` makes of the response. No task outlives the call.
 pub(crate) async fn request<T, F: Future<Output = Result<T, Failure>>>(
     stream: impl AsyncRead + AsyncWrite + Unpin,
@@ -115,9 +127,9 @@ pub(crate) async fn request<T, F: Future<Output = Result<T, Failure>>>(
 ) -> Result<T, Failure> {
     let failure = |error: hyper::Error| {
         if error.is_parse_too_large() {
-            Failure::Remote("the response header exceeds 64 KiB or 1,024 fields")
+            Failure::LARGE_HEADER
         } else if error.is_parse() {
-            Failure::Remote("the response is not valid HTTP/1.1")
+            Failure::NOT_HTTP
         } else {
             Failure::CLOSED
         }

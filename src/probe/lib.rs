@@ -12,8 +12,10 @@
 mod attempt;
 mod connection;
 mod grpc;
+mod http_status;
 mod peers;
 mod quorum;
+mod schedule;
 mod statistics;
 mod table;
 #[cfg(test)]
@@ -32,9 +34,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::{check::Diagnostic, traffic::ProbeKey};
+use mcdns_model::{check::Diagnostic, traffic::Probe};
 use mcdns_runtime::{
     SourceId, State,
     internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
@@ -43,19 +45,15 @@ use tokio::{
     runtime::{Builder, Runtime},
     sync::Notify,
     task::{AbortHandle, JoinSet},
-    time::{MissedTickBehavior, interval_at, sleep_until, timeout},
+    time::timeout,
 };
 
 use attempt::{Client, Target};
 use connection::{Failure, Outcome};
 use peers::Exchange;
+use schedule::Attempts;
 pub use statistics::{DURATION_BOUNDS, ProtocolStatistics, Statistics};
 use table::{ProbeId, Table};
-
-/// The longest time between the starts of two probes that are added together.
-const START_SPACING: Duration = Duration::from_millis(1);
-/// The longest interval before the first verdict of a probe, which a starting server waits for.
-const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Why the prober cannot start, or cannot reread its files.
 #[derive(Debug, thiserror::Error)]
@@ -143,22 +141,26 @@ impl Prober {
     }
 
     /// Starts (true) and stops (false) probes. Those that start together are spread over at most one interval.
-    fn apply(&mut self, probes: &BTreeMap<ProbeKey, bool>) {
+    fn apply(&mut self, probes: &BTreeMap<Probe, bool>) {
         let Some(thread) = &self.thread else { return };
-        let count = u32::try_from(probes.values().filter(|starts| **starts).count()).unwrap_or(u32::MAX);
-        let mut position = 0;
-        for (key, starts) in probes {
-            let id = ProbeId::of(key);
-            if *starts {
-                self.shared.update(|table| table.add(id, key));
-                let start = Instant::now() + START_SPACING.min(key.check.interval / count) * position;
-                position += 1;
-                self.tasks.entry(id).or_insert_with(|| {
-                    thread
-                        .spawn(repeat(id, key.clone(), start, self.client.clone(), self.shared.clone()))
-                        .abort_handle()
-                });
-            } else if let Some(task) = self.tasks.remove(&id) {
+        let added: Vec<&Probe> = probes.iter().filter_map(|(probe, starts)| starts.then_some(probe)).collect();
+        let ids: Vec<_> = added.iter().copied().map(ProbeId::of).collect();
+        // Before any is removed, because a probe continues from the one that it replaces.
+        for (id, probe) in ids.iter().zip(&added) {
+            self.shared.update(|table| table.add(*id, probe));
+        }
+        let now = Instant::now();
+        for ((id, delay), probe) in ids.into_iter().zip(schedule::start_delays(&added)).zip(added) {
+            let (probe, client, shared) = (probe.clone(), self.client.clone(), self.shared.clone());
+            let run = async move {
+                let target = Box::pin(client.prepare(&probe.key)).await;
+                let task = Task { id, target, interval: probe.key.check.interval, client, shared };
+                schedule::repeat(&probe, (now + delay).into(), &task).await;
+            };
+            self.tasks.entry(id).or_insert_with(|| thread.spawn(run).abort_handle());
+        }
+        for id in probes.iter().filter(|(_, starts)| !**starts).map(|(probe, _)| ProbeId::of(probe)) {
+            if let Some(task) = self.tasks.remove(&id) {
                 task.abort();
                 self.shared.update(|table| table.remove(id));
             }
@@ -169,53 +171,51 @@ impl Prober {
     }
 }
 
-/// Probes at a fixed rate, so that timeouts do not delay the verdict.
-async fn repeat(id: ProbeId, key: ProbeKey, start: Instant, client: Arc<Client>, shared: Arc<Shared>) {
-    let target = Box::pin(client.prepare(&key)).await;
-    let record = |outcome: Outcome, duration: Duration| {
-        shared.update(|table| table.record(id, outcome, duration, Instant::now()));
-    };
-    let attempt = || async {
-        let (outcome, duration) = match &target {
-            // Boxed, so that a waiting task does not hold the memory of a connection.
-            Ok(target) => Box::pin(probe_in_turn(&client, target, key.check.interval, &record)).await,
-            Err(failure) => (Err(*failure), Duration::ZERO),
+/// What the task of one probe works with.
+struct Task {
+    id: ProbeId,
+    target: Result<Target, Failure>,
+    interval: Duration,
+    client: Arc<Client>,
+    shared: Arc<Shared>,
+}
+
+impl Task {
+    /// Queues for a connection, so that hanging targets cannot keep others from being probed. Each interval in the
+    /// queue is recorded as a local error.
+    async fn probe_in_turn(&self, target: &Target) -> (Outcome, Duration) {
+        let mut turn = pin!(self.client.connections.acquire());
+        let _permit = loop {
+            match timeout(self.interval, &mut turn).await {
+                Ok(permit) => break permit,
+                Err(_) => self.record(Err(Failure::QUEUED), Duration::ZERO),
+            }
         };
-        record(outcome, duration);
-        outcome.is_ok()
-    };
-    let mut next = start;
-    if key.check.interval > FIRST_INTERVAL {
-        let times = (0..key.check.failure_threshold).map(|index| start + FIRST_INTERVAL * index);
-        let mut first: FuturesUnordered<_> = times.map(|at| sleep_until(at.into()).then(|()| attempt())).collect();
-        while first.next().await == Some(false) {}
-        next += key.check.interval;
-    }
-    let mut ticks = interval_at(next.into(), key.check.interval);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    loop {
-        ticks.tick().await;
-        attempt().await;
+        let started = Instant::now();
+        (self.client.probe(target).await, started.elapsed())
     }
 }
 
-/// Queues for a connection, so that hanging targets cannot keep others from being probed. Each `interval` in the queue
-/// is recorded as a local error.
-async fn probe_in_turn(
-    client: &Client,
-    target: &Target,
-    interval: Duration,
-    record: impl Fn(Outcome, Duration),
-) -> (Outcome, Duration) {
-    let mut turn = pin!(client.connections.acquire());
-    let _permit = loop {
-        match timeout(interval, &mut turn).await {
-            Ok(permit) => break permit,
-            Err(_) => record(Err(Failure::QUEUED), Duration::ZERO),
+impl Attempts for Task {
+    async fn attempt(&self) -> (Outcome, Duration) {
+        match &self.target {
+            // Boxed, so that a waiting task does not hold the memory of a connection.
+            Ok(target) => Box::pin(self.probe_in_turn(target)).await,
+            Err(failure) => (Err(*failure), Duration::ZERO),
         }
-    };
-    let started = Instant::now();
-    (client.probe(target).await, started.elapsed())
+    }
+
+    fn record(&self, outcome: Outcome, duration: Duration) {
+        self.shared.update(|table| table.record(self.id, outcome, duration, Instant::now()));
+    }
+
+    fn attempts_to_decide(&self, is_overdue: bool) -> usize {
+        lock(&self.shared.table).attempts_to_decide(self.id, is_overdue)
+    }
+
+    fn has_free_connection(&self) -> bool {
+        self.client.connections.available_permits() > 0
+    }
 }
 
 impl Subscriber for Prober {

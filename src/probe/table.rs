@@ -1,14 +1,15 @@
 //! All probes with this server's results and those of its peers. Nothing here does I/O or reads a clock.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     hash::{BuildHasher as _, RandomState},
     num::ParseIntError,
+    ops::RangeInclusive,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use mcdns_model::traffic::{AddressVerdict, ProbeKey, ProbeResult};
+use mcdns_model::traffic::{AddressVerdict, Probe, ProbeResult};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -24,10 +25,17 @@ const VALID_INTERVALS: u32 = 3;
 /// Most replicas whose results are kept. The one that was heard longest ago makes room.
 const MAX_REPLICAS: usize = 64;
 
-/// Identifies a probe among servers: a digest of the address and the whole check. It cannot be turned into a probe.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+/// Identifies a probe among servers. Probes that differ only in `retryInterval` are *variants* of each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct ProbeId {
+    digest: KeyDigest,
+    retry_ms: Option<u32>,
+}
+
+/// A digest of the address and the check without `retryInterval`. It cannot be turned into a probe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(crate) struct ProbeId(u128);
+struct KeyDigest([u8; 16]);
 
 /// What a server tells its peers: its own results, before any quorum.
 #[derive(Debug, Serialize, Deserialize)]
@@ -42,7 +50,9 @@ pub(crate) struct Report {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct RawResult {
-    probe: ProbeId,
+    probe: KeyDigest,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    retry_ms: Option<u32>,
     healthy: bool,
     /// Whether it is unhealthy only because it has flapped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -55,7 +65,7 @@ pub(crate) struct Table {
     /// `None` if this server takes part in no quorum.
     vantage_point: Option<Arc<str>>,
     replica: u64,
-    entries: HashMap<ProbeId, Entry>,
+    entries: BTreeMap<ProbeId, Entry>,
     /// Other servers; the last one was heard most recently.
     replicas: Vec<Replica>,
     /// Probes whose result the runtime does not have yet.
@@ -66,8 +76,9 @@ pub(crate) struct Table {
     pub(crate) shortest_interval: Option<Duration>,
 }
 
+#[derive(Clone)]
 struct Entry {
-    key: ProbeKey,
+    probe: Probe,
     tracker: Tracker,
     /// When the last attempt that reached the network ended.
     probed_at: Option<Instant>,
@@ -80,7 +91,7 @@ struct Replica {
     id: u64,
     vantage_point: Arc<str>,
     /// The result of each probe, and until when that counts.
-    results: HashMap<ProbeId, (RawResult, Instant)>,
+    results: BTreeMap<ProbeId, (RawResult, Instant)>,
 }
 
 impl Table {
@@ -88,7 +99,7 @@ impl Table {
         Self {
             vantage_point: vantage_point.map(Into::into),
             replica: RandomState::new().hash_one(()),
-            entries: HashMap::new(),
+            entries: BTreeMap::new(),
             replicas: Vec::new(),
             changed: HashSet::new(),
             totals: Statistics::default(),
@@ -97,15 +108,19 @@ impl Table {
     }
 
     /// A probe that exists already reports its result again: the engine has dropped it and asked for it anew.
-    pub(crate) fn add(&mut self, id: ProbeId, key: &ProbeKey) {
-        let new = || Entry {
-            key: key.clone(),
-            tracker: Tracker::default(),
-            probed_at: None,
-            result: None,
-            is_held_down: false,
+    /// A new one continues from a variant, preferably a failing one, so that an edit skips no threshold or hold-down.
+    pub(crate) fn add(&mut self, id: ProbeId, probe: &Probe) {
+        let variants = self.entries.range(id.variants()).map(|(_, entry)| entry);
+        let variant = variants.max_by_key(|entry| {
+            let verdicts = [entry.result.as_ref().map(|result| result.verdict), entry.tracker.verdict()];
+            verdicts.map(|verdict| verdict.map(|verdict| verdict == AddressVerdict::Failing))
+        });
+        let probe = probe.clone();
+        let new = match variant {
+            Some(variant) => Entry { probe, ..variant.clone() },
+            None => Entry { probe, tracker: Tracker::default(), probed_at: None, result: None, is_held_down: false },
         };
-        if self.entries.entry(id).or_insert_with(new).result.is_some() {
+        if self.entries.entry(id).or_insert(new).result.is_some() {
             self.changed.insert(id);
         }
     }
@@ -118,26 +133,33 @@ impl Table {
     /// Takes the outcome of an attempt that has just ended.
     pub(crate) fn record(&mut self, id: ProbeId, outcome: Outcome, duration: Duration, now: Instant) {
         let Some(entry) = self.entries.get_mut(&id) else { return };
-        self.totals.protocols.entry(entry.key.check.protocol).or_default().count(outcome, duration);
+        self.totals.protocols.entry(entry.probe.key.check.protocol).or_default().count(outcome, duration);
         if !matches!(outcome, Err(Failure::Local(_))) {
             entry.probed_at = Some(now);
         }
-        if entry.tracker.record(outcome, &entry.key.check, now)
+        if entry.tracker.record(outcome, &entry.probe.key.check, now)
             && entry.decide(id, self.vantage_point.as_ref(), &self.replicas, now)
         {
             self.changed.insert(id);
         }
     }
 
-    /// Replaces the results of one replica. Those of probes that this server does not run are dropped.
+    /// See [`Tracker::attempts_to_decide`].
+    pub(crate) fn attempts_to_decide(&self, id: ProbeId, is_overdue: bool) -> usize {
+        self.entries.get(&id).map_or(0, |entry| entry.tracker.attempts_to_decide(&entry.probe.key.check, is_overdue))
+    }
+
+    /// Replaces the results of one replica. Those of probes that this server runs in no variant are dropped.
     pub(crate) fn hear(&mut self, report: Report, now: Instant) {
         if report.replica == self.replica {
             return;
         }
         let results = report.results.into_iter().filter_map(|result| {
-            let valid = self.entries.get(&result.probe)?.key.check.interval.saturating_mul(VALID_INTERVALS);
+            let id = ProbeId { digest: result.probe, retry_ms: result.retry_ms };
+            let (_, entry) = self.entries.range(id.variants()).next()?;
+            let valid = entry.probe.key.check.interval.saturating_mul(VALID_INTERVALS);
             let until = now.checked_add(valid.checked_sub(Duration::from_millis(result.age_ms))?)?;
-            Some((result.probe, (result, until)))
+            Some((id, (result, until)))
         });
         let replica = Replica { id: report.replica, vantage_point: report.vantage_point, results: results.collect() };
         self.replicas.retain(|other| other.id != replica.id);
@@ -156,15 +178,17 @@ impl Table {
                 self.changed.insert(*id);
             }
         }
-        self.shortest_interval = self.entries.values().map(|entry| entry.key.check.interval).min();
+        self.shortest_interval = self.entries.values().map(|entry| entry.probe.key.check.interval).min();
     }
 
     /// Returns the results for peers. Probes without a decided verdict abstain.
     pub(crate) fn report(&self, now: Instant) -> Report {
-        let results = self.entries.iter().filter_map(|(id, entry)| {
+        // Releases without `retryInterval` keep the last variant, which must be the one without it.
+        let results = self.entries.iter().rev().filter_map(|(id, entry)| {
             let age = now.saturating_duration_since(entry.probed_at?);
             Some(RawResult {
-                probe: *id,
+                probe: id.digest,
+                retry_ms: id.retry_ms,
                 healthy: entry.passes()?,
                 held_down: entry.tracker.is_held_down(),
                 age_ms: age.as_millis().try_into().ok()?,
@@ -179,14 +203,14 @@ impl Table {
     }
 
     /// Returns the probes that are only held down, among those that [`Table::take_changes`] returns next.
-    pub(crate) fn changed_held_down(&self) -> BTreeSet<ProbeKey> {
+    pub(crate) fn changed_held_down(&self) -> BTreeSet<Probe> {
         let entries = self.changed.iter().filter_map(|id| self.entries.get(id));
-        entries.filter(|entry| entry.is_held_down).map(|entry| entry.key.clone()).collect()
+        entries.filter(|entry| entry.is_held_down).map(|entry| entry.probe.clone()).collect()
     }
 
-    pub(crate) fn take_changes(&mut self) -> Vec<(ProbeKey, ProbeResult)> {
+    pub(crate) fn take_changes(&mut self) -> Vec<(Probe, ProbeResult)> {
         let entries = self.changed.drain().filter_map(|id| self.entries.get(&id));
-        entries.filter_map(|entry| Some((entry.key.clone(), entry.result.clone()?))).collect()
+        entries.filter_map(|entry| Some((entry.probe.clone(), entry.result.clone()?))).collect()
     }
 
     pub(crate) fn statistics(&self) -> Statistics {
@@ -213,7 +237,9 @@ impl Entry {
         let Some(own) = self.tracker.verdict() else { return false };
         let count = |ignores_holds: bool| {
             let others = replicas.iter().filter_map(|replica| {
-                let (result, until) = replica.results.get(&id)?;
+                // An edit reaches servers at different times, and must not suspend the quorum meanwhile.
+                let variant = || replica.results.range(id.variants()).next().map(|(_, result)| result);
+                let (result, until) = replica.results.get(&id).or_else(variant)?;
                 (now <= *until).then_some((&replica.vantage_point, result.healthy || ignores_holds && result.held_down))
             });
             let is_lifted = ignores_holds && self.tracker.is_held_down();
@@ -236,30 +262,35 @@ impl Entry {
 }
 
 impl ProbeId {
-    pub(crate) fn of(key: &ProbeKey) -> Self {
+    pub(crate) fn of(Probe { key, retry_interval }: &Probe) -> Self {
         let digest = Sha256::digest(serde_json::to_vec(&(key.address, &key.check)).unwrap_or_default());
-        Self(digest.iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte)))
+        let retry_ms = retry_interval.map(|retry| retry.as_millis().try_into().unwrap_or(u32::MAX));
+        Self { digest: KeyDigest(std::array::from_fn(|index| digest[index])), retry_ms }
+    }
+
+    fn variants(self) -> RangeInclusive<Self> {
+        Self { retry_ms: None, ..self }..=Self { retry_ms: Some(u32::MAX), ..self }
     }
 }
 
-impl From<ProbeId> for String {
-    fn from(id: ProbeId) -> Self {
-        format!("{:032x}", id.0)
+impl From<KeyDigest> for String {
+    fn from(digest: KeyDigest) -> Self {
+        format!("{:032x}", u128::from_be_bytes(digest.0))
     }
 }
 
-impl TryFrom<String> for ProbeId {
+impl TryFrom<String> for KeyDigest {
     type Error = ParseIntError;
 
     fn try_from(text: String) -> Result<Self, ParseIntError> {
-        u128::from_str_radix(&text, 16).map(Self)
+        u128::from_str_radix(&text, 16).map(|number| Self(number.to_be_bytes()))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use AddressVerdict::{Failing, Passing, Unknown};
-    use mcdns_model::traffic::{HealthCheck, Protocol};
+    use mcdns_model::traffic::{HealthCheck, ProbeKey, Protocol};
     use rstest::rstest;
 
     use super::*;
@@ -268,8 +299,8 @@ mod tests {
     const FAIL: Outcome = Err(Failure::TIMEOUT);
     const LOCAL: Outcome = Err(Failure::Local("no route"));
 
-    fn key() -> ProbeKey {
-        ProbeKey { address: [192, 0, 2, 1].into(), check: Arc::new(HealthCheck::new(Protocol::Tcp, 80)) }
+    fn key() -> Probe {
+        ProbeKey { address: [192, 0, 2, 1].into(), check: Arc::new(HealthCheck::new(Protocol::Tcp, 80)) }.into()
     }
 
     fn server(name: &str, outcome: Outcome, now: Instant) -> Table {
@@ -384,9 +415,56 @@ mod tests {
         }
     }
 
+    fn add_variant(table: &mut Table) -> ProbeId {
+        let probe = Probe { retry_interval: Some(Duration::from_millis(300)), ..key() };
+        table.add(ProbeId::of(&probe), &probe);
+        ProbeId::of(&probe)
+    }
+
+    #[rstest]
+    #[case::one_pass(FAIL, &[PASS])]
+    #[case::local_errors(FAIL, &[LOCAL; 3])]
+    #[case::outvoted_by_peers_without_the_edit(PASS, &[PASS; 3])]
+    fn an_edit_of_the_retry_interval_keeps_an_address_failing(#[case] before: Outcome, #[case] after: &[Outcome]) {
+        let now = Instant::now();
+        let hear_peers = |table: &mut Table| {
+            for name in ["b", "c"].into_iter().filter(|_| before == PASS) {
+                table.hear(server(name, FAIL, now).report(now), now);
+            }
+        };
+        let mut table = server("a", before, now);
+        hear_peers(&mut table);
+        let id = add_variant(&mut table);
+        table.remove(ProbeId::of(&key()));
+        for outcome in after {
+            table.record(id, *outcome, Duration::ZERO, now);
+        }
+        table.replicas.clear();
+        hear_peers(&mut table);
+        assert_eq!(changes(&mut table)[0].0, Failing);
+    }
+
+    #[test]
+    fn variants_have_their_own_verdicts_and_votes() {
+        let now = Instant::now();
+        let mut table = server("a", PASS, now);
+        let id = add_variant(&mut table);
+        for name in ["b", "c"] {
+            let mut peer = server(name, PASS, now);
+            add_variant(&mut peer);
+            (0..3).for_each(|_| peer.record(id, FAIL, Duration::ZERO, now));
+            assert_eq!(peer.report(now).results[1].retry_ms, None);
+            table.hear(serde_json::from_value(serde_json::json!(peer.report(now))).unwrap(), now);
+        }
+        let verdicts: Vec<_> = table.entries.values().map(|entry| entry.result.as_ref().unwrap().verdict).collect();
+        assert_eq!(verdicts, [Passing, Failing]);
+    }
+
     /// Servers of different releases must agree on it.
     #[test]
     fn the_identifier_is_stable() {
-        assert_eq!(String::from(ProbeId::of(&key())), "50e04883ea1dac66bc0d7f982bc1e2b6");
+        let now = Instant::now();
+        let results = serde_json::to_string(&server("a", PASS, now).report(now).results).unwrap();
+        assert_eq!(results, r#"[{"probe":"50e04883ea1dac66bc0d7f982bc1e2b6","healthy":true,"ageMs":0}]"#);
     }
 }

@@ -5,7 +5,7 @@ use std::{fs, future::pending};
 use http::Response;
 use hyper::body::Bytes;
 use mcdns_config::Flags;
-use mcdns_model::traffic::{AddressVerdict, HealthCheck, ProbeLimits, ProbeResult, Protocol};
+use mcdns_model::traffic::{AddressVerdict, HealthCheck, ProbeKey, ProbeLimits, ProbeResult, Protocol};
 use rstest::rstest;
 use rustls::{
     ServerConfig, SignatureAlgorithm, SignatureScheme,
@@ -123,8 +123,8 @@ fn port(socket: &TcpSocket) -> u16 {
     socket.local_addr().unwrap().port()
 }
 
-fn key(check: HealthCheck) -> ProbeKey {
-    ProbeKey { address: [127, 0, 0, 1].into(), check: Arc::new(check) }
+fn key(check: HealthCheck) -> Probe {
+    ProbeKey { address: [127, 0, 0, 1].into(), check: Arc::new(check) }.into()
 }
 
 /// A check that a busy machine does not fail.
@@ -134,7 +134,7 @@ fn check(protocol: Protocol, port: u16) -> HealthCheck {
 
 async fn probe(check: HealthCheck) -> Outcome {
     let client = Client::new(ProbeLimits { allow_loopback: true, ..ProbeLimits::default() }, Some("ohio"));
-    client.probe(&client.prepare(&key(check)).await?).await
+    client.probe(&client.prepare(&key(check).key).await?).await
 }
 
 #[tokio::test]
@@ -263,7 +263,7 @@ async fn a_silent_target_times_out_and_its_connection_is_closed(
 struct Server {
     prober: Prober,
     source: ProbeSource,
-    results: BTreeMap<ProbeKey, ProbeResult>,
+    results: BTreeMap<Probe, ProbeResult>,
     findings: String,
 }
 
@@ -276,7 +276,7 @@ impl Server {
         Ok(Self { prober, source, results: BTreeMap::new(), findings: String::new() })
     }
 
-    fn start<'a>(mut self, keys: impl IntoIterator<Item = &'a ProbeKey>) -> Self {
+    fn start<'a>(mut self, keys: impl IntoIterator<Item = &'a Probe>) -> Self {
         self.prober.apply(&keys.into_iter().map(|key| (key.clone(), true)).collect());
         self
     }
@@ -296,7 +296,7 @@ impl Server {
         }
     }
 
-    async fn until_result(&mut self, key: &ProbeKey, verdict: AddressVerdict, votes: usize) {
+    async fn until_result(&mut self, key: &Probe, verdict: AddressVerdict, votes: usize) {
         self.until(|this| this.results.get(key).is_some_and(|one| (one.verdict, one.votes.len()) == (verdict, votes)))
             .await;
     }

@@ -14,7 +14,7 @@ const LONGEST_HOLD: Duration = Duration::from_mins(5);
 const HELD_DOWN: Failure = Failure::Remote("held down after flapping");
 
 /// A state machine over the outcomes of one probe.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Tracker {
     /// The outcome in force; `None` before the first pass or threshold.
     settled: Option<Outcome>,
@@ -70,6 +70,17 @@ impl Tracker {
             }
         }
         self.settled != before || self.obstacle != obstacle
+    }
+
+    /// Returns how many more outcomes would change the verdict, or 0 if it is not in doubt. `is_overdue` says that an
+    /// attempt has not been answered in the usual time.
+    pub(crate) fn attempts_to_decide(&self, check: &HealthCheck, is_overdue: bool) -> usize {
+        let (is_in_doubt, missing) = if self.verdict() == Some(AddressVerdict::Failing) {
+            (self.passes > 0, check.success_threshold.saturating_sub(self.passes))
+        } else {
+            (self.failures > 0 || is_overdue, check.failure_threshold.saturating_sub(self.failures))
+        };
+        if is_in_doubt && self.local_errors == 0 { missing as usize } else { 0 }
     }
 
     /// The hold counts from the failure, so that it does not prolong a long outage.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_config::Settings;
-use mcdns_engine::{Engine, Update};
+use mcdns_engine::{Engine, TrafficMemory, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Timestamp,
     check::{Diagnostic, Reason},
@@ -115,6 +115,8 @@ pub(crate) struct Journal {
     unrecorded: Option<BTreeMap<ObjectKey, Option<Arc<Object>>>>,
     /// The notes as they were last written.
     notes: BTreeMap<String, Value>,
+    /// The same for [`TRAFFIC_NOTE`], which is too large to encode with every verdict.
+    traffic: Option<Arc<TrafficMemory>>,
     /// False until the first computation, which is not a change.
     has_baseline: bool,
 }
@@ -122,7 +124,7 @@ pub(crate) struct Journal {
 impl Journal {
     pub(crate) fn new(limits: HistoryLimits) -> Self {
         let history = Arc::new(History::in_memory(limits));
-        Self { history, state: None, unrecorded: None, notes: BTreeMap::new(), has_baseline: false }
+        Self { history, state: None, unrecorded: None, notes: BTreeMap::new(), traffic: None, has_baseline: false }
     }
 
     /// Writes to `state` from now on, beginning with what was observed while it was released.
@@ -130,6 +132,7 @@ impl Journal {
         let unrecorded = self.unrecorded.take().into_iter().flatten();
         state.record_objects(&unrecorded.map(|(key, object)| Observation { key, object }).collect::<Vec<_>>());
         (self.history, self.notes, self.state) = (recovered.history, recovered.notes, Some(state));
+        self.traffic = self.notes.remove(TRAFFIC_NOTE).and_then(|note| serde_json::from_value(note).ok());
     }
 
     /// Flushes and unlocks the state directory.
@@ -154,8 +157,11 @@ impl Journal {
     }
 
     pub(crate) fn record_traffic(&mut self, engine: &Engine) {
-        if self.state.is_some() {
-            self.record_note(TRAFFIC_NOTE, json!(engine.traffic_memory()));
+        let Some(state) = &self.state else { return };
+        let memory = Arc::new(engine.traffic_memory());
+        if self.traffic.as_ref() != Some(&memory) {
+            self.traffic = Some(memory.clone());
+            state.record_note_with(TRAFFIC_NOTE, move || json!(memory));
         }
     }
 

@@ -15,7 +15,7 @@ use mcdns_model::{
     InventoryReport, Observation,
     check::Diagnostic,
     report::Lists,
-    traffic::{ProbeKey, ProbeResult},
+    traffic::{Probe, ProbeResult},
 };
 use tokio::sync::{mpsc, watch};
 
@@ -72,7 +72,7 @@ pub enum Change {
     /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
     Objects(Vec<Observation>, Option<InventoryReport>),
     /// Results of probes that differ from the last ones reported, and which of them are only held down.
-    Probes(Vec<(ProbeKey, ProbeResult)>, BTreeSet<ProbeKey>),
+    Probes(Vec<(Probe, ProbeResult)>, BTreeSet<Probe>),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
     /// New settings for locating clients and for rotation.

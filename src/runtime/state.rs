@@ -695,7 +695,7 @@ impl State {
         // A host-only server reads no other server, and exists to outlive its host.
         self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
         self.startup.lags = self.has_read_links() && self.unread().any(|part| part == crate::internal::LINKED_SITES);
-        self.startup.update(sync, has_zones, || self.engine.probes().any(|(_, result)| result.is_none()), now);
+        self.startup.update(sync, has_zones, || self.engine.probe_results().any(|(_, result)| result.is_none()), now);
         if withheld_denials && !self.startup.withholds_denials() {
             self.guard_unknown_names();
             self.catalog.serve(&mut self.engine);

@@ -211,7 +211,13 @@ impl StateDirectory {
 
     /// Stores a small value under a key; null removes it. Does not wait for the disk.
     pub fn record_note(&self, key: &str, value: serde_json::Value) {
-        self.queue.push_note(key, value);
+        self.record_note_with(key, || value);
+    }
+
+    /// Like [`StateDirectory::record_note`], but a burst of changes computes only the last value. It is no interface.
+    #[doc(hidden)]
+    pub fn record_note_with(&self, key: &str, value: impl FnOnce() -> serde_json::Value + Send + 'static) {
+        self.queue.push_note(key, std::sync::LazyLock::new(Box::new(value)));
     }
 
     /// Stores a published difference of a zone, for incremental transfers after a restart. Does not wait for the disk.

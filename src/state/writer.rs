@@ -11,7 +11,7 @@ use std::{
     io, mem,
     path::PathBuf,
     sync::{
-        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        Arc, Condvar, LazyLock, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
         mpsc,
     },
@@ -51,6 +51,9 @@ const CLOSED: &str = "it is closed, because this process is stopping or handing 
 /// Journal lines, and where to report whether they are durable.
 type Transaction = (Vec<u8>, mpsc::Sender<Result<(), String>>);
 
+/// The value of a note. It is never computed if a later one replaces it in the queue.
+type Note = LazyLock<serde_json::Value, Box<dyn FnOnce() -> serde_json::Value + Send>>;
+
 /// What waits to be written.
 #[derive(Debug)]
 pub(crate) struct Queue {
@@ -69,7 +72,7 @@ pub(crate) struct Queue {
 #[derive(Debug, Default)]
 struct Waiting {
     objects: HashMap<ObjectKey, Option<Arc<Object>>>,
-    notes: BTreeMap<String, serde_json::Value>,
+    notes: BTreeMap<String, Note>,
     changes: VecDeque<Arc<Change>>,
     differences: VecDeque<Arc<Published>>,
     transactions: Vec<Transaction>,
@@ -90,7 +93,7 @@ struct Waiting {
 /// What is written at once.
 struct Batch {
     objects: HashMap<ObjectKey, Option<Arc<Object>>>,
-    notes: BTreeMap<String, serde_json::Value>,
+    notes: BTreeMap<String, Note>,
     changes: Vec<Arc<Change>>,
     differences: Vec<Arc<Published>>,
     transactions: Vec<Transaction>,
@@ -131,7 +134,7 @@ impl Queue {
         });
     }
 
-    pub(crate) fn push_note(&self, key: &str, value: serde_json::Value) {
+    pub(crate) fn push_note(&self, key: &str, value: Note) {
         if self.is_newer {
             return;
         }

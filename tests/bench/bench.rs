@@ -15,6 +15,7 @@ mod dns;
 mod engine;
 mod follow;
 mod machine;
+mod memory;
 mod process;
 mod program;
 mod publish;
@@ -50,10 +51,11 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic`, `dnssec`, `discovery`, `site-report`, `sites` and `console` with few records, to check that they work.
+    /// Run `traffic`, `probes`, `dnssec`, `discovery`, `site-report`, `sites`, `route53`, `memory` and `console`
+    /// with few records, to check that they work.
     #[arg(long)]
     small: bool,
-    /// With `scale`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale` and `memory`: only the shapes whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// Also build from nothing, and say how long that took.
@@ -106,6 +108,8 @@ enum Benchmark {
     Console,
     /// How CPU time and memory grow with each dimension of the input.
     Scale,
+    /// Memory and start time with large directories, against gdnsd and Knot.
+    Memory,
     /// From API servers to answers, and what that costs.
     Control,
     /// Start, memory and latency with names that are discovered from labels.
@@ -116,8 +120,12 @@ enum Benchmark {
     Sites,
     /// What publishers need, and how soon other systems answer.
     Publish,
-    /// Steered answers against gdnsd and Knot, the time to fail over, and probes at scale.
+    /// The time to take a failed cluster out of Route 53, under AWS's limits.
+    Route53,
+    /// Steered answers against gdnsd and Knot.
     Traffic,
+    /// The time to fail over, and probes at scale against gdnsd.
+    Probes,
     /// Online signing against Knot, a flood of random names, and the delay of dynamic updates.
     Dnssec,
     /// CPU time per `clusterset.local` answer, against CoreDNS.
@@ -188,6 +196,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             Benchmark::Follow => follow::measure(&setup, &mut report),
             Benchmark::Console => console::measure(&setup, &mut report),
             Benchmark::Scale => scale::measure(&setup, &mut report),
+            Benchmark::Memory => memory::measure(&setup, &mut report),
             Benchmark::Control => {
                 control::measure(&setup, &mut report);
                 Ok(())
@@ -198,9 +207,14 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 control::sites::measure(&setup, &mut report);
                 Ok(())
             }
+            Benchmark::Route53 => publish::outage::measure(&setup, &mut report),
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {
                 traffic::measure(&setup, &mut report);
+                Ok(())
+            }
+            Benchmark::Probes => {
+                traffic::measure_probes(&setup, &mut report);
                 Ok(())
             }
             Benchmark::Dnssec => traffic::dnssec::measure(&setup, &mut report),

@@ -135,6 +135,24 @@ fn a_restart_keeps_a_failing_address_out_and_empties_nothing() {
 }
 
 #[test]
+fn a_new_retry_interval_keeps_a_failing_address_out() {
+    let fixture = Fixture::new();
+    let file = fixture.scratch.path("federation/host/web.yaml");
+    edit(&file, "failureThreshold: 3", "successThreshold: 1000, failureThreshold: 10");
+    fixture.set(0, STOPPED);
+    let program = fixture.start();
+    until_page_has(&program, "/api/v1/probes?verdict=Failing", ADDRESSES[0]);
+
+    // A probe that started afresh would pass at once.
+    fixture.set(0, 200);
+    edit(&file, "interval: 300ms", "interval: 300ms, retryInterval: 200ms");
+    until_page_has(&program, "/api/v1/probes?verdict=Failing", "200ms");
+    program.until_data(WEB, &ADDRESSES[1..]);
+    fixture.set(1, 503);
+    until_page_has(&program, "/findings", "HTTP status 503");
+}
+
+#[test]
 fn the_peer_listener_needs_its_token_and_survives_a_handover() {
     let (fixture, listen, token) = (Fixture::new(), support::free_address(), "0123456789abcdef");
     let [folder, token_file, socket] = ["", "token", "handover"].map(|name| fixture.scratch.path(name));

@@ -140,9 +140,12 @@ fn simulate_follows_policies() {
 #[test]
 fn simulate_says_how_soon_a_name_moves_and_what_notices_the_failure() {
     let vm = "externalTargets: [{name: vm-1, addresses: [192.0.2.90], region: us-east-2}]";
+    let retries = "healthCheck: {protocol: TCP, port: 443, retryInterval: 300ms}";
     for (fields, host, ports, expected, warning) in [
         // Three intervals of 2 s, a timeout of 1 s and the TTL.
         (&[CHECK, "ttl: 10"][..], "ohio-1", 443, json!([10, "HealthCheck", 17]), "the host ohio-1 fails too"),
+        // One interval, two timeouts, one retry and the TTL.
+        (&[retries, "ttl: 10"], "ohio-1", 443, json!([10, "HealthCheck", 15]), "the host ohio-1 fails too"),
         // Three periods of 10 s, a timeout of 3 s, the grace period of 60 s and the TTL.
         (&[TIERS], "tokyo-1", 443, json!([60, "ClusterStatus", 153]), "only the readiness of the cluster"),
         (&[CHECK], "tokyo-1", 80, json!([60, "ClusterStatus", 153]), "only the readiness of the cluster"),

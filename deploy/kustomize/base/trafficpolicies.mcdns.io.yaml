@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "6"
+    mcdns.io/crd-version: "7"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -273,6 +273,12 @@ spec:
                     - HTTP
                     - HTTPS
                     - GRPC
+                    type: string
+                  retryInterval:
+                    description: >-
+                      Time between two probes while a verdict is in doubt, from `100ms` to the
+                      interval. The default is the interval.
+                    maxLength: 64
                     type: string
                   service:
                     description: >-
@@ -593,6 +599,34 @@ spec:
             spec.healthCheck.timeout must not be longer than the interval, which is 2s by
             default
           rule: "self.spec == oldSelf.spec || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.timeout) || !self.spec.healthCheck.timeout.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || (has(self.spec.healthCheck.interval) ? !self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration(self.spec.healthCheck.interval.replace('d', 'h')) : duration(self.spec.healthCheck.timeout.replace('d', 'h')) <= duration('2s'))"
+        - message: >-
+            spec.healthCheck.retryInterval must be a duration from 100ms to 1h, in whole
+            numbers with units, such as 500ms, 30s, 5m or 1h30m
+          rule: >-
+            has(self.status) || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.retryInterval) ||
+            self.spec.healthCheck.retryInterval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && !self.spec.healthCheck.retryInterval.matches('[1-9]0*d') &&
+            duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) >= duration('100ms')
+            && duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) <=
+            duration('1h')
+        - message: >-
+            spec.healthCheck.retryInterval must be a duration from 100ms to 1h, in whole
+            numbers with units, such as 500ms, 30s, 5m or 1h30m
+          rule: >-
+            self.spec == oldSelf.spec || !has(self.spec.healthCheck) ||
+            !has(self.spec.healthCheck.retryInterval) ||
+            self.spec.healthCheck.retryInterval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') &&
+            !self.spec.healthCheck.retryInterval.matches('[1-9]0*d') && duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) >=
+            duration('100ms') && duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) <=
+            duration('1h')
+        - message: >-
+            spec.healthCheck.retryInterval must not be longer than the interval, which is
+            2s by default
+          rule: "has(self.status) || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.retryInterval) || !self.spec.healthCheck.retryInterval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || (has(self.spec.healthCheck.interval) ? !self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) <= duration(self.spec.healthCheck.interval.replace('d', 'h')) : duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) <= duration('2s'))"
+        - message: >-
+            spec.healthCheck.retryInterval must not be longer than the interval, which is
+            2s by default
+          rule: "self.spec == oldSelf.spec || !has(self.spec.healthCheck) || !has(self.spec.healthCheck.retryInterval) || !self.spec.healthCheck.retryInterval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || (has(self.spec.healthCheck.interval) ? !self.spec.healthCheck.interval.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') || duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) <= duration(self.spec.healthCheck.interval.replace('d', 'h')) : duration(self.spec.healthCheck.retryInterval.replace('d', 'h')) <= duration('2s'))"
         - message: >-
             spec.healthCheck.maxStale must be a duration of at most 365d, in whole numbers
             with units, such as 500ms, 30s, 5m or 1h30m

@@ -1,6 +1,10 @@
 //! Converts a policy back to its `spec`, for `status.lastValid`.
 
-use mcdns_api::{LabelSelector, LabelSelectorRequirement, internal::PolicySpec, traffic as api};
+use mcdns_api::{
+    LabelSelector, LabelSelectorRequirement,
+    internal::{HealthCheckSpec, PolicySpec},
+    traffic as api,
+};
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
@@ -9,7 +13,7 @@ use mcdns_model::{
 use serde_json::{Value, json};
 
 /// Returns a `spec` that is parsed as this policy.
-pub(super) fn policy_spec(Policy { targets, ttl, spec }: &Policy) -> Value {
+pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, spec }: &Policy) -> Value {
     let TrafficPolicy {
         target_refs: _,
         health_check,
@@ -22,7 +26,7 @@ pub(super) fn policy_spec(Policy { targets, ttl, spec }: &Policy) -> Value {
         external_targets,
     } = &**spec;
     let target = |one: &RecordId| api::TargetRef { kind: one.kind_name().to_owned(), name: one.name.name.to_string() };
-    let max_stale = max_stale.map(show_duration);
+    let (max_stale, retry_interval) = (max_stale.map(show_duration), retry_interval.map(show_duration));
     json!(PolicySpec {
         affinity: (*affinity == Affinity::ClientSubnet).then(|| "ClientSubnet".to_owned()),
         external_targets: external_targets.iter().map(external_target).collect(),
@@ -31,7 +35,7 @@ pub(super) fn policy_spec(Policy { targets, ttl, spec }: &Policy) -> Value {
             min_healthy_percent: Some(failover.min_healthy_percent.into()),
             tiers: failover.tiers.iter().map(tier).collect(),
         }),
-        health_check: health_check.as_deref().map(|one| api::HealthCheck { max_stale, ..check(one) }),
+        health_check: health_check.as_deref().map(|one| HealthCheckSpec { max_stale, retry_interval, ..check(one) }),
         max_addresses: max_addresses.map(|most| most.get().into()),
         proximity: proximity.then_some(api::Proximity {}),
         target_refs: targets.iter().map(target).collect(),
@@ -47,10 +51,10 @@ pub(super) fn policy_spec(Policy { targets, ttl, spec }: &Policy) -> Value {
     })
 }
 
-fn check(check: &HealthCheck) -> api::HealthCheck {
+fn check(check: &HealthCheck) -> HealthCheckSpec {
     let is_http = matches!(check.protocol, Protocol::Http | Protocol::Https);
     let statuses = check.expected_statuses.iter().map(|(first, last)| format!("{first}-{last}"));
-    api::HealthCheck {
+    HealthCheckSpec {
         ca: check.ca.as_deref().map(Into::into),
         expected_statuses: is_http.then(|| statuses.collect()),
         failure_threshold: Some(check.failure_threshold.into()),
@@ -61,6 +65,7 @@ fn check(check: &HealthCheck) -> api::HealthCheck {
         path: is_http.then(|| check.path.clone()),
         port: Some(check.port.into()),
         protocol: Some(check.protocol.to_string()),
+        retry_interval: None,
         service: (!check.service.is_empty()).then(|| check.service.clone()),
         success_threshold: Some(check.success_threshold.into()),
         timeout: Some(show_duration(check.timeout)),

@@ -90,8 +90,17 @@ impl Engine {
         self.confirm_checkpoint(checkpoint, confirmation, now).into()
     }
 
-    /// Like [`Engine::apply_probes`].
+    /// Like [`Engine::probe_results`].
+    pub fn probes(&self) -> impl Iterator<Item = (&ProbeKey, Option<&ProbeResult>)> {
+        self.probe_results().map(|(probe, result)| (&probe.key, result))
+    }
+
+    /// Like [`Engine::apply_probes`]. A result applies whatever the `retryInterval`.
     pub fn observe_probes(&mut self, results: Vec<(ProbeKey, ProbeResult)>, now: Option<Timestamp>) -> Update {
+        let by_key = BTreeMap::from_iter(results);
+        let results =
+            self.probe_results().filter_map(|(probe, _)| Some((probe.clone(), by_key.get(&probe.key)?.clone())));
+        let results = results.collect();
         self.apply_probes(results, &[].into(), now).into()
     }
 

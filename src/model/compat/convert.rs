@@ -192,7 +192,7 @@ impl Extension {
         match self {
             Self::TrafficPolicy(spec) => {
                 let targets = spec.target_refs.iter().map(|target| target.record(namespace)).collect();
-                Resource::TrafficPolicy(Policy { targets, ttl: None, spec }.into())
+                Resource::TrafficPolicy(Policy { targets, ttl: None, retry_interval: None, spec }.into())
             }
             Self::PolicyStatus(PolicyStatus { records }) => {
                 let records = records.into_iter();

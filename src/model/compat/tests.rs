@@ -78,11 +78,12 @@ fn the_lines_of_a_checksum_have_the_released_order() {
 
 #[test]
 fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
+    let retry_interval = Some(std::time::Duration::from_millis(300));
     let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
     for (kind, resource, ttl) in [
         (
             ResourceKind::TrafficPolicy,
-            Resource::TrafficPolicy(Policy { ttl: Some(7), ..Policy::default() }.into()),
+            Resource::TrafficPolicy(Policy { ttl: Some(7), retry_interval, ..Policy::default() }.into()),
             None,
         ),
         (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
@@ -94,4 +95,12 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
         let released: Observation = serde_json::from_str(&serde_json::to_string(&observation).unwrap()).unwrap();
         assert_eq!(released, Observation::from(&observation));
     }
+}
+
+/// Linked sites compare hashes of this form.
+#[test]
+fn a_policy_without_newer_fields_is_stored_in_the_released_form() {
+    let object = Some(crate::Object::new(Resource::TrafficPolicy(Policy::default().into())).into());
+    let policy = crate::Observation { key: crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), object };
+    assert_eq!(serde_json::json!(policy), serde_json::json!(Observation::from(&policy)));
 }

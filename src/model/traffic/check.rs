@@ -71,6 +71,15 @@ pub enum Protocol {
 
 /// One probe. Records with the same check of the same address share it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Probe {
+    /// The address, and the rest of the check.
+    pub key: ProbeKey,
+    /// [`Policy::retry_interval`](super::Policy::retry_interval).
+    pub retry_interval: Option<Duration>,
+}
+
+/// A check of one address.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProbeKey {
     /// Where the probe goes.
     pub address: IpAddr,
@@ -149,6 +158,12 @@ impl AddressVerdict {
     /// Whether probes have passed or failed.
     pub fn is_decided(self) -> bool {
         matches!(self, Self::Passing | Self::Failing)
+    }
+}
+
+impl From<ProbeKey> for Probe {
+    fn from(key: ProbeKey) -> Self {
+        Self { key, retry_interval: None }
     }
 }
 

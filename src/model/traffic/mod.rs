@@ -20,7 +20,7 @@ mod pool;
 mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
-pub use check::{AddressVerdict, HealthCheck, ProbeKey, ProbeLimits, ProbeResult, Protocol, Vote};
+pub use check::{AddressVerdict, HealthCheck, Probe, ProbeKey, ProbeLimits, ProbeResult, Protocol, Vote};
 pub use decision::{Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};

@@ -15,6 +15,8 @@ pub struct Policy {
     pub targets: Vec<RecordId>,
     /// `spec.ttl`.
     pub ttl: Option<Ttl>,
+    /// `spec.healthCheck.retryInterval`, if it is shorter than the interval.
+    pub retry_interval: Option<Duration>,
     /// The rest of its spec.
     pub spec: Arc<TrafficPolicy>,
 }
@@ -131,7 +133,7 @@ impl Policy {
     /// A policy with these targets. They replace [`TrafficPolicy::target_refs`].
     pub fn new(targets: Vec<RecordId>, spec: TrafficPolicy) -> Self {
         let target_refs = targets.iter().map(TargetRef::from).collect();
-        Self { targets, ttl: None, spec: Arc::new(TrafficPolicy { target_refs, ..spec }) }
+        Self { targets, ttl: None, retry_interval: None, spec: Arc::new(TrafficPolicy { target_refs, ..spec }) }
     }
 
     /// Returns [`Policy::selected_by`] of all its targets.

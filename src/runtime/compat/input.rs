@@ -206,14 +206,14 @@ impl internal::Source for Released<dyn Source> {
 }
 
 macro_rules! convert_events {
-    ($convert:ident: $($from:ident)::+ => $($to:ident)::+ $(, held_down $held:expr)? $(, without $newer:pat)?) => {
+    ($convert:ident: $($from:ident)::+ => $($to:ident)::+, probes $probe:expr $(, held_down $held:expr)? $(, without $newer:pat)?) => {
         /// Returns `None` for a change that the released type cannot express.
         fn $convert(change: $($from)::+::Change) -> Option<$($to)::+::Change> {
             use $($from)::+::Change;
             use $($to)::+::Change as To;
             Some(match change {
                 Change::Objects(objects, report) => To::Objects(convert(&objects), report.as_ref().map(Into::into)),
-                Change::Probes(value, ..) => To::Probes(value $(, $held)?),
+                Change::Probes(value, ..) => To::Probes(value.into_iter().map($probe).collect() $(, $held)?),
                 Change::Options(value) => To::Options(value),
                 Change::ClientOptions(value) => To::ClientOptions(value),
                 Change::Geoip(value) => To::Geoip(value),
@@ -238,9 +238,10 @@ macro_rules! convert_events {
     };
 }
 
-convert_events!(successor: super::input => internal, held_down [].into());
+convert_events!(successor: super::input => internal, probes |(key, result)| (key.into(), result), held_down [].into());
 convert_events!(
     released: internal => super::input,
+    probes |(probe, result)| (probe.key, result),
     without internal::Change::Lists(_) | internal::Change::Report(_) | internal::Change::Site(_)
 );
 

@@ -14,7 +14,7 @@ use crate::State;
 /// What the leases need to know of the sites.
 pub fn site_view(state: &State) -> SiteView {
     let mut view = without_probes(state);
-    view.awaits_probes = view.is_linked() && state.engine().probes().any(|(_, result)| result.is_none());
+    view.awaits_probes = view.is_linked() && state.engine().probe_results().any(|(_, result)| result.is_none());
     view
 }
 

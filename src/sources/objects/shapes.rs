@@ -146,6 +146,7 @@ const HEALTH_CHECK: Shape = Only(&[
     ("ca", Any),
     ("insecureSkipVerify", Any),
     ("interval", Any),
+    ("retryInterval", Any),
     ("timeout", Any),
     ("failureThreshold", Any),
     ("successThreshold", Any),

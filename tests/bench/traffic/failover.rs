@@ -22,9 +22,18 @@ const LIMIT: f64 = 7.1;
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// Measures with one server for each vantage point, until the last of them has changed its answer.
-pub(super) fn measure(setup: &Setup, vantage_points: &[&str], report: &mut Report) -> anyhow::Result<()> {
+pub(super) fn measure(
+    setup: &Setup,
+    vantage_points: &[&str],
+    retry: Option<&str>,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let port = free_address().port();
-    let federation = Federation::new(RECORDS, &json!({"healthCheck": {"protocol": "HTTP", "port": port}}))?;
+    let mut check = json!({"protocol": "HTTP", "port": port});
+    if let Some(retry) = retry {
+        check["retryInterval"] = retry.into();
+    }
+    let federation = Federation::new(RECORDS, &json!({"healthCheck": check}))?;
     let [dying, _surviving] = [0, 1].map(|cluster| {
         (0..RECORDS).map(|record| Backend::start((address(record, cluster), port).into())).collect::<Vec<_>>()
     });
@@ -32,8 +41,8 @@ pub(super) fn measure(setup: &Setup, vantage_points: &[&str], report: &mut Repor
     let run = |probes| federation.run(setup, &if has_peers { json!({"probes": probes}) } else { json!({}) });
     let servers = e2e::peers::settings(federation.folder(), vantage_points).into_iter().map(run);
     let servers = servers.collect::<anyhow::Result<Vec<_>>>()?;
-    // Three intervals, for every server to probe and to hear its peers.
-    thread::sleep(Duration::from_secs(6));
+    // One interval, for every server to probe and to hear its peers.
+    thread::sleep(Duration::from_secs(2));
 
     let servers = &servers;
     let seconds: Vec<f64> = thread::scope(|scope| {
@@ -46,9 +55,12 @@ pub(super) fn measure(setup: &Setup, vantage_points: &[&str], report: &mut Repor
     })?;
     let [stopped, hung] = [0, 1].map(|first| seconds.iter().skip(first).step_by(2).copied().fold(0.0, f64::max));
     let measured = format!("{stopped:.2} s if it refuses connections, {hung:.2} s if it hangs");
-    let what = format!("backend death to changed answer, worst of {RECORDS}");
+    let timing = retry.map(|retry| format!(" with retryInterval {retry}")).unwrap_or_default();
+    let what = format!("backend death to changed answer{timing}, worst of {RECORDS}");
     if has_peers {
         report.information(format!("{what}, {} vantage points", vantage_points.len()), measured);
+    } else if retry.is_some() {
+        report.at_most(what, "at most 3 s and 4 s", 1.0, (stopped / 3.0).max(hung / 4.0), measured);
     } else {
         report.at_most(what, "at most 7.1 s", LIMIT, stopped.max(hung), measured);
     }

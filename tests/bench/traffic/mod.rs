@@ -18,6 +18,7 @@ use e2e::objects::{self, SYSTEM};
 use serde_json::{Value, json};
 use support::{free_address, zone::APEX};
 
+pub(crate) use self::peers::weighted_peers;
 use crate::{Setup, directory::run_arguments, process::Server, question::Asker, report::Report};
 
 /// The clusters of every record. Each is alone in a region of the same name.
@@ -32,13 +33,21 @@ struct Federation {
     folder: tempfile::TempDir,
 }
 
-/// Measures all parts; one that fails does not stop the others.
+/// Measures steered answers. A part that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     let records = if setup.small { 200 } else { 5_000 };
     report.attempt("weighted answers", |report| answers::measure_weighted(setup, records, report));
     report.attempt("proximity answers", |report| answers::measure_proximity(setup, records, report));
-    report.attempt("failover", |report| failover::measure(setup, &["alone"], report));
-    report.attempt("failover with peers", |report| failover::measure(setup, &["ohio", "tokyo", "paris"], report));
+}
+
+/// Measures health checks.
+pub(crate) fn measure_probes(setup: &Setup, report: &mut Report) {
+    let records = if setup.small { 200 } else { 5_000 };
+    for vantage_points in [&["alone"][..], &["ohio", "tokyo", "paris"]] {
+        for retry in [None, Some("300ms")] {
+            report.attempt("failover", |report| failover::measure(setup, vantage_points, retry, report));
+        }
+    }
     report.attempt("probes", |report| probes::measure(setup, records, report));
 }
 

@@ -6,22 +6,33 @@ use support::zone::APEX;
 
 use super::{
     CLUSTERS, address,
-    answers::{NETWORKS, Steering, WEIGHTS},
+    answers::{NETWORKS, Steering},
     name,
 };
 use crate::{dns::servers, process::Server};
 
 const ZONE: &str = "$TTL 180\n@ SOA ns1 hostmaster 1 3600 600 604800 30\n@ NS ns1\nns1 A 127.0.0.1\n";
 
+/// Starts both with weighted names in as many clusters as there are weights.
+pub(crate) fn weighted_peers(
+    folder: &Path,
+    records: u16,
+    weights: &'static [u32],
+) -> anyhow::Result<[(&'static str, Server); 2]> {
+    let steering = Steering::Weighted(weights);
+    Ok([("gdnsd", gdnsd(folder, records, steering)?), ("Knot", knot(folder, records, steering, &[])?)])
+}
+
 /// gdnsd with its plugin `weighted` or `geoip`.
 pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::Result<Server> {
-    let home = folder.join("gdnsd");
     let ([east, west], mut zone, mut resources) = (CLUSTERS, ZONE.to_owned(), String::new());
     for record in 0..records {
         let (first, second) = (address(record, 0), address(record, 1));
         let (plugin, resource) = match steering {
-            Steering::Weighted => {
-                ("weighted", format!("{east} => [{first}, {}], {west} => [{second}, {}]", WEIGHTS[0], WEIGHTS[1]))
+            Steering::Weighted(weights) => {
+                let pool =
+                    |(cluster, weight): (u8, &u32)| format!("c{cluster} => [{}, {weight}]", address(record, cluster));
+                ("weighted", (0..).zip(weights).map(pool).collect::<Vec<_>>().join(", "))
             }
             Steering::Proximity => {
                 ("geoip", format!("map => clients, dcmap => {{ {east} => {first}, {west} => {second} }}"))
@@ -31,13 +42,35 @@ pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::
         writeln!(resources, "r{record} => {{ {resource} }}")?;
     }
     let plugin = match steering {
-        Steering::Weighted => format!("weighted => {{ {resources} }}"),
+        Steering::Weighted(_) => format!("weighted => {{ {resources} }}"),
         Steering::Proximity => format!(
             "geoip => {{ maps => {{ clients => {{ datacenters => [{east}, {west}], \
              nets => {{ {} => [{east}, {west}], {} => [{west}, {east}] }} }} }}, resources => {{ {resources} }} }}",
             NETWORKS[0], NETWORKS[1]
         ),
     };
+    start_gdnsd(folder, &zone, &format!("plugins => {{ {plugin} }}"))
+}
+
+/// gdnsd, checking both addresses of each record over HTTP every 10 s.
+pub(super) fn probing_gdnsd(folder: &Path, records: u16, port: u16) -> anyhow::Result<Server> {
+    let (mut zone, mut resources) = (ZONE.to_owned(), String::new());
+    for record in 0..records {
+        writeln!(zone, "{}. DYNA simplefo!r{record}", name(record))?;
+        writeln!(
+            resources,
+            "r{record} => {{ primary => {}, secondary => {} }}",
+            address(record, 0),
+            address(record, 1)
+        )?;
+    }
+    let check = format!("plugin => http_status, port => {port}, interval => 10, timeout => 5, down_thresh => 1");
+    let plugin = format!("simplefo => {{ service_types => web, {resources} }}");
+    start_gdnsd(folder, &zone, &format!("service_types => {{ web => {{ {check} }} }}\nplugins => {{ {plugin} }}"))
+}
+
+fn start_gdnsd(folder: &Path, zone: &str, config: &str) -> anyhow::Result<Server> {
+    let home = folder.join("gdnsd");
     fs::create_dir_all(home.join("zones"))?;
     fs::write(home.join("zones").join(APEX), zone)?;
     servers::start_with("gdnsd", &servers::find("gdnsd")?, folder, 1, |listen| {
@@ -45,7 +78,7 @@ pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::
             "listen => \"{listen}\", udp_threads => 1, tcp_threads => 1, run_dir => \"{0}/run\", state_dir => \"{0}/state\"",
             home.display()
         );
-        fs::write(home.join("config"), format!("options => {{ {options} }}\nplugins => {{ {plugin} }}\n"))?;
+        fs::write(home.join("config"), format!("options => {{ {options} }}\n{config}\n"))?;
         Ok(vec!["-c".to_owned(), home.display().to_string(), "start".to_owned()])
     })
 }
@@ -53,8 +86,8 @@ pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::
 /// Knot with its module `geoip` in the mode `weighted` or `subnet`, followed by `modules`.
 pub(super) fn knot(folder: &Path, records: u16, steering: Steering, modules: &[&str]) -> anyhow::Result<Server> {
     let (mode, selectors) = match steering {
-        Steering::Weighted => ("weighted", WEIGHTS.map(|weight| format!("weight: {weight}"))),
-        Steering::Proximity => ("subnet", NETWORKS.map(|network| format!("net: {network}"))),
+        Steering::Weighted(weights) => ("weighted", weights.iter().map(|weight| format!("weight: {weight}")).collect()),
+        Steering::Proximity => ("subnet", NETWORKS.map(|network| format!("net: {network}")).to_vec()),
     };
     let (home, mut views) = (folder.join("knot"), String::new());
     for record in 0..records {

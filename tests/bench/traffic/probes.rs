@@ -11,7 +11,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use support::free_address;
 
-use super::{DEADLINE, Federation, address, asker, name};
+use super::{DEADLINE, Federation, address, asker, name, peers};
 use crate::{Setup, process::Server, report::Report, statistics::quantile};
 
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -68,8 +68,9 @@ pub(super) fn measure(setup: &Setup, records: u16, report: &mut Report) -> anyho
         let (healthy, impaired) = (of(&healthy), of(&impaired));
         (healthy.max(impaired), format!("{healthy:.digits$} {unit}; {impaired:.digits$} while a tenth hang"))
     };
-    let (cores, measured) = both("cores", |period| period.cores, 3);
-    report.at_most(format!("{what}: CPU"), "at most 0.25 cores", 0.25, cores, measured);
+    let (_, measured) = both("cores", |period| period.cores, 3);
+    let share = (healthy.cores / 0.15).max(impaired.cores / 0.2);
+    report.at_most(format!("{what}: CPU"), "at most 0.15 and 0.2 cores", 1.0, share, measured);
     let (megabytes, measured) = both("MB", |period| period.megabytes, 0);
     report.at_most(format!("{what}: memory of the process"), "at most 100 MB", 100.0, megabytes, measured);
     report.information(
@@ -81,6 +82,16 @@ pub(super) fn measure(setup: &Setup, records: u16, report: &mut Report) -> anyho
     let (_, measured) = both("ms", |period| period.delays[1], 1);
     let added = impaired.delays[1] - healthy.delays[1];
     report.at_most("the same, maximum", "at most 100 ms more while some hang", 100.0, added, measured);
+
+    drop(server);
+    let addresses: Vec<_> = hanging.into_iter().map(|backend| backend.address).collect();
+    backends.extend(addresses.into_iter().map(Backend::start));
+    let gdnsd = peers::probing_gdnsd(federation.folder(), records, port)?;
+    let count = || backends.iter().map(|backend| backend.answers().len()).sum::<usize>();
+    let (probes, before) = (count(), gdnsd.processor_time()?);
+    thread::sleep(INTERVAL);
+    let cores = (gdnsd.processor_time()? - before) / INTERVAL.as_secs_f64();
+    report.information(format!("{what}: CPU of gdnsd"), format!("{cores:.3} cores for {} probes", count() - probes));
     Ok(())
 }
 

@@ -69,6 +69,8 @@ fn the_crds_refuse_invalid_specs_and_nothing_else() {
         (check(json!({"timeout": "1001ms", "interval": "1s"})), "timeout must not be longer than the interval"),
         (check(json!({"timeout": "0"})), "timeout must be a duration from 1ms"),
         (check(json!({"interval": "100ms"})), "interval must be a duration from 200ms"),
+        (check(json!({"retryInterval": "99ms"})), "retryInterval must be a duration from 100ms"),
+        (check(json!({"retryInterval": "3s"})), "retryInterval must not be longer than the interval"),
         (check(json!({"interval": "1d"})), "interval must be a duration"),
         (check(json!({"interval": "1.5s", "timeout": "1s"})), "interval must be a duration"),
         (check(json!({"maxStale": "366d"})), "maxStale must be a duration of at most 365d"),
@@ -154,7 +156,8 @@ fn the_crds_refuse_invalid_specs_and_nothing_else() {
 fn the_status_keeps_every_field_of_the_last_valid_spec() {
     let world = World::with_members(0);
     let _mcdns = Mcdns::start(&world);
-    let timing = json!({"interval": "3s", "timeout": "1s500ms", "failureThreshold": 4, "successThreshold": 5});
+    let timing = json!({"interval": "3s", "retryInterval": "300ms", "timeout": "1s500ms",
+        "failureThreshold": 4, "successThreshold": 5});
     let mut full = json!({"proximity": {}, "affinity": "ClientSubnet", "maxAddresses": 4, "ttl": 10,
         "healthCheck": {"protocol": "HTTPS", "port": 8443, "path": "/healthz", "host": "web.example.com",
             "expectedStatuses": ["200-299", "404-404"], "insecureSkipVerify": true, "maxStale": "2d"},

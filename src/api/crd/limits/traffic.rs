@@ -44,6 +44,7 @@ pub(super) fn policy() -> Limits {
         ("spec.healthCheck.service", text(1_024)),
         ("spec.healthCheck.ca", text(64 << 10)),
         ("spec.healthCheck.interval", text(64)),
+        ("spec.healthCheck.retryInterval", text(64)),
         ("spec.healthCheck.timeout", text(64)),
         ("spec.healthCheck.maxStale", text(64)),
         ("spec.healthCheck.failureThreshold", range(1, 1_000)),
@@ -106,10 +107,12 @@ fn check_requirements() -> Vec<Requirement> {
     let verifies = format!("({check}.protocol == 'HTTPS' || {}) && !({})", is_set("tls"), is_set("insecureSkipVerify"));
     let interval = format!("{check}.interval");
     let fits_interval = format!(
-        "!$.matches('{DURATION}') || (has({interval}) ? !{interval}.matches('{DURATION}') || {timeout} <= {} : {timeout} <= duration('2s'))",
+        "!$.matches('{DURATION}') || (has({interval}) ? !{interval}.matches('{DURATION}') || {time} <= {} : {time} <= duration('2s'))",
         without_days(&interval),
-        timeout = without_days("$"),
+        time = without_days("$"),
     );
+    let within_interval =
+        |field| requirement(field, &fits_interval, "must not be longer than the interval, which is 2s by default");
     vec![
         requirement(
             "spec.healthCheck",
@@ -118,11 +121,9 @@ fn check_requirements() -> Vec<Requirement> {
         ),
         probe_time("spec.healthCheck.interval", "200ms"),
         probe_time("spec.healthCheck.timeout", "1ms"),
-        requirement(
-            "spec.healthCheck.timeout",
-            &fits_interval,
-            "must not be longer than the interval, which is 2s by default",
-        ),
+        within_interval("spec.healthCheck.timeout"),
+        probe_time("spec.healthCheck.retryInterval", "100ms"),
+        within_interval("spec.healthCheck.retryInterval"),
         delay("spec.healthCheck.maxStale", 365),
         requirement(
             "spec.healthCheck.path",

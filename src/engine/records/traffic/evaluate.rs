@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::Arc,
+    time::Duration,
 };
 
 use mcdns_dns::{OwnerName, Ttl};
@@ -15,8 +16,8 @@ use mcdns_model::{
     steering::{Choice, Chosen, ClusterTarget, Contribution, Target, Terms},
     traffic::{
         AddressVerdict, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, Family, FamilyDecision,
-        HealthCheck, HealthView, Location, Pool, ProbeKey, Protocol, ReadyEndpoints, ReportedPool, TrafficPolicy,
-        Weights, after,
+        HealthCheck, HealthView, Location, Pool, Probe, ProbeKey, Protocol, ReadyEndpoints, ReportedPool,
+        TrafficPolicy, Weights, after,
     },
 };
 
@@ -38,6 +39,10 @@ pub(crate) struct Evaluation {
     pub(crate) policy: Arc<TrafficPolicy>,
     /// Its check, with the record's default host.
     pub(crate) check: Option<Arc<HealthCheck>>,
+    /// The `retryInterval` of that check.
+    pub(super) retry_interval: Option<Duration>,
+    /// See [`Context::kept_failing`].
+    pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
     /// Clusters by name, then external targets.
     pub(crate) pools: Vec<Pool>,
     /// Filled in only if weights follow ready endpoints.
@@ -68,10 +73,25 @@ pub(crate) struct Evaluation {
 
 impl Evaluation {
     /// Returns the probes that the check asks for, including those that the settings forbid.
-    pub(crate) fn probes(&self) -> BTreeSet<ProbeKey> {
-        let Some(check) = &self.check else { return BTreeSet::new() };
-        let addresses = self.pools.iter().filter(|pool| pool.is_probed()).flat_map(Pool::addresses);
-        addresses.map(|address| ProbeKey { address, check: check.clone() }).collect()
+    pub(crate) fn probes(&self) -> BTreeSet<Probe> {
+        let pools = self.pools.iter().filter(|pool| self.check.is_some() && pool.is_probed());
+        pools.flat_map(Pool::addresses).filter_map(|address| self.probe(address)).collect()
+    }
+
+    /// Returns the probe of an address; `None` without a check.
+    pub(super) fn probe(&self, address: IpAddr) -> Option<Probe> {
+        Some(Probe { key: ProbeKey { address, check: self.check.clone()? }, retry_interval: self.retry_interval })
+    }
+
+    /// Returns the longest time from the death of a backend to its verdict.
+    pub(super) fn detection_time(&self) -> Duration {
+        let Some(check) = &self.check else { return Duration::ZERO };
+        let retry = self.retry_interval.unwrap_or(check.interval);
+        // The first retry of a slow backend waits for the timeout.
+        let first = retry.max(check.timeout).min(check.interval);
+        let retries =
+            check.failure_threshold.checked_sub(2).map(|more| retry.saturating_mul(more).saturating_add(first));
+        check.interval.saturating_add(retries.unwrap_or_default()).saturating_add(check.timeout)
     }
 
     /// Returns the weight of a pool at a host, or at any other name, given the ready endpoints.
@@ -144,8 +164,9 @@ impl<'a> Context<'a> {
         let falls_back = self.options.empty_levels == EmptyLevels::Climb;
         let mut evaluation = Evaluation { terms: claim.rules.terms, falls_back, ..Evaluation::default() };
         if let Some(Governing { name, policy, .. }) = &governing {
-            evaluation.check = policy.health_check.as_ref().map(|check| with_default_host(check, claim.names));
-            (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(policy));
+            evaluation.retry_interval = policy.retry_interval;
+            evaluation.check = policy.spec.health_check.as_ref().map(|check| with_default_host(check, claim.names));
+            (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(&policy.spec));
         }
         self.add_clusters(&mut evaluation, workload, chosen);
         let policy = Arc::clone(&evaluation.policy);
@@ -164,8 +185,10 @@ impl<'a> Context<'a> {
         }
 
         let published = governing.as_ref().and_then(|governing| governing.published);
+        evaluation.kept_failing = self.kept_failing(&key, &evaluation);
         evaluation.view = self.own_view(&key, &evaluation, published);
-        if let Some(end) = evaluation.view.all_tiers().flat_map(|tiers| tiers.recovering.values()).min().copied() {
+        let failbacks = evaluation.view.all_tiers().flat_map(|tiers| tiers.recovering.values());
+        if let Some(end) = failbacks.chain(evaluation.kept_failing.values()).min().copied() {
             evaluation.note_deadline(end);
         }
 
@@ -194,7 +217,9 @@ impl<'a> Context<'a> {
         evaluation.ttl_limit = drains.iter().filter(|one| is_running(one.phase())).map(|one| one.spec.ttl).min();
         evaluation.view.active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
         evaluation.published_view = match governing {
-            Some(Governing { has_status: true, .. }) => published.cloned().unwrap_or_default(),
+            Some(Governing { has_status: true, .. }) if !self.traffic.is_simulated => {
+                published.cloned().unwrap_or_default()
+            }
             _ => evaluation.view.clone(),
         };
         let withdrawn = applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn));
@@ -211,9 +236,9 @@ impl<'a> Context<'a> {
 
     /// Returns this server's decision if the published one prefers an address that fails here to one that passes.
     fn overrule(&self, evaluation: &Evaluation, own: impl FnOnce() -> Decision) -> Option<Decision> {
-        let check = evaluation.check.as_ref().filter(|_| evaluation.published_view != evaluation.view)?;
+        evaluation.check.as_ref().filter(|_| evaluation.published_view != evaluation.view)?;
         let has = |verdict, address: &IpAddr| {
-            let result = self.traffic.probes.result(&ProbeKey { address: *address, check: check.clone() });
+            let result = evaluation.probe(*address).and_then(|probe| self.traffic.probes.result(&probe));
             result.is_some() && evaluation.view.verdict(*address) == verdict
         };
         let addresses = |decision: &Decision| -> BTreeSet<IpAddr> {
@@ -337,25 +362,48 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// An edit of `retryInterval` can move a failing address to another policy's probe, which has not failed yet.
+    /// Returns such addresses, each with the time by which that probe would fail. They are held down until then.
+    fn kept_failing(&self, key: &RecordId, evaluation: &Evaluation) -> BTreeMap<IpAddr, Timestamp> {
+        let Some((tracked, now)) = self.traffic.tracked.get(key).zip(self.now) else { return BTreeMap::new() };
+        let mut kept = tracked.kept_failing.clone();
+        if tracked.retry_interval != evaluation.retry_interval {
+            let failing = tracked.view.addresses.iter().filter(|(_, verdict)| **verdict == AddressVerdict::Failing);
+            // A second more, for the votes of peers.
+            let end = after(now, evaluation.detection_time().saturating_add(Duration::from_secs(1)));
+            kept.extend(failing.map(|(address, _)| (*address, end)));
+        }
+        kept.retain(|address, end| {
+            let result = evaluation.probe(*address).and_then(|probe| self.traffic.probes.result(&probe));
+            now < *end && result.is_some_and(|result| result.verdict != AddressVerdict::Failing)
+        });
+        kept
+    }
+
     /// Returns this server's view, continued from the previous one. Until an address has a result of its own, it
     /// keeps its previous verdict, or else takes the leader's.
     fn own_view(&self, key: &RecordId, evaluation: &Evaluation, published: Option<&HealthView>) -> HealthView {
         let tracked = self.traffic.tracked.get(key).filter(|_| evaluation.source.is_some());
         let previous = tracked.map(|tracked| &tracked.view).or(published).cloned().unwrap_or_default();
-        let verdict = |probe: &ProbeKey| {
-            if self.traffic.options.limits.refusal(probe.socket_address()).is_some() {
+        let is_kept = |probe: &Probe| evaluation.kept_failing.contains_key(&probe.key.address);
+        let verdict = |probe: &Probe| {
+            if self.traffic.options.limits.refusal(probe.key.socket_address()).is_some() {
                 return AddressVerdict::Unknown;
             }
-            let decided = [Some(&previous), published].into_iter().flatten().map(|view| view.verdict(probe.address));
+            if is_kept(probe) {
+                return AddressVerdict::Failing;
+            }
+            let decided =
+                [Some(&previous), published].into_iter().flatten().map(|view| view.verdict(probe.key.address));
             let result = self.traffic.probes.result(probe).map(|result| result.verdict);
             let known = result.or_else(|| decided.into_iter().find(|verdict| verdict.is_decided()));
-            known.unwrap_or_else(|| previous.verdict(probe.address))
+            known.unwrap_or_else(|| previous.verdict(probe.key.address))
         };
         let probes = evaluation.probes();
-        let addresses = probes.iter().map(|probe| (probe.address, verdict(probe))).collect();
+        let addresses = probes.iter().map(|probe| (probe.key.address, verdict(probe))).collect();
         let mut view = HealthView { addresses, ..previous };
-        let held_down = probes.iter().filter(|probe| self.traffic.probes.is_held_down(probe));
-        view.lift_hold_downs(&evaluation.pools, &held_down.map(|probe| probe.address).collect::<Vec<_>>());
+        let held_down = probes.iter().filter(|probe| self.traffic.probes.is_held_down(probe) || is_kept(probe));
+        view.lift_hold_downs(&evaluation.pools, &held_down.map(|probe| probe.key.address).collect::<Vec<_>>());
         view.settle(&evaluation.pools, &evaluation.policy, self.now);
         view
     }

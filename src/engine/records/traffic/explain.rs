@@ -14,8 +14,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, RecordId,
     traffic::{
-        AddressVerdict, Affinity, Decision, DrainEffect, Family, FamilyDecision, Pool, ProbeKey, Protocol, Removal,
-        Vote, Weights,
+        AddressVerdict, Affinity, Decision, DrainEffect, Family, FamilyDecision, Pool, Protocol, Removal, Vote, Weights,
     },
     units::TimeSpan,
 };
@@ -289,7 +288,9 @@ impl Subject<'_> {
         } else {
             String::new()
         };
-        format!("{} :{}{path} every {}{state}{open}", check.protocol, check.port, TimeSpan(check.interval))
+        let retry = self.evaluation.retry_interval.map(|retry| format!(", retries every {}", TimeSpan(retry)));
+        let retry = retry.unwrap_or_default();
+        format!("{} :{}{path} every {}{retry}{state}{open}", check.protocol, check.port, TimeSpan(check.interval))
     }
 
     fn drains(&self, record: &RecordId) -> String {
@@ -351,16 +352,18 @@ impl Subject<'_> {
 
     fn explain_address(&self, pool: &Pool, address: IpAddr) -> AddressExplanation {
         let unchecked = AddressExplanation { address, verdict: None, reason: String::new(), votes: Vec::new() };
-        let Some(check) = self.evaluation.check.clone() else { return unchecked };
-        let (probe, traffic) = (ProbeKey { address, check }, &self.engine.traffic);
+        let Some(probe) = self.evaluation.probe(address) else { return unchecked };
+        let traffic = &self.engine.traffic;
         let verdict = if pool.is_probed() { self.evaluation.view.verdict(address) } else { AddressVerdict::Unknown };
         let (reason, votes) =
-            match (traffic.options.limits.refusal(probe.socket_address()), traffic.probes.result(&probe)) {
+            match (traffic.options.limits.refusal(probe.key.socket_address()), traffic.probes.result(&probe)) {
                 (Some(refusal), _) => (refusal.to_owned(), Vec::new()),
                 (_, Some(result)) if verdict == AddressVerdict::Passing && traffic.probes.is_held_down(&probe) => {
                     ("held down after flapping, but no other address passes".to_owned(), result.votes.clone())
                 }
-                (_, Some(result)) => (result.reason.clone(), result.votes.clone()),
+                (_, Some(result)) if !self.evaluation.kept_failing.contains_key(&address) => {
+                    (result.reason.clone(), result.votes.clone())
+                }
                 _ if verdict.is_decided() => ("last known verdict".to_owned(), Vec::new()),
                 _ => ("not probed".to_owned(), Vec::new()),
             };

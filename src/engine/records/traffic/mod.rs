@@ -55,7 +55,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointFamily, NamespacedName, ObjectKey, RecordId, RecordKind, Resource, ResourceKind, Scope, Timestamp,
     check::Diagnostic,
-    traffic::{HealthView, ProbeKey, ProbeLimits},
+    traffic::{HealthView, Probe, ProbeLimits},
 };
 
 use super::{
@@ -81,7 +81,7 @@ pub struct TrafficOptions {
 #[derive(Debug, Default)]
 pub struct TrafficChanges {
     /// Probes to start (true) and to stop (false).
-    pub probes: BTreeMap<ProbeKey, bool>,
+    pub probes: BTreeMap<Probe, bool>,
     /// Policies whose [`Engine::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
     /// Drains whose [`Engine::report_drain`] may differ.
@@ -107,6 +107,8 @@ pub struct TrafficMemory {
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     pub(super) options: TrafficOptions,
+    /// Set in a simulation, where no leader writes statuses, so that zones follow the own view.
+    is_simulated: bool,
     policies: policies::Policies,
     probes: probes::Probes,
     drains: drains::Drains,
@@ -195,6 +197,9 @@ impl Engine {
         let views = self.traffic.tracked.values_mut().map(|tracked| &mut tracked.view);
         let tiers = views.flat_map(|view| view.ipv6.as_deref_mut().into_iter().chain([&mut view.tiers]));
         for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()) {
+            end.0 = end.0.saturating_add(millis);
+        }
+        for end in self.traffic.tracked.values_mut().flat_map(|tracked| tracked.kept_failing.values_mut()) {
             end.0 = end.0.saturating_add(millis);
         }
         self.traffic.changes.memory = true;

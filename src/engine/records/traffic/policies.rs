@@ -10,7 +10,7 @@ use mcdns_dns::Ttl;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
     check::{Diagnostic, Reason, Severity},
-    traffic::{Family, HealthView, Policy, PolicyStatus, RecordHealth, TrafficPolicy},
+    traffic::{Family, HealthView, Policy, PolicyStatus, RecordHealth},
 };
 
 use super::{
@@ -23,6 +23,7 @@ use crate::records::{
     engine::Context,
     status::condition,
 };
+use crate::small::SmallSet;
 
 /// The highest TTL that suits a health check, in seconds.
 const MAX_CHECKED_TTL: Ttl = 60;
@@ -36,7 +37,7 @@ type Unread = OnceCell<BTreeSet<RecordId>>;
 /// The policies by [`Policy::records`], whether or not those exist.
 #[derive(Debug, Default)]
 pub(super) struct Policies {
-    by_record: BTreeMap<RecordId, BTreeSet<Rank>>,
+    by_record: BTreeMap<RecordId, SmallSet<Rank>>,
     indexed: BTreeMap<NamespacedName, (Rank, Arc<Policy>)>,
     /// See [`Engine::set_reported_status`].
     reported: BTreeMap<NamespacedName, PolicyStatus>,
@@ -45,7 +46,7 @@ pub(super) struct Policies {
 /// The policy that governs a record.
 pub(super) struct Governing<'a> {
     pub(super) name: &'a NamespacedName,
-    pub(super) policy: &'a Arc<TrafficPolicy>,
+    pub(super) policy: &'a Policy,
     /// False for a file, and for an object at another site until the site's report has its status.
     pub(super) has_status: bool,
     /// The leader's view of the record.
@@ -94,7 +95,7 @@ impl<'a> Context<'a> {
             let index = sorted.or_else(|| status.records.iter().position(|one| one.record == *record));
             index.map(|index| &status.records[index].view)
         });
-        Some(Governing { name, policy: &policy.spec, has_status, published })
+        Some(Governing { name, policy, has_status, published })
     }
 
     /// Returns `spec.ttl` of the policy that governs a record.

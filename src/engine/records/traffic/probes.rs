@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     RecordId, Timestamp,
-    traffic::{AddressVerdict, ProbeKey, ProbeResult},
+    traffic::{AddressVerdict, Probe, ProbeResult},
 };
 
 use crate::records::{Engine, Update};
@@ -12,13 +12,13 @@ use crate::records::{Engine, Update};
 /// The probes of all records.
 #[derive(Debug, Default)]
 pub(super) struct Probes {
-    probes: BTreeMap<ProbeKey, Probe>,
+    probes: BTreeMap<Probe, ProbeState>,
     /// Probes that may have gained their first user or lost their last.
-    unsettled: BTreeSet<ProbeKey>,
+    unsettled: BTreeSet<Probe>,
 }
 
 #[derive(Debug, Default)]
-struct Probe {
+struct ProbeState {
     users: BTreeSet<RecordId>,
     result: Option<ProbeResult>,
     is_held_down: bool,
@@ -26,21 +26,21 @@ struct Probe {
 }
 
 impl Probes {
-    pub(super) fn result(&self, key: &ProbeKey) -> Option<&ProbeResult> {
+    pub(super) fn result(&self, key: &Probe) -> Option<&ProbeResult> {
         self.probes.get(key)?.result.as_ref()
     }
 
-    pub(super) fn is_held_down(&self, key: &ProbeKey) -> bool {
+    pub(super) fn is_held_down(&self, key: &Probe) -> bool {
         self.probes.get(key).is_some_and(|probe| probe.is_held_down)
     }
 
-    pub(super) fn add(&mut self, key: &ProbeKey, user: &RecordId) {
+    pub(super) fn add(&mut self, key: &Probe, user: &RecordId) {
         self.probes.entry(key.clone()).or_default().users.insert(user.clone());
         self.unsettled.insert(key.clone());
     }
 
     /// The probe keeps its result until [`Probes::settle`], because the user may return.
-    pub(super) fn remove(&mut self, key: &ProbeKey, user: &RecordId) {
+    pub(super) fn remove(&mut self, key: &Probe, user: &RecordId) {
         if let Some(probe) = self.probes.get_mut(key) {
             probe.users.remove(user);
             self.unsettled.insert(key.clone());
@@ -48,7 +48,7 @@ impl Probes {
     }
 
     /// Forgets the probes without users, and notes which probes start and stop.
-    pub(super) fn settle(&mut self, changes: &mut BTreeMap<ProbeKey, bool>) {
+    pub(super) fn settle(&mut self, changes: &mut BTreeMap<Probe, bool>) {
         for key in std::mem::take(&mut self.unsettled) {
             let Some(probe) = self.probes.get_mut(&key) else { continue };
             let is_wanted = !probe.users.is_empty();
@@ -64,7 +64,7 @@ impl Probes {
 
 impl Engine {
     /// Returns all wanted probes with their latest results.
-    pub fn probes(&self) -> impl Iterator<Item = (&ProbeKey, Option<&ProbeResult>)> {
+    pub fn probe_results(&self) -> impl Iterator<Item = (&Probe, Option<&ProbeResult>)> {
         self.traffic.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
     }
 
@@ -72,8 +72,8 @@ impl Engine {
     /// them that fail only because they have flapped.
     pub fn apply_probes(
         &mut self,
-        results: Vec<(ProbeKey, ProbeResult)>,
-        held_down: &BTreeSet<ProbeKey>,
+        results: Vec<(Probe, ProbeResult)>,
+        held_down: &BTreeSet<Probe>,
         now: Option<Timestamp>,
     ) -> Update {
         self.now = self.now.max(now);
@@ -88,7 +88,7 @@ impl Engine {
                     .is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason))
             {
                 records.extend(probe.users.iter().cloned());
-                reasons.push((result.verdict != AddressVerdict::Failing, key.socket_address(), result.verdict));
+                reasons.push((result.verdict != AddressVerdict::Failing, key.key.socket_address(), result.verdict));
             }
             probe.result = Some(result);
         }

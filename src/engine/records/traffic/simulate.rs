@@ -72,6 +72,35 @@ pub struct Simulation {
     /// What a failure leaves of the linked sites. Absent without a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sites: Option<Survival>,
+    /// How long the publishers with rate limits would take. Absent if none is affected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub estimates: Vec<PublishingEstimate>,
+}
+
+/// How long changes would wait for the rate limits of one account, if nothing else uses it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PublishingEstimate {
+    /// The publishers that share the limits.
+    pub publishers: BTreeSet<String>,
+    /// The names that change.
+    pub names: usize,
+    /// What they cost of the limit on changes.
+    pub tokens: u64,
+    /// The health checks to create.
+    pub health_checks: usize,
+    /// Seconds until everything is sent, including the health checks.
+    pub total_seconds: u64,
+    /// The global names and hosts that lose a target, except `automaticNames`.
+    pub global_names: usize,
+    /// Seconds until those are sent.
+    pub global_seconds: u64,
+    /// The global names and hosts that the provider fails over by itself in a simulated failure.
+    pub automatic_names: usize,
+    /// The names that the publisher's `policy` keeps from changing.
+    pub blocked_names: usize,
+    /// Whether the provider's own health checks would fail over sooner.
+    pub needs_health_checks: bool,
 }
 
 /// What happens to one name.
@@ -162,6 +191,7 @@ impl Engine {
     pub(super) fn simulator_with(&self, model: Model) -> Simulator {
         let mut copy = Self::new(self.options.clone()).with_traffic_options(self.traffic.options.clone());
         copy.model = model;
+        copy.traffic.is_simulated = true;
         // A simulation changes the entries of clusters, so they must not come from the report.
         let namespace = &self.options.system_namespace;
         let entry = |(name, entry): (ClusterName, _)| (NamespacedName::new(namespace, &name), entry);
@@ -185,13 +215,20 @@ impl Engine {
 }
 
 impl Simulator {
+    /// The copy, in the state that [`Simulator::apply`] has left.
+    #[doc(hidden)]
+    pub fn engine(&self) -> &Engine {
+        &self.0
+    }
+
     /// Fails clusters, external targets and whole regions: the clusters are unready, and all their addresses fail
     /// their checks. Other addresses pass, except those of clusters that are down already.
     pub(super) fn simulate_failure(
-        mut self,
+        &mut self,
         clusters: &[String],
         regions: &[String],
         until_unready: Duration,
+        inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         self.observe(&[]);
         let pools: Vec<(Pool, bool)> = self.evaluations().flat_map(|(_, _, one)| self.with_health(one)).collect();
@@ -204,6 +241,7 @@ impl Simulator {
                 .collect()
         };
         self.set_failing(&addresses(&|_, is_up| !is_up));
+        inspect(&self.0);
         let before = self.answers();
 
         let unready = self.0.cluster_states().filter(|(name, _)| failed.contains(*name)).map(|(name, state)| {
@@ -225,15 +263,31 @@ impl Simulator {
 
     /// Completes a drain. It replaces any drain of the same name.
     pub fn simulate_drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
+        self.complete_drain(name, drain, &mut |_| {})
+    }
+
+    pub(super) fn complete_drain(
+        &mut self,
+        name: &Arc<str>,
+        drain: &Drain,
+        inspect: &mut dyn FnMut(&Engine),
+    ) -> Simulation {
         self.remove_drain(name);
+        inspect(&self.0);
         let before = self.answers();
         self.0.set_local_drain(name, Some(drain.clone()), None);
         self.compare(&before, &[drain.cluster.clone()].into(), Cause::Drain(drain), Answers::is_empty)
     }
 
     /// Removes drains of a cluster.
-    pub(super) fn undrain(mut self, cluster: &ClusterName, names: &[Arc<str>]) -> Simulation {
+    pub(super) fn undrain(
+        &mut self,
+        cluster: &ClusterName,
+        names: &[Arc<str>],
+        inspect: &mut dyn FnMut(&Engine),
+    ) -> Simulation {
         self.observe(&[]);
+        inspect(&self.0);
         let before = self.answers();
         for name in names {
             self.remove_drain(name);
@@ -242,8 +296,14 @@ impl Simulator {
     }
 
     /// Cordons or uncordons a cluster.
-    pub(super) fn cordon(mut self, cluster: &ClusterName, cordoned: bool) -> Simulation {
+    pub(super) fn cordon(
+        &mut self,
+        cluster: &ClusterName,
+        cordoned: bool,
+        inspect: &mut dyn FnMut(&Engine),
+    ) -> Simulation {
         self.observe(&[]);
+        inspect(&self.0);
         let before = self.answers();
         self.0.request_cordon(cluster, cordoned, None);
         if cordoned {
@@ -276,7 +336,8 @@ impl Simulator {
     fn set_failing(&mut self, failing: &BTreeSet<IpAddr>) {
         let verdict =
             |address| if failing.contains(address) { AddressVerdict::Failing } else { AddressVerdict::Passing };
-        let results = self.0.probes().map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.address))));
+        let results =
+            self.0.probe_results().map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.key.address))));
         let results = results.collect();
         self.0.apply_probes(results, &BTreeSet::new(), None);
     }
@@ -362,7 +423,7 @@ impl Simulator {
     /// Returns [`RecordAnswers::checked`].
     fn checked(&self, evaluation: &Evaluation) -> BTreeMap<ClusterName, Duration> {
         let Some(check) = &evaluation.check else { return BTreeMap::new() };
-        let time = check.interval.saturating_mul(check.failure_threshold).saturating_add(check.timeout);
+        let time = evaluation.detection_time();
         let is_allowed = |address| self.0.traffic.options.limits.refusal((address, check.port).into()).is_none();
         let pools = evaluation.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
         pools.map(|pool| (pool.name.clone(), time)).collect()
@@ -488,6 +549,7 @@ impl Simulator {
             unknown_lists: self.0.unknown_lists().map(ToString::to_string).collect(),
             failed_host,
             sites: None,
+            estimates: Vec::new(),
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     sync::Arc,
+    time::Duration,
 };
 
 use mcdns_dns::OwnerName;
@@ -12,12 +13,15 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     steering::Choice,
     traffic::{
-        AddressVerdict, Family, HealthCheck, HealthView, ProbeKey, Protocol, ReadyEndpoints, ReportedPool, SteeredName,
+        AddressVerdict, Family, HealthCheck, HealthView, Probe, Protocol, ReadyEndpoints, ReportedPool, SteeredName,
     },
 };
 
 use super::{Evaluation, Traffic, drains::RecordEffect};
-use crate::records::{Engine, compute::Computed};
+use crate::{
+    records::{Engine, compute::Computed},
+    small::SmallMap,
+};
 
 /// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself.
 const DAMPING_PERCENT: u128 = 10;
@@ -25,14 +29,15 @@ const DAMPING_PERCENT: u128 = 10;
 /// The part of a record's state that traffic management adds.
 #[derive(Debug)]
 pub(crate) struct RecordTraffic {
-    pub(crate) steered: BTreeMap<OwnerName, Arc<SteeredName>>,
+    pub(crate) steered: SmallMap<OwnerName, Arc<SteeredName>>,
     /// Sockets that must not be probed, with the reason.
     pub(super) refused: Vec<(SocketAddr, &'static str)>,
     /// The regions that proximity may choose among.
     pub(super) proximity_regions: BTreeSet<Box<str>>,
-    /// `None` without a policy.
-    tracked: Option<(NamespacedName, Tracked)>,
-    probes: Vec<ProbeKey>,
+    policy: Option<NamespacedName>,
+    /// Set with a policy, until [`Traffic::enter`] takes it.
+    tracked: Option<Box<Tracked>>,
+    probes: Vec<Probe>,
     effects: Vec<(Arc<str>, RecordEffect)>,
     pub(super) backends: BTreeSet<NamespacedName>,
     deadline: Option<Timestamp>,
@@ -42,6 +47,9 @@ pub(crate) struct RecordTraffic {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Tracked {
     pub(super) view: HealthView,
+    /// As in the [`Evaluation`] that gave the view.
+    pub(super) retry_interval: Option<Duration>,
+    pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
     pub(super) failed_open: bool,
     /// Set if only one family has failed open.
     pub(super) failed_family: Option<Family>,
@@ -156,13 +164,13 @@ impl Traffic {
             self.deadlines.remove(&(at, key.clone()));
         }
         self.stale_names.extend(state.steered.keys().cloned());
-        self.changes.policies.extend(state.tracked.as_ref().map(|(policy, _)| policy.clone()));
+        self.changes.policies.extend(state.policy.clone());
     }
 
     /// Registers the new state of a record, or that it has none.
-    pub(in crate::records) fn enter(&mut self, key: &RecordId, state: Option<&RecordTraffic>) {
-        self.track(key, state.and_then(|state| state.tracked.as_ref()));
-        let Some(state) = state else { return };
+    pub(in crate::records) fn enter(&mut self, key: &RecordId, state: Option<&mut RecordTraffic>) {
+        let Some(state) = state else { return self.track(key, None) };
+        self.track(key, state.policy.as_ref().zip(state.tracked.take().as_deref()));
         state.probes.iter().for_each(|probe| self.probes.add(probe, key));
         state.effects.iter().for_each(|(drain, effect)| self.drains.set_effect(drain, key, Some(effect.clone())));
         for service in &state.backends {
@@ -172,7 +180,7 @@ impl Traffic {
         self.stale_names.extend(state.steered.keys().cloned());
     }
 
-    fn track(&mut self, key: &RecordId, now: Option<&(NamespacedName, Tracked)>) {
+    fn track(&mut self, key: &RecordId, now: Option<(&NamespacedName, &Tracked)>) {
         let before = match now {
             Some((_, tracked)) => self.tracked.insert(key.clone(), tracked.clone()),
             None => self.tracked.remove(key),
@@ -206,14 +214,16 @@ impl Engine {
         let evaluation = computed.traffic.as_deref().filter(|_| computed.in_force() && !computed.claims.is_empty())?;
         let (mut probes, mut refused) = (Vec::new(), Vec::new());
         for probe in evaluation.probes() {
-            match self.traffic.options.limits.refusal(probe.socket_address()) {
-                Some(reason) => refused.push((probe.socket_address(), reason)),
+            match self.traffic.options.limits.refusal(probe.key.socket_address()) {
+                Some(reason) => refused.push((probe.key.socket_address(), reason)),
                 None => probes.push(probe),
             }
         }
         let damped = self.traffic.damped(key).filter(|damped| evaluation.is_close_to(damped));
         let tracked = Tracked {
             view: evaluation.view.clone(),
+            retry_interval: evaluation.retry_interval,
+            kept_failing: evaluation.kept_failing.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
             failed_over: evaluation.view.is_failed_over(&evaluation.pools),
@@ -224,10 +234,11 @@ impl Engine {
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
         let effects = evaluation.effects.iter().filter(|_| leads);
         Some(RecordTraffic {
-            steered: self.context().steered_names(evaluation, computed),
+            steered: self.steered_names(evaluation, computed).into(),
             proximity_regions: evaluation.proximity_regions(),
             refused,
-            tracked: evaluation.source.clone().map(|policy| (policy, tracked)),
+            policy: evaluation.source.clone(),
+            tracked: evaluation.source.is_some().then(|| Box::new(tracked)),
             probes,
             effects: effects.map(|(drain, effect)| (drain.clone(), RecordEffect::new(*effect, computed))).collect(),
             backends: evaluation.backends.clone(),
@@ -254,9 +265,10 @@ impl Engine {
         let Some(check) = &evaluation.check else { return Vec::new() };
         let mut findings = Vec::new();
         for pool in &evaluation.pools {
-            for probe in pool.addresses().into_iter().map(|address| ProbeKey { address, check: check.clone() }) {
-                let reason = self.traffic.probes.result(&probe).map(|result| format!(": {}", result.reason));
-                let (cause, what, help) = match (evaluation.view.verdict(probe.address), &reason) {
+            for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
+                let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
+                let reason = result.map(|result| format!(": {}", result.reason));
+                let (cause, what, help) = match (evaluation.view.verdict(probe.key.address), &reason) {
                     (AddressVerdict::Failing, _) => {
                         (Reason::CheckFailing, "fails its health check", "it returns once it passes again")
                     }
@@ -267,7 +279,7 @@ impl Engine {
                     ),
                     _ => continue,
                 };
-                let (target, reason) = (probe.socket_address(), reason.unwrap_or_default());
+                let (target, reason) = (probe.key.socket_address(), reason.unwrap_or_default());
                 let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.name));
                 findings.push(finding.with_severity(Severity::Warning).help(help));
             }

@@ -147,8 +147,11 @@ impl Replica {
 
     pub(super) fn probe(&mut self, world: &World) {
         let verdict = |address| if world.passes(address) { AddressVerdict::Passing } else { AddressVerdict::Failing };
-        let results =
-            self.state.engine().probes().map(|(key, _)| (key.clone(), ProbeResult::new(verdict(key.address))));
+        let results = self
+            .state
+            .engine()
+            .probe_results()
+            .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(probe.key.address))));
         let changes = vec![Change::Probes(results.collect(), [].into())];
         self.has_probed = true;
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)));

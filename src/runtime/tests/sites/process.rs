@@ -206,10 +206,10 @@ impl Process {
 
     /// Former addresses pass too, so that no probe hides an old report.
     fn probe(&mut self, world: &World) {
-        let results = self.state.engine().probes().filter_map(|(key, known)| {
-            let is_lost = matches!(key.address, IpAddr::V4(address) if world.lost.contains(&site_of(address)));
+        let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
+            let is_lost = matches!(probe.key.address, IpAddr::V4(address) if world.lost.contains(&site_of(address)));
             let result = ProbeResult::new(if is_lost { AddressVerdict::Failing } else { AddressVerdict::Passing });
-            known.is_none_or(|known| known.verdict != result.verdict).then(|| (key.clone(), result))
+            known.is_none_or(|known| known.verdict != result.verdict).then(|| (probe.clone(), result))
         });
         let changes = vec![Change::Probes(results.collect(), [].into())];
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);

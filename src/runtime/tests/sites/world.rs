@@ -90,7 +90,8 @@ pub(super) fn policy(version: u64) -> Resource {
         ..TrafficPolicy::default()
     };
     let records = services().map(|name| RecordId::of_workload(&workload(name), None));
-    Resource::TrafficPolicy(Policy::new(records.collect(), spec).into())
+    let retry_interval = Some(Duration::from_millis(300));
+    Resource::TrafficPolicy(Policy { retry_interval, ..Policy::new(records.collect(), spec) }.into())
 }
 
 impl World {

@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, time::Duration};
 
-use mcdns_api::traffic as api;
+use mcdns_api::internal::HealthCheckSpec;
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     check::{Reason, shorten},
@@ -19,6 +19,7 @@ use super::{FieldError, check_length, duration, number, one_of};
 const PROTOCOLS: [(&str, Protocol); 4] =
     [("TCP", Protocol::Tcp), ("HTTP", Protocol::Http), ("HTTPS", Protocol::Https), ("GRPC", Protocol::Grpc)];
 const MIN_INTERVAL: Duration = Duration::from_millis(200);
+const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_INTERVAL: Duration = Duration::from_hours(1);
 const MAX_THRESHOLD: u32 = 1_000;
 /// Longest path and gRPC service name, in bytes.
@@ -27,7 +28,7 @@ const MAX_TEXT: usize = 1_024;
 const MAX_CA: usize = 64 << 10;
 
 /// Fills in the defaults. Fields that the protocol does not use are dropped, so that equal checks share a probe.
-pub(super) fn health_check(spec: &api::HealthCheck, warnings: &mut Vec<FieldError>) -> Result<HealthCheck, FieldError> {
+pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError>) -> Result<HealthCheck, FieldError> {
     let missing = |name, help| FieldError::missing(field(name)).help(help);
     let protocol = spec.protocol.as_ref().ok_or_else(|| missing("protocol", "write TCP, HTTP, HTTPS or GRPC"))?;
     let protocol = one_of(&field("protocol"), protocol, &PROTOCOLS)?;
@@ -84,11 +85,22 @@ pub(super) fn health_check(spec: &api::HealthCheck, warnings: &mut Vec<FieldErro
     Ok(check)
 }
 
+/// Returns `None` for the default, even if it is written, so that equal checks share a probe.
+pub(super) fn retry_interval(spec: &HealthCheckSpec, interval: Duration) -> Result<Option<Duration>, FieldError> {
+    let field = field("retryInterval");
+    let retry = duration(&field, spec.retry_interval.as_deref(), MIN_RETRY_INTERVAL..=MAX_INTERVAL)?;
+    if retry > Some(interval) {
+        let message = format!("is longer than the interval of {}", show_duration(interval));
+        return Err(FieldError::about(field, message).help("shorten it, or lengthen the interval"));
+    }
+    Ok(retry.filter(|retry| *retry < interval))
+}
+
 fn field(name: &str) -> String {
     format!("spec.healthCheck.{name}")
 }
 
-fn set_timing(check: &mut HealthCheck, spec: &api::HealthCheck) -> Result<(), FieldError> {
+fn set_timing(check: &mut HealthCheck, spec: &HealthCheckSpec) -> Result<(), FieldError> {
     let interval = duration(&field("interval"), spec.interval.as_deref(), MIN_INTERVAL..=MAX_INTERVAL)?;
     check.interval = interval.unwrap_or(check.interval);
     let timeout = duration(&field("timeout"), spec.timeout.as_deref(), Duration::from_millis(1)..=MAX_INTERVAL)?;

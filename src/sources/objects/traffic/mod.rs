@@ -26,8 +26,9 @@ use super::{
 const MAX_ENTRIES: usize = 1_000;
 
 /// The fields that hold durations.
-const DURATIONS: [&str; 5] = [
+const DURATIONS: [&str; 6] = [
     "spec.healthCheck.interval",
+    "spec.healthCheck.retryInterval",
     "spec.healthCheck.timeout",
     "spec.healthCheck.maxStale",
     "spec.failover.failbackDelay",

@@ -11,7 +11,10 @@ use mcdns_model::{
     traffic::{Affinity, ExternalTarget, Failover, Policy, Tier, TrafficPolicy, Weights},
 };
 
-use super::{check::health_check, check_length, check_unique, duration, each, number, one_of, read_spec};
+use super::{
+    check::{health_check, retry_interval},
+    check_length, check_unique, duration, each, number, one_of, read_spec,
+};
 use crate::objects::{
     facts::{Input, Parsed},
     field::{FieldError, Node, push_segment},
@@ -47,8 +50,12 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
         max_addresses: max_addresses.and_then(NonZeroU16::new),
         external_targets,
     };
+    let retry_interval = match (check, &policy.health_check) {
+        (Some(spec), Some(check)) => retry_interval(spec, check.interval)?,
+        _ => None,
+    };
     input.warnings.extend(without_effect(&policy));
-    Ok(Some(Resource::TrafficPolicy(Policy { ttl, ..Policy::new(targets, policy) }.into())))
+    Ok(Some(Resource::TrafficPolicy(Policy { ttl, retry_interval, ..Policy::new(targets, policy) }.into())))
 }
 
 fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, FieldError> {

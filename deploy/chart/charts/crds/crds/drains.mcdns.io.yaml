@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "6"
+    mcdns.io/crd-version: "7"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns

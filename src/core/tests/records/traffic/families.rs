@@ -13,7 +13,7 @@ use mcdns_core::{
 use proptest::{collection::vec, option, prelude::*, sample::select, test_runner::RngSeed};
 use rstest::rstest;
 
-use super::{checked, federation, file_policy, level, nginx, record, tiers, weights, with_policy};
+use super::{checked, federation, file_policy, host_policy, level, nginx, record, tiers, weights, with_policy};
 use crate::records::federation::{Federation, of};
 
 const DUAL: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2; c eu/eu1: 10.0.0.3, fd::3";
@@ -164,14 +164,28 @@ fn a_simulation_names_a_lost_family(
     assert_eq!((names[0].outcome, names[0].lost_type.as_deref()), (outcome, lost));
 }
 
+#[test]
+fn publishers_see_a_simulated_failure_although_no_leader_writes_a_status() {
+    let addresses = |policy| {
+        let mut simulator = federation(DUAL, vec![policy]).engine.simulator();
+        let failure = Scenario::Fail { clusters: vec!["a".to_owned()], regions: Vec::new() };
+        let names = simulator.apply(&failure, Duration::ZERO, &mut |_| {}).unwrap().names;
+        let engine = simulator.engine();
+        let wanted = engine.apexes().find_map(|apex| engine.wanted_name(apex, &names[0].name)).unwrap();
+        assert!(wanted.targets.iter().all(|target| &*target.cluster != "a"), "{wanted:?}");
+        wanted.rrsets
+    };
+    assert_eq!(addresses(host_policy("web", checked())), addresses(file_policy(checked())));
+}
+
 #[rstest]
 #[case::before_failing(&["10.0.0.1", "10.0.0.3"], "A 2, AAAA fd::1")]
 #[case::after_passing(&["10.0.0.1"], "A 3, AAAA fd::1")]
 fn a_held_down_address_ranks_between_passing_and_failing(#[case] failing: &[&str], #[case] content: &str) {
     let mut federation = with_policy(DUAL, tiered());
     federation.fail(failing);
-    let mut keys = federation.engine.probes().map(|(key, _)| key.clone());
-    let key = keys.find(|key| key.address == IpAddr::from([10, 0, 0, 2])).unwrap();
+    let mut keys = federation.engine.probe_results().map(|(key, _)| key.clone());
+    let key = keys.find(|probe| probe.key.address == IpAddr::from([10, 0, 0, 2])).unwrap();
     drop(keys);
     let results = vec![(key.clone(), ProbeResult::new(AddressVerdict::Failing))];
     federation.engine.apply_probes(results.clone(), &BTreeSet::new(), federation.now);

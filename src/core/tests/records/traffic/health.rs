@@ -3,14 +3,18 @@
 use std::time::Duration;
 
 use mcdns_core::{
-    model::{ConditionStatus, RecordKind},
+    model::{ConditionStatus, RecordKind, ServiceRecordFact},
     records::{Engine, TrafficEventKind, TrafficOptions},
     traffic::{AddressVerdict, Failover, ProbeLimits, Tier, TrafficPolicy},
+};
+use mcdns_model::{
+    NamespacedName, Object, Observation, Origin, RecordId, Resource, ResourceKind, Scope,
+    traffic::{ExternalTarget, Policy, ProbeResult, TargetRef},
 };
 use rstest::rstest;
 
 use super::{THREE, checked, federation, file_policy, nginx, policy, record, tiers, with_policy};
-use crate::records::federation::{Federation, cluster_at, gone, of, placement, service_alone, slice};
+use crate::records::federation::{Federation, cluster_at, gone, of, placement, service_alone, service_record, slice};
 
 #[test]
 fn a_failing_address_leaves_all_levels_and_returns() {
@@ -202,4 +206,33 @@ fn a_forbidden_address_is_reported_and_stays_in_the_answers() {
     assert_eq!((federation.content(""), federation.engine.probes().count()), ("A 2 127.0.0.1".into(), 1));
     assert_eq!(federation.policy_conditions("web"), "Degraded:ProbeForbidden Healthy:Healthy");
     assert!(federation.report().contains("outside probes.allowedNetworks"), "{}", federation.report());
+}
+
+#[test]
+fn a_failing_address_stays_out_when_an_edit_moves_it_to_a_slower_probe() {
+    let set = |federation: &mut Federation, name: &str, retry: Option<u64>| {
+        let name = NamespacedName::new("test", name);
+        let policy = Policy::new(vec![RecordId::object(RecordKind::Service, name.clone())], checked());
+        let policy = Policy { retry_interval: retry.map(Duration::from_millis), ..policy };
+        let origin = Some(Origin { file: "host/traffic.yaml".into(), line: 1 });
+        let object = Some(Object { origin, ..Object::new(Resource::TrafficPolicy(policy.into())) }.into());
+        let key = ResourceKind::TrafficPolicy.key(Scope::Host, &name);
+        federation.engine.load(&[Observation { key, object }], federation.now);
+    };
+    let target = ExternalTarget { name: "vm".into(), addresses: vec![[10, 0, 0, 1].into()], ..Default::default() };
+    let target_refs = vec![TargetRef { kind: RecordKind::Service, name: "other".into() }];
+    let other = file_policy(TrafficPolicy { target_refs, external_targets: vec![target], ..checked() });
+    let mut federation = federation(THREE, vec![service_record("test", "other", ServiceRecordFact::default()), other]);
+    set(&mut federation, "nginx", Some(300));
+    federation.fail(&[]);
+    let probes: Vec<_> = federation.engine.probe_results().map(|(probe, _)| probe.clone()).collect();
+    assert_eq!((probes.len(), &probes[0].key), (4, &probes[1].key));
+    let failure = (probes[1].clone(), ProbeResult::new(AddressVerdict::Failing));
+    federation.engine.apply_probes(vec![failure], &[].into(), federation.now);
+
+    set(&mut federation, "nginx", None);
+    federation.wait_until(7);
+    assert_eq!(federation.content(""), "A 2 3");
+    federation.wait_until(8);
+    assert_eq!(federation.content(""), "A 1 2 3");
 }
