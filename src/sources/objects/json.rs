@@ -3,7 +3,7 @@
 //! Nothing is built here: the text is cut into objects, which are then parsed directly into slim types. This makes it
 //! possible to read 150 MB in seconds.
 
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
 use super::SyntaxError;
@@ -20,6 +20,24 @@ pub(super) fn documents(text: &str) -> Result<Vec<&str>, SyntaxError> {
             })
         })
         .collect()
+}
+
+/// The items of a file that is one flawless List, as kubectl writes it. This takes one pass over the text instead of four.
+pub(super) fn plain_list(text: &str) -> Option<Vec<&str>> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase", deny_unknown_fields)]
+    struct List<'a> {
+        api_version: &'a str,
+        kind: &'a str,
+        #[serde(rename = "metadata")]
+        _metadata: Option<IgnoredAny>,
+        #[serde(borrow)]
+        items: Vec<&'a RawValue>,
+    }
+    let List { api_version, kind, items, .. } = serde_json::from_str(text).ok()?;
+    // Serde also reads a struct from an array.
+    let is_list = (api_version, kind) == ("v1", "List") && text.trim_start().starts_with('{');
+    is_list.then(|| items.into_iter().map(RawValue::get).collect())
 }
 
 /// The elements of a list; `None` if `text` is not a list.

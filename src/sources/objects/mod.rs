@@ -165,10 +165,13 @@ pub(crate) fn read_file(
         Err(error) => (Cow::Owned(String::from_utf8_lossy(&transcode(octets)?).into_owned()), Some(error)),
     };
     let Some(first) = text.trim_start().chars().next() else { return Ok(FileContent::Blank) };
+    if let Some(items) = json::plain_list(&text).filter(|_| undecodable.is_none()) {
+        return Ok(read_documents(&items, 1, Lines::new(&text, &[]), context, discovery));
+    }
     let json = (format == Format::Json || first == '{').then(|| json::documents(&text));
     let converted = match json {
         Some(Ok(documents)) if undecodable.is_none() => {
-            return Ok(read_documents(&documents, Lines::new(&text, &[]), context, discovery));
+            return Ok(read_documents(&documents, 0, Lines::new(&text, &[]), context, discovery));
         }
         Some(Err(error)) if format == Format::Json && matches!(first, '{' | '[') => Err(error.into()),
         _ => yaml::convert(&text),
@@ -184,6 +187,7 @@ pub(crate) fn read_file(
     })?;
     Ok(read_documents(
         &json::documents(&converted.json)?,
+        0,
         Lines::new(&converted.json, &converted.lines),
         context,
         discovery,

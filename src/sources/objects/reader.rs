@@ -28,14 +28,15 @@ use super::{
 /// Deepest nesting of Lists.
 const MAX_LISTS: usize = 8;
 
-/// Reads documents, which are slices of the text of `lines`.
+/// Reads documents, which are slices of the text of `lines`. `depth` counts the Lists around them.
 pub(super) fn read_documents(
     documents: &[&str],
+    depth: usize,
     mut lines: json::Lines<'_>,
     context: &Context<'_>,
     discovery: &[DiscoveryResource],
 ) -> FileContent {
-    if documents.iter().all(|document| *document == "null") {
+    if depth == 0 && documents.iter().all(|document| *document == "null") {
         return FileContent::NoDocuments;
     }
     let mut reader = Reader {
@@ -46,7 +47,7 @@ pub(super) fn read_documents(
         namespaces: HashSet::new(),
     };
     for document in documents {
-        reader.json(document, &mut lines, None, 0);
+        reader.json(document, &mut lines, None, depth);
     }
     reader.finish()
 }

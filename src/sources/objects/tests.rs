@@ -46,6 +46,26 @@ pub(super) const META: &str = "metadata: {name: web, namespace: shop}\n";
 const MANAGED: &str = "metadata: {name: web, namespace: shop, labels: {kubefed.io/managed: \"true\"}}\n";
 
 #[test]
+fn a_list_reads_the_same_alone_and_beside_another_document() {
+    let domain = yaml_value(&format!("{DNS}kind: Domain\n{META}domain: example.com\n"));
+    let list = |items: Value| json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items});
+    for value in [
+        list(json!([])),
+        list(json!([null])),
+        list(json!([domain, 1, domain])),
+        (0..8).fold(domain.clone(), |inner, _| list(json!([inner]))),
+        (0..9).fold(domain.clone(), |inner, _| list(json!([inner]))),
+        json!({"apiVersion": "v1", "kind": "List", "items": [domain], "item": []}),
+        json!(["v1", "List", {}, [domain]]),
+    ] {
+        let [alone, beside] = ["", " null"].map(|more| {
+            format!("{:?}", context_read(&format!("{value:#}{more}"), Format::Json, &Scope::Host).expect("good syntax"))
+        });
+        assert_eq!(alone, beside);
+    }
+}
+
+#[test]
 fn every_host_kind_becomes_its_fact() {
     for (text, expected) in [
         (

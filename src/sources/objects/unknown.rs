@@ -20,8 +20,8 @@ const MAX_UNKNOWN: usize = 100;
 
 /// Returns a warning for each field that `shape` rules out. `path` is the position of `node` in its object.
 pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<FieldError> {
-    let (mut path, mut found) = (path.to_owned(), Vec::new());
-    let walk = Walk { shape, parent: Shape::Any, path: &mut path, found: &mut found };
+    let mut found = Vec::new();
+    let walk = Walk { shape, parent: Shape::Any, path: Path::Root(path), found: &mut found };
     // A value of the wrong type is reported by the parser of its kind.
     let _ = walk.deserialize(&mut serde_json::Deserializer::from_str(node.0));
     found
@@ -31,16 +31,40 @@ pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<Fi
 /// to conclude that a word which could be valid is not.
 pub(crate) fn is_typo(word: &str, known: &str) -> bool {
     let edits = if known.len() < 8 { 1 } else { 2 };
+    // Each letter that `known` lacks takes an edit. That rules out the valid fields of every endpoint cheaply.
+    let is_foreign = |letter: &char| !known.chars().any(|other| other.eq_ignore_ascii_case(letter));
     word != known
         && word.len().abs_diff(known.len()) <= edits
+        && word.chars().filter(is_foreign).nth(edits).is_none()
         && strsim::osa_distance(&word.to_ascii_lowercase(), &known.to_ascii_lowercase()) <= edits
+}
+
+/// The position of a value. It becomes text only for a warning.
+enum Path<'a> {
+    Root(&'a str),
+    Key(&'a Self, &'a str),
+    Index(&'a Self, usize),
+}
+
+impl Path<'_> {
+    fn text(&self) -> String {
+        match self {
+            Self::Root(text) => (*text).to_owned(),
+            Self::Key(parent, key) => {
+                let mut text = parent.text();
+                push_segment(&mut text, key);
+                text
+            }
+            Self::Index(parent, index) => format!("{}[{index}]", parent.text()),
+        }
+    }
 }
 
 /// Checks one value, and everything in it.
 struct Walk<'a> {
     shape: Shape,
     parent: Shape,
-    path: &'a mut String,
+    path: Path<'a>,
     found: &'a mut Vec<FieldError>,
 }
 
@@ -90,11 +114,10 @@ impl<'de> Visitor<'de> for Walk<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        let length = self.path.len();
         for index in 0_usize.. {
-            self.path.extend(["[", &index.to_string(), "]"]);
-            let next = list.next_element_seed(Walk { path: self.path, found: self.found, ..self })?;
-            self.path.truncate(length);
+            let path = Path::Index(&self.path, index);
+            let next =
+                list.next_element_seed(Walk { shape: self.shape, parent: self.parent, path, found: self.found })?;
             if next.is_none() {
                 break;
             }
@@ -103,23 +126,19 @@ impl<'de> Visitor<'de> for Walk<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let length = self.path.len();
         while let Some(Text(key)) = map.next_key()? {
             let shape = self.shape.field(&key);
-            if shape.is_some() {
-                push_segment(self.path, &key);
-            } else if self.found.len() < MAX_UNKNOWN
+            if shape.is_none()
+                && self.found.len() < MAX_UNKNOWN
                 && let Some(help) = self.correction(&key)
             {
-                push_segment(self.path, &shorten(&key));
+                let field = Path::Key(&self.path, &shorten(&key)).text();
                 self.found.push(
-                    FieldError::new(Reason::UnknownField, &*self.path, "is not a known field, and has no effect")
-                        .help(help),
+                    FieldError::new(Reason::UnknownField, field, "is not a known field, and has no effect").help(help),
                 );
             }
-            let shape = shape.unwrap_or(Shape::Any);
-            map.next_value_seed(Walk { shape, parent: self.shape, path: self.path, found: self.found })?;
-            self.path.truncate(length);
+            let (shape, path) = (shape.unwrap_or(Shape::Any), Path::Key(&self.path, &key));
+            map.next_value_seed(Walk { shape, parent: self.shape, path, found: self.found })?;
         }
         Ok(())
     }
