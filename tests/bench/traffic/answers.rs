@@ -28,7 +28,8 @@ const SHARE_QUERIES: u32 = 100_000;
 /// How a server picks a cluster.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Steering {
-    Weighted,
+    /// By the weight of each cluster.
+    Weighted(&'static [u32]),
     Proximity,
 }
 
@@ -49,7 +50,7 @@ pub(super) fn write_questions(federation: &Federation, records: u16) -> anyhow::
 
 pub(super) fn measure_weighted(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
     let federation = weighted(records)?;
-    let contenders = start(setup, &federation, records, Steering::Weighted, &json!({}))?;
+    let contenders = start(setup, &federation, records, Steering::Weighted(&WEIGHTS), &json!({}))?;
     for peer in &contenders[1..] {
         let error = share_error(peer, 5_000)?;
         ensure!(error < 5.0, "{} misses the weights by {error:.1} percentage points", peer.name);

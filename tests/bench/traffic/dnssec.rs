@@ -227,7 +227,10 @@ fn start_signing(setup: &Setup, federation: &Federation, records: u16) -> anyhow
     let folder = federation.folder();
     Ok([
         Contender::new("mcdns", servers::start_with("mcdns", &setup.mcdns, folder, 1, arguments)?),
-        Contender::new("Knot", peers::knot(folder, records, Steering::Weighted, &["mod-onlinesign"])?),
+        Contender::new(
+            "Knot",
+            peers::knot(folder, records, Steering::Weighted(&super::answers::WEIGHTS), &["mod-onlinesign"])?,
+        ),
     ])
 }
 

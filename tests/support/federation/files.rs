@@ -14,6 +14,8 @@ use super::{APEX, CREATED_TEXT, Cluster, DOMAIN, Federation, SYSTEM_NAMESPACE, S
 const RECORDS_PER_FILE: usize = 1000;
 /// Slices in one file, so that a change of one is not a change of a large file.
 const SLICES_PER_FILE: usize = 50;
+/// The label of objects that belong to a record.
+const MANAGED: &str = "kubefed.io/managed";
 
 impl Federation {
     /// Writes it as a federation directory into `folder`, which is made, and gives the octets written. Nothing is
@@ -23,12 +25,35 @@ impl Federation {
     ///
     /// Those of making folders and writing files.
     pub fn write(&self, folder: &Path) -> io::Result<u64> {
+        self.write_with(folder, MANAGED)
+    }
+
+    /// Like [`Federation::write`], but without record objects: the Services have the label of the source `labels`.
+    pub fn write_labelled(&self, folder: &Path) -> io::Result<u64> {
+        self.write_with(folder, "mcdns.io/publish")
+    }
+
+    /// Adds a TrafficPolicy for each record to a written directory, with these weights for the first clusters.
+    pub fn write_weights(&self, folder: &Path, weights: &[u32]) -> io::Result<u64> {
+        let weights = self.clusters.iter().zip(weights).map(|(one, weight)| format!(r#""{}":{weight}"#, one.name));
+        let weights = weights.collect::<Vec<_>>().join(",");
+        let policy = |record| {
+            let name = self.service(record);
+            format!(
+                r#"{{"apiVersion":"mcdns.io/v1alpha1","kind":"TrafficPolicy","metadata":{},"spec":{{"targetRefs":[{{"kind":"ServiceDNSRecord","name":"{name}"}}],"weights":{{"clusters":{{{weights}}}}}}}}}"#,
+                metadata(self.namespace(record), name, "")
+            )
+        };
+        write_list(&folder.join("host/policies.json"), (0..self.shape.records).map(policy))
+    }
+
+    fn write_with(&self, folder: &Path, label: &str) -> io::Result<u64> {
         let host = folder.join("host");
         fs::create_dir_all(&host)?;
         let mut octets = write_list(&host.join("domain.json"), [domain()])?;
         octets += write_list(&host.join("clusters.json"), self.clusters.iter().map(cluster))?;
         let records: Vec<u32> = (0..self.shape.records).collect();
-        for (number, chunk) in records.chunks(RECORDS_PER_FILE).enumerate() {
+        for (number, chunk) in records.chunks(RECORDS_PER_FILE).filter(|_| label == MANAGED).enumerate() {
             let objects = chunk.iter().map(|record| self.record_object(*record));
             octets += write_list(&host.join(format!("records-{number:03}.json")), objects)?;
         }
@@ -41,10 +66,10 @@ impl Federation {
         for (cluster, shards) in self.clusters.iter().zip(of_cluster) {
             let member = folder.join("members").join(&*cluster.name);
             fs::create_dir_all(&member)?;
-            octets += write_list(&member.join("services.json"), shards.iter().map(service))?;
+            octets += write_list(&member.join("services.json"), shards.iter().map(|shard| service(shard, label)))?;
             for (number, chunk) in shards.chunks(SLICES_PER_FILE).enumerate() {
                 let path = member.join(format!("endpointslices-{number:03}.json"));
-                octets += write_list(&path, chunk.iter().map(slice))?;
+                octets += write_list(&path, chunk.iter().map(|shard| slice(shard, label)))?;
             }
         }
         Ok(octets)
@@ -81,17 +106,17 @@ fn cluster(cluster: &Cluster) -> String {
     )
 }
 
-fn service(shard: &Shard<'_>) -> String {
-    let metadata = metadata(shard.namespace, shard.service, r#","labels":{"kubefed.io/managed":"true"}"#);
+fn service(shard: &Shard<'_>, label: &str) -> String {
+    let metadata = metadata(shard.namespace, shard.service, &format!(r#","labels":{{"{label}":"true"}}"#));
     format!(
         r#"{{"apiVersion":"v1","kind":"Service","metadata":{metadata},"spec":{{"type":"LoadBalancer","ports":[{{"name":"http","port":80,"protocol":"TCP","targetPort":8080}}],"selector":{{"app":"{}"}}}},"status":{{"loadBalancer":{{"ingress":[{{"ip":"{}"}}]}}}}}}"#,
         shard.service, shard.load_balancer
     )
 }
 
-fn slice(shard: &Shard<'_>) -> String {
+fn slice(shard: &Shard<'_>, label: &str) -> String {
     let labels = format!(
-        r#","labels":{{"kubefed.io/managed":"true","kubernetes.io/service-name":"{}","endpointslice.kubernetes.io/managed-by":"endpointslice-controller.k8s.io"}}"#,
+        r#","labels":{{"{label}":"true","kubernetes.io/service-name":"{}","endpointslice.kubernetes.io/managed-by":"endpointslice-controller.k8s.io"}}"#,
         shard.service
     );
     let mut text = format!(
