@@ -14,6 +14,7 @@ mod adapters;
 pub mod compat;
 mod options;
 mod records;
+mod small;
 mod store;
 
 pub use options::{

@@ -13,6 +13,7 @@ pub mod endpoint;
 pub mod export;
 pub mod health;
 mod identity;
+mod interner;
 mod inventories;
 mod objects;
 pub mod proxy;
@@ -30,6 +31,7 @@ pub use identity::{
     ClusterName, EndpointFamily, EndpointId, Inventory, NamespacedName, ObjectKey, ObjectRef, Origin, RecordId,
     RecordKey, RecordKind, Requester, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
 };
+pub use interner::Interner;
 pub use inventories::Inventories;
 pub use objects::{
     ClusterFact, ClusterSelection, Condition, ConditionStatus, DomainFact, DomainRules, Endpoint, EndpointEntry,

@@ -11,7 +11,7 @@
 //! one pass finds the last line of each key (its hash and its position), the next copies those lines.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashMap},
     fs::{self, File},
     hash::{DefaultHasher, Hash as _, Hasher as _},
     io::{self, BufWriter, Write as _},
@@ -23,7 +23,7 @@ use std::{
     },
 };
 
-use mcdns_model::{Object, ObjectKey, Scope, stored::StoredObject};
+use mcdns_model::{Interner, Object, ObjectKey, stored::StoredObject};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
@@ -375,21 +375,6 @@ impl Index {
     }
 }
 
-/// Shares one `Arc` for each text that is in many keys.
-#[derive(Default)]
-struct Interner(HashSet<Arc<str>>);
-
-impl Interner {
-    fn share(&mut self, text: &mut Arc<str>) {
-        match self.0.get(text) {
-            Some(known) => *text = known.clone(),
-            None => {
-                self.0.insert(text.clone());
-            }
-        }
-    }
-}
-
 /// Parses the lines that count.
 fn read_known(sources: &[(PathBuf, Arc<File>)], index: &Index, warnings: &mut Vec<StateWarning>) -> Known {
     let mut known = Known::default();
@@ -422,14 +407,11 @@ impl Known {
         let json = lines::json_of(raw).ok_or("the checksum is wrong")?;
         match serde_json::from_slice(json).map_err(|error| error.to_string())? {
             Read::Object(mut key, Some(object)) => {
-                let object = object.open(&key);
+                let mut object = object.open(&key);
                 if !object.resource.fits(key.kind) {
                     return Err(format!("its contents do not fit {key}"));
                 }
-                if let Scope::Member(cluster) = &mut key.scope {
-                    interner.share(cluster);
-                }
-                interner.share(&mut key.namespace);
+                interner.compact(&mut key, &mut object);
                 self.objects.push((key, object));
             }
             Read::Note(key, value) => {

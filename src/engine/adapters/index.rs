@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     options::Options,
+    small::{SmallSet, repack},
     store::{Discovered, Exported, Model, RemoteEntry},
 };
 
@@ -33,7 +34,7 @@ pub(crate) struct Discovery {
     pub(crate) imports: Imports,
     /// By object whose adapter has produced or read anything.
     derived: BTreeMap<ObjectKey, Derived>,
-    readers: BTreeMap<Dependency, BTreeSet<ObjectKey>>,
+    readers: BTreeMap<Dependency, SmallSet<ObjectKey>>,
     children: Children,
     deadlines: BTreeSet<(Timestamp, ObjectKey)>,
     /// Objects whose adapters must run, each with the object that has caused that.
@@ -66,6 +67,13 @@ struct Derived {
 impl Discovery {
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.deadlines.first().map(|(at, _)| *at)
+    }
+
+    /// Frees the spare room in the large indices.
+    pub(crate) fn repack(&mut self) {
+        repack(&mut self.derived);
+        repack(&mut self.readers);
+        repack(&mut self.children);
     }
 
     /// The findings of all adapters.
@@ -227,7 +235,7 @@ impl Discovery {
 }
 
 /// Removes a value from a map of sets, and the set with its last value.
-fn remove<K: Ord, V: Ord>(map: &mut BTreeMap<K, BTreeSet<V>>, key: &K, value: &V) {
+fn remove<K: Ord, V: Ord>(map: &mut BTreeMap<K, SmallSet<V>>, key: &K, value: &V) {
     if map.get_mut(key).is_some_and(|values| values.remove(value) && values.is_empty()) {
         map.remove(key);
     }

@@ -20,7 +20,10 @@ use mcdns_model::{
 };
 
 use super::{ClaimRules, NameClaim, NameTemplate, Names, Placement};
-use crate::store::{IngressFacts, Model, ServiceFacts, ServiceShard};
+use crate::{
+    small::SmallMap,
+    store::{IngressFacts, Model, ServiceFacts, ServiceShard},
+};
 
 const RULES: ClaimRules = ClaimRules {
     yields: false,
@@ -45,8 +48,8 @@ pub(super) struct Objects<'a> {
 
 #[derive(Clone, Copy)]
 enum Members<'a> {
-    Services(&'a BTreeMap<ClusterName, ServiceShard>),
-    Ingresses(&'a BTreeMap<ClusterName, Arc<Object>>),
+    Services(&'a SmallMap<ClusterName, ServiceShard>),
+    Ingresses(&'a SmallMap<ClusterName, Arc<Object>>),
 }
 
 impl<'a> Objects<'a> {

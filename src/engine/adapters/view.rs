@@ -1,9 +1,6 @@
 //! What an adapter reads and produces.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
     ClusterFact, ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
@@ -14,7 +11,7 @@ use mcdns_model::{
 };
 
 use super::ImportedNames;
-use crate::{options::Options, store::Model};
+use crate::{options::Options, small::SmallSet, store::Model};
 
 /// Something that an adapter has read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +23,7 @@ pub(super) enum Dependency {
 }
 
 /// The names of facts by their [`Dependency::Children`].
-pub(super) type Children = BTreeMap<Dependency, BTreeSet<Arc<str>>>;
+pub(super) type Children = BTreeMap<Dependency, SmallSet<Arc<str>>>;
 
 /// The result of one run of an adapter.
 #[derive(Debug, Default)]

@@ -14,7 +14,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, Timestamp};
 
 use super::wire::{NameMap, WireKey};
-use crate::adapters::NameClaim;
+use crate::{adapters::NameClaim, small::SmallSet};
 
 /// A record in the order of precedence.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,12 +29,12 @@ pub(crate) struct Claimant {
 /// All claims.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
-    single: NameMap<BTreeSet<Claimant>>,
-    families: NameMap<BTreeSet<Claimant>>,
+    single: NameMap<SmallSet<Claimant>>,
+    families: NameMap<SmallSet<Claimant>>,
     /// Single claims by the global name whose level they would be.
-    beneath: NameMap<BTreeSet<OwnerName>>,
+    beneath: NameMap<SmallSet<OwnerName>>,
     /// Names that no record can have, by the global name whose level they would be.
-    reserved: NameMap<BTreeSet<OwnerName>>,
+    reserved: NameMap<SmallSet<OwnerName>>,
 }
 
 impl Claimant {
@@ -123,7 +123,7 @@ impl Claims {
 
     /// The family that gets this global name (wire format).
     pub(crate) fn first_family(&self, global: &[u8]) -> Option<&Claimant> {
-        self.families.get(&WireKey(global)).and_then(BTreeSet::first)
+        self.families.get(&WireKey(global)).and_then(SmallSet::first)
     }
 
     /// Names that would be levels of this global name, with single claims or reserved.
@@ -134,14 +134,14 @@ impl Claims {
     /// Names with more than one claim, in canonical order: single claims with another claim or with a family over them,
     /// families of one global name, and reserved names that are levels of a family.
     pub(crate) fn contested(&self) -> BTreeSet<OwnerName> {
-        let many = |map: &NameMap<BTreeSet<Claimant>>| -> Vec<OwnerName> {
+        let many = |map: &NameMap<SmallSet<Claimant>>| -> Vec<OwnerName> {
             map.iter().filter(|(_, claimants)| claimants.len() > 1).map(|(name, _)| name.clone()).collect()
         };
         let mut names: BTreeSet<OwnerName> = many(&self.single).into_iter().chain(many(&self.families)).collect();
         names.extend(self.single.keys().filter(|name| self.families.contains_key(*name)).cloned());
         for (global, beneath) in self.beneath.iter().chain(&self.reserved) {
             if self.families.contains_key(global) {
-                names.extend(beneath.iter().cloned());
+                names.extend(beneath.into_iter().cloned());
             }
         }
         names

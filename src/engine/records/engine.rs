@@ -42,6 +42,7 @@ use super::{
 use crate::{
     adapters::Discovery,
     options::Options,
+    small::repack,
     store::{Lookup, Model, Touched},
 };
 
@@ -199,6 +200,11 @@ impl Engine {
         keep_zones(&mut accepted, &self.model);
         Discovery::carry_over(&mut accepted, &self.model, now);
         let (mut touched, events) = self.store(&accepted);
+        // The first objects come in bulk, from a directory or the saved state.
+        if first {
+            self.model.repack();
+            self.discovery.repack();
+        }
         touched.append(&mut self.staged);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));
         touched.extend(self.waits.take_ended(now).into_iter().map(Touched::Record));
@@ -219,6 +225,9 @@ impl Engine {
         if first || levels_changed || cluster_set_changed || domains_touched {
             self.zones = self.build_zones();
             self.recompute_everything();
+            if first {
+                repack(&mut self.records);
+            }
             let update = self.update(Affected::All, accepted);
             // `all_records` does not cover deleted records.
             let records = touched.into_iter().filter_map(|touched| match touched {

@@ -15,7 +15,11 @@ pub(super) struct TargetHistory(BTreeMap<RecordId, Box<[Target]>>);
 
 impl TargetHistory {
     pub(super) fn note(&mut self, key: &RecordId, computed: &Computed) {
+        let known = self.0.get(key).map_or(&[][..], |targets| targets);
         let current = offered(computed);
+        if known.len() <= current.len() + MAX_FORMER && known.iter().take(current.len()).eq(&current) {
+            return;
+        }
         let former: Vec<_> = self.without(key, &current).take(MAX_FORMER).cloned().collect();
         self.0.insert(key.clone(), current.into_iter().chain(former).collect());
     }

@@ -159,7 +159,7 @@ impl Engine {
             self.note_targets(key, None);
         }
         let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), self.now);
-        let state = state.map(|state| RecordState { unsettled, ..state });
+        let mut state = state.map(|state| RecordState { unsettled, ..state });
         let keeps_claims = before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.claims_like(state));
         if let Some(before) = &before {
             if !keeps_claims {
@@ -168,7 +168,7 @@ impl Engine {
             self.withdraw_hosts(key, before);
             before.traffic.iter().for_each(|traffic| self.traffic.withdraw(key, traffic));
         }
-        self.traffic.enter(key, state.as_ref().and_then(|state| state.traffic.as_deref()));
+        self.traffic.enter(key, state.as_mut().and_then(|state| state.traffic.as_deref_mut()));
         if let Some(state) = &state {
             if !keeps_claims {
                 self.enter_claims(state);
@@ -206,7 +206,8 @@ impl Engine {
         let unsettled = self.unsettled(key, &computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
         let usage = RecordUsage::of(&computed);
-        let Computed { global, climb, claims, wanted, .. } = computed;
+        let Computed { global, climb, mut claims, wanted, .. } = computed;
+        claims.shrink_to_fit();
         let wanted = wanted.into_iter().collect();
         Some(RecordState {
             claimant,

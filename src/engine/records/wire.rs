@@ -38,8 +38,15 @@ pub(crate) fn address_rrsets<'a>(addresses: impl IntoIterator<Item = &'a IpAddr>
             IpAddr::V6(address) => aaaa.push(Box::new(address.octets())),
         }
     }
-    let sets = [(RecordType::A, a), (RecordType::AAAA, aaaa)].into_iter().filter(|(_, data)| !data.is_empty());
-    sets.map(|(record_type, data)| Rrset::new(record_type, ttl, data)).collect()
+    // Every name keeps its RRsets, so they have no spare capacity.
+    let mut rrsets = Vec::with_capacity(usize::from(!a.is_empty()) + usize::from(!aaaa.is_empty()));
+    for (record_type, mut data) in [(RecordType::A, a), (RecordType::AAAA, aaaa)] {
+        if !data.is_empty() {
+            data.shrink_to_fit();
+            rrsets.push(Rrset::new(record_type, ttl, data));
+        }
+    }
+    rrsets
 }
 
 /// An RRset with one CNAME.

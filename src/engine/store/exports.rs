@@ -7,6 +7,8 @@ use std::{
 
 use mcdns_model::{ClusterName, Object, ObjectKey, RecordId, Timestamp, export::Export};
 
+use crate::small::SmallMap;
+
 /// An export with the object that it was derived from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Exported {
@@ -23,7 +25,7 @@ pub(crate) struct Discovered {
     /// The host; `None` for three-level names.
     pub(crate) host: Option<String>,
     /// By cluster, each sorted by source and object. No list is empty.
-    pub(crate) clusters: BTreeMap<ClusterName, Vec<Exported>>,
+    pub(crate) clusters: SmallMap<ClusterName, Vec<Exported>>,
 }
 
 /// The routes and Ingresses that serve one host together.
@@ -63,7 +65,7 @@ impl Discovered {
     }
 
     pub(crate) fn insert(&mut self, exported: Exported) {
-        let exports = self.clusters.entry(exported.export.cluster.clone()).or_default();
+        let exports = self.clusters.get_or_insert_with(exported.export.cluster.clone(), Vec::new);
         let rank = (exported.export.source, &exported.key);
         let position = exports.partition_point(|other| (other.export.source, &other.key) <= rank);
         exports.reserve_exact(1);

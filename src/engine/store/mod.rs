@@ -24,6 +24,8 @@ use mcdns_model::{
     RecordKind, Requester, Resource, ResourceKind, Scope, export::ClientPolicy, report::Backend,
 };
 
+use crate::small::{SmallMap, repack};
+
 /// All facts that a record depends on by its name; `S` is what one member holds for it.
 #[derive(Debug, Clone)]
 pub(crate) struct RecordFacts<S> {
@@ -35,7 +37,7 @@ pub(crate) struct RecordFacts<S> {
     /// a server that observes no member.
     pub(crate) status: Option<Arc<Object>>,
     /// What the members hold.
-    pub(crate) shards: BTreeMap<ClusterName, S>,
+    pub(crate) shards: SmallMap<ClusterName, S>,
     /// What reports say in place of `shards`.
     pub(crate) backends: BTreeMap<ClusterName, Arc<Backend>>,
 }
@@ -52,7 +54,7 @@ pub(crate) struct ServiceShard {
     /// The Service.
     pub(crate) service: Option<Arc<Object>>,
     /// Its EndpointSlices by name.
-    pub(crate) slices: BTreeMap<Arc<str>, Arc<Object>>,
+    pub(crate) slices: SmallMap<Arc<str>, Arc<Object>>,
     /// Its Endpoints; ignored if there is a slice.
     pub(crate) endpoints: Option<Arc<Object>>,
 }
@@ -100,7 +102,7 @@ pub(crate) enum Touched {
 
 impl<S> Default for RecordFacts<S> {
     fn default() -> Self {
-        Self { record: None, placement: None, status: None, shards: BTreeMap::new(), backends: BTreeMap::new() }
+        Self { record: None, placement: None, status: None, shards: SmallMap::default(), backends: BTreeMap::new() }
     }
 }
 
@@ -162,7 +164,7 @@ impl Model {
                 .then(|| record(RecordKind::Service)),
             (Scope::Member(cluster), ResourceKind::EndpointSlice) => self.apply_slice(cluster, &name, object),
             (Scope::Member(cluster), ResourceKind::Ingress) => self
-                .with_ingress(&name, |facts| replace(&mut facts.shards, cluster, object))
+                .with_ingress(&name, |facts| facts.shards.replace(cluster, object))
                 .then(|| record(RecordKind::Ingress)),
             (Scope::Member(cluster), ResourceKind::Member) => {
                 let member = self.members.entry(cluster.clone()).or_default();
@@ -197,6 +199,14 @@ impl Model {
             }
             _ => None,
         }
+    }
+
+    /// Frees the spare room in the large indices.
+    pub(crate) fn repack(&mut self) {
+        repack(&mut self.services);
+        repack(&mut self.discovered);
+        repack(&mut self.slice_services);
+        self.resources.values_mut().for_each(repack);
     }
 
     /// Copies what is needed to compute these records, and no other record or DNSEndpoint.
@@ -344,7 +354,7 @@ impl Model {
         let target = service.or_else(|| before.clone())?;
         let of_service = NamespacedName { namespace: slice.namespace.clone(), name: target };
         let changed = self.with_service(&of_service, |facts| {
-            facts.with_shard(cluster, |shard| replace(&mut shard.slices, &slice.name, object))
+            facts.with_shard(cluster, |shard| shard.slices.replace(&slice.name, object))
         });
         changed.then_some(Touched::Record(RecordId::object(RecordKind::Service, of_service)))
     }
@@ -385,7 +395,7 @@ impl Model {
 
 impl ServiceFacts {
     fn with_shard(&mut self, cluster: &ClusterName, change: impl FnOnce(&mut ServiceShard) -> bool) -> bool {
-        let shard = self.shards.entry(cluster.clone()).or_default();
+        let shard = self.shards.get_or_insert_with(cluster.clone(), ServiceShard::default);
         let changed = change(shard);
         if shard.service.is_none() && shard.slices.is_empty() && shard.endpoints.is_none() {
             self.shards.remove(cluster);

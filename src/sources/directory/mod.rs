@@ -54,14 +54,14 @@ use std::{
     fs, io,
     path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, Mutex, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
     time::{Duration, SystemTime},
 };
 
 use mcdns_model::{
-    Inventories, LabelSelector, Object, ObjectKey, Observation, Origin, Resource, Scope,
+    Interner, Inventories, LabelSelector, Object, ObjectKey, Observation, Origin, Resource, Scope,
     check::{Diagnostic, Reason, Severity},
     discovery::{DiscoveryOptions, InventoryOptions},
 };
@@ -377,9 +377,10 @@ impl Directory {
     /// Reads files, on several threads if that is worthwhile.
     fn read_all(&mut self, files: &[(String, Stamp)]) {
         let threads = self.options.threads.clamp(1, files.len().max(1));
+        let interner = Mutex::default();
         if threads == 1 {
             for (path, _) in files {
-                let read = self.read(path);
+                let read = self.read(path, &interner);
                 self.take(path, read);
             }
             return;
@@ -392,7 +393,7 @@ impl Directory {
                 loop {
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some((path, _)) = files.get(index) else { break };
-                    results.push((index, this.read(path)));
+                    results.push((index, this.read(path, &interner)));
                 }
                 results
             };
@@ -408,7 +409,7 @@ impl Directory {
     }
 
     /// Reads and parses one file.
-    fn read(&self, path: &str) -> Read {
+    fn read(&self, path: &str, interner: &Mutex<Interner>) -> Read {
         let (Some(scope), Some(format)) = (belongs(path), format_of(path)) else { return Read::Gone };
         let (stamp, text) = match read_file(&self.root.join(path)) {
             Ok(Some(read)) => read,
@@ -418,7 +419,14 @@ impl Directory {
         };
         let file = self.shown(path);
         let context = Context { file: &file, scope: &scope, selector: &self.options.selector };
-        Read::Done(stamp, objects::read_file(&text, format, &context, &self.discovery))
+        let mut content = objects::read_file(&text, format, &context, &self.discovery);
+        if let Ok(FileContent::Objects(FileObjects { objects, .. }, _)) = &mut content {
+            let mut interner = interner.lock().unwrap_or_else(PoisonError::into_inner);
+            for (key, object) in objects {
+                interner.compact(key, object);
+            }
+        }
+        Read::Done(stamp, content)
     }
 
     /// Applies the result of reading a file.

@@ -5,10 +5,12 @@
 //! files of each object.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet},
+    hash::{BuildHasher as _, RandomState},
     sync::Arc,
 };
 
+use hashbrown::HashTable;
 use mcdns_model::{
     Object, ObjectKey, Observation,
     check::{Diagnostic, FindingCode, Retained, Severity},
@@ -31,10 +33,12 @@ pub(super) struct File {
 #[derive(Debug, Default)]
 pub(super) struct Table {
     files: BTreeMap<Arc<str>, File>,
-    /// The files of each object, sorted.
-    holders: HashMap<ObjectKey, Holders>,
-    /// Objects that are in more than one file.
-    repeated: BTreeSet<ObjectKey>,
+    /// For each object that is in one file: the hash of its key, and that file. Only the file has the key, so a lookup
+    /// asks each file with that hash.
+    unique: HashTable<(u64, Arc<str>)>,
+    hasher: RandomState,
+    /// The files of each object that is in more than one.
+    repeated: BTreeMap<ObjectKey, BTreeSet<Arc<str>>>,
     /// Findings about objects, by file.
     findings: BTreeMap<Arc<str>, Vec<Diagnostic>>,
     /// Files and folders that could not be read or parsed, whose last objects stay.
@@ -46,12 +50,6 @@ pub(super) struct Table {
     before: BTreeMap<ObjectKey, Option<Arc<Object>>>,
     /// True if findings or counts have changed.
     touched: bool,
-}
-
-#[derive(Debug)]
-enum Holders {
-    One(Arc<str>),
-    Many(Vec<Arc<str>>),
 }
 
 impl Table {
@@ -86,27 +84,26 @@ impl Table {
             Some((known, _)) => known.clone(),
             None => path.into(),
         };
-        let old = self.files.insert(path.clone(), File { stamp, ..File::default() }).unwrap_or_default();
-        let mut kept = BTreeMap::new();
-        for (key, object) in old.objects {
-            kept.insert(key, object);
-        }
+        // The file keeps its old objects until the end, because the index relies on them.
+        let file = self.files.entry(path.clone()).or_default();
+        let ignored = std::mem::take(&mut file.ignored);
+        let mut kept: BTreeMap<_, _> = file.objects.iter().cloned().collect();
         let mut objects = Vec::with_capacity(content.objects.len());
         let mut frozen = BTreeSet::new();
         for (key, object) in content.objects {
-            match kept.remove(&key) {
+            match kept.remove_entry(&key) {
                 // An unchanged value keeps its allocation, so that later comparisons are cheap.
-                Some(same) if same == object => objects.push((key, same)),
-                Some(old) if content.wrong.contains(&key) => {
+                Some(same) if same.1 == object => objects.push(same),
+                Some((key, old)) if content.wrong.contains(&key) => {
                     frozen.insert(key.clone());
                     objects.push((key, old));
                 }
-                Some(old) => {
-                    self.remember(&key, Some((&path, &old)));
+                Some((key, _)) => {
+                    self.remember(&key);
                     objects.push((key, object));
                 }
                 None => {
-                    self.remember(&key, None);
+                    self.remember(&key);
                     self.hold(&key, &path);
                     objects.push((key, object));
                 }
@@ -114,8 +111,8 @@ impl Table {
         }
         let (stay, gone): (Vec<_>, Vec<_>) =
             kept.into_iter().partition(|(key, _)| content.has_nameless || content.wrong.contains(key));
-        for (key, object) in gone {
-            self.remember(&key, Some((&path, &object)));
+        for (key, _) in gone {
+            self.remember(&key);
             self.release(&key, &path);
         }
         for diagnostic in diagnostics.iter_mut().filter(|one| one.key().is_some_and(|key| frozen.contains(key))) {
@@ -126,7 +123,7 @@ impl Table {
             objects.extend(stay);
             objects.sort_by(|one, other| one.0.cmp(&other.0));
         }
-        self.count(&old.ignored, &content.ignored);
+        self.count(&ignored, &content.ignored);
         if self.findings.get(&path).map_or(!diagnostics.is_empty(), |old| *old != diagnostics) {
             self.touched = true;
             self.findings.remove(&path);
@@ -134,10 +131,7 @@ impl Table {
                 self.findings.insert(path.clone(), diagnostics);
             }
         }
-        if let Some(file) = self.files.get_mut(&path) {
-            file.objects = objects;
-            file.ignored = content.ignored;
-        }
+        self.files.insert(path, File { stamp, objects, ignored: content.ignored });
     }
 
     /// Removes a file with its objects and findings.
@@ -207,9 +201,11 @@ impl Table {
 
     /// All objects that take effect.
     pub(super) fn all(&self) -> Vec<Observation> {
-        let mut keys: Vec<&ObjectKey> = self.holders.keys().collect();
-        keys.sort_unstable();
-        keys.into_iter().map(|key| Observation { key: key.clone(), object: self.winner(key).cloned() }).collect()
+        let mut all: Vec<_> = self.files.values().flat_map(|file| &file.objects).collect();
+        // The sort is stable, so the first file of an object stays in front.
+        all.sort_by_key(|&(key, _)| key);
+        all.dedup_by(|later, first| later.0 == first.0);
+        all.into_iter().map(|(key, object)| Observation { key: key.clone(), object: Some(object.clone()) }).collect()
     }
 
     /// What has changed since the last call, sorted by key; `None` if nothing has.
@@ -217,7 +213,7 @@ impl Table {
         let before = std::mem::take(&mut self.before);
         let mut observations = Vec::new();
         for (key, before) in before {
-            let now = self.winner(&key);
+            let now = self.winner(&key).map(|(_, object)| object);
             if now != before.as_ref() {
                 observations.push(Observation { object: now.cloned(), key });
             }
@@ -230,8 +226,8 @@ impl Table {
     pub(super) fn findings(&self) -> Vec<Diagnostic> {
         let about_files = self.stale.values().chain(self.notes.values()).cloned();
         let mut findings: Vec<Diagnostic> = self.findings.values().flatten().cloned().chain(about_files).collect();
-        for key in &self.repeated {
-            let mut objects = self.paths_of(key).iter().filter_map(|path| self.object(path, key));
+        for (key, paths) in &self.repeated {
+            let mut objects = paths.iter().filter_map(|path| self.object(path, key));
             let winner = objects.next();
             findings.extend(objects.filter_map(|loser| duplicate(key, loser, winner?)));
         }
@@ -252,67 +248,53 @@ impl Table {
         objects.get(at).map(|(_, object)| object)
     }
 
-    fn winner(&self, key: &ObjectKey) -> Option<&Arc<Object>> {
-        self.object(self.paths_of(key).first()?, key)
+    /// Returns the first file of an object, and the object in it.
+    fn winner(&self, key: &ObjectKey) -> Option<(&Arc<str>, &Arc<Object>)> {
+        let hash = self.hasher.hash_one(key);
+        let unique = self.unique.iter_hash(hash).filter(|(other, _)| *other == hash).map(|(_, path)| path);
+        let mut paths = self.repeated.get(key).into_iter().flatten().chain(unique);
+        paths.find_map(|path| Some((path, self.object(path, key)?)))
     }
 
-    fn paths_of(&self, key: &ObjectKey) -> &[Arc<str>] {
-        match self.holders.get(key) {
-            None => &[],
-            Some(Holders::One(path)) => std::slice::from_ref(path),
-            Some(Holders::Many(paths)) => paths,
-        }
-    }
-
-    /// Remembers the state of `key` before it changes. `in_hand` is an object that was just taken out of its file.
-    fn remember(&mut self, key: &ObjectKey, in_hand: Option<(&Arc<str>, &Arc<Object>)>) {
-        if self.before.contains_key(key) {
-            self.touched |= self.repeated.contains(key);
-            return;
-        }
-        let before = match (self.paths_of(key).first(), in_hand) {
-            (None, _) => None,
-            (Some(first), Some((path, object))) if first == path => Some(object.clone()),
-            (Some(first), _) => self.object(first, key).cloned(),
-        };
+    /// Remembers the state of `key` before it changes.
+    fn remember(&mut self, key: &ObjectKey) {
         // Findings name the line of the object that does not take effect.
-        self.touched |= self.repeated.contains(key);
-        self.before.insert(key.clone(), before);
+        self.touched |= self.repeated.contains_key(key);
+        let before = self.winner(key).map(|(_, object)| object.clone());
+        self.before.entry(key.clone()).or_insert(before);
     }
 
+    /// Indexes an object that the file at `path` is about to get.
     fn hold(&mut self, key: &ObjectKey, path: &Arc<str>) {
-        match self.holders.get_mut(key) {
-            None => {
-                self.holders.insert(key.clone(), Holders::One(path.clone()));
-            }
-            Some(holders) => {
-                let mut paths = match holders {
-                    Holders::One(first) => vec![first.clone()],
-                    Holders::Many(paths) => std::mem::take(paths),
-                };
-                paths.insert(paths.partition_point(|other| other < path), path.clone());
-                *holders = Holders::Many(paths);
-                self.repeated.insert(key.clone());
-                self.touched = true;
-            }
+        let Some(first) = self.winner(key).map(|(first, _)| first.clone()) else { return self.add_unique(key, path) };
+        if !self.repeated.contains_key(key) {
+            self.remove_unique(key, &first);
         }
+        self.repeated.entry(key.clone()).or_default().extend([first, path.clone()]);
+        self.touched = true;
     }
 
     fn release(&mut self, key: &ObjectKey, path: &Arc<str>) {
-        match self.holders.get_mut(key) {
-            Some(Holders::Many(paths)) => {
-                paths.retain(|other| other != path);
-                self.touched = true;
-                if let [last] = paths.as_slice() {
-                    let last = Holders::One(last.clone());
-                    self.repeated.remove(key);
-                    self.holders.insert(key.clone(), last);
-                }
-            }
-            Some(Holders::One(_)) => {
-                self.holders.remove(key);
-            }
-            None => {}
+        let Some(paths) = self.repeated.get_mut(key) else { return self.remove_unique(key, path) };
+        paths.remove(path);
+        self.touched = true;
+        if paths.len() == 1
+            && let Some(last) = paths.pop_first()
+        {
+            self.repeated.remove(key);
+            self.add_unique(key, &last);
+        }
+    }
+
+    fn add_unique(&mut self, key: &ObjectKey, path: &Arc<str>) {
+        let hash = self.hasher.hash_one(key);
+        self.unique.insert_unique(hash, (hash, path.clone()), |(hash, _)| *hash);
+    }
+
+    fn remove_unique(&mut self, key: &ObjectKey, path: &Arc<str>) {
+        let hash = self.hasher.hash_one(key);
+        if let Ok(entry) = self.unique.find_entry(hash, |(other, file)| *other == hash && file == path) {
+            entry.remove();
         }
     }
 
@@ -346,6 +328,49 @@ fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, 
                 diagnostic.note_retained(Retained::MissingObjects);
             }
             Some(false) | None => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::{Origin, Resource, ResourceKind};
+    use proptest::{
+        collection::{btree_map, vec},
+        prelude::*,
+    };
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_changes_lead_to_each_object_of_its_first_file(
+            batches in vec(vec((0..4_u8, btree_map(0..5_u8, 0..2_u32, 0..4)), 1..4), 1..10),
+        ) {
+            let (mut table, mut files, mut known) = (Table::default(), BTreeMap::new(), BTreeMap::new());
+            for batch in batches {
+                for (file, lines) in batch {
+                    let path = file.to_string();
+                    let object = |(name, line): (u8, u32)| {
+                        let origin = Some(Origin { file: path.as_str().into(), line });
+                        let key = ObjectKey::host(ResourceKind::Domain, "", &name.to_string());
+                        (key, Arc::new(Object { origin, ..Object::new(Resource::Member) }))
+                    };
+                    let objects: Vec<_> = lines.into_iter().map(object).collect();
+                    files.insert(file, objects.clone());
+                    table.replace(&path, None, FileObjects { objects, ..FileObjects::default() }, Vec::new());
+                }
+                for Observation { key, object } in table.take_changes().unwrap_or_default() {
+                    prop_assert_ne!(&known.remove(&key), &object);
+                    known.extend(object.map(|object| (key, object)));
+                }
+                let mut expected = BTreeMap::new();
+                expected.extend(files.values().rev().flatten().cloned());
+                prop_assert_eq!(&known, &expected);
+                prop_assert_eq!(table.unique.len() + table.repeated.len(), known.len());
+                prop_assert_eq!(table.findings().len(), files.values().flatten().count() - known.len());
+                prop_assert!(table.all().into_iter().filter_map(|one| Some((one.key, one.object?))).eq(expected));
+            }
         }
     }
 }

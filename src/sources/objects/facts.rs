@@ -49,7 +49,9 @@ pub(super) fn load_balancer(status: Option<wire::BalancedStatus<'_>>) -> Vec<Loa
         ip: item.ip.as_ref().and_then(shared),
         hostname: item.hostname.as_ref().and_then(shared),
     };
-    items.unwrap_or_default().into_iter().map(item).collect()
+    let mut items: Vec<_> = items.unwrap_or_default().into_iter().map(item).collect();
+    items.shrink_to_fit();
+    items
 }
 
 /// A text, or `None` if it is empty.

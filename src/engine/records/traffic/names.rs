@@ -178,7 +178,9 @@ impl Evaluation {
                 weight,
                 rrsets: address_rrsets(&addresses, ttl),
             });
-            Stage { percent: *percent, pools: pools.collect() }
+            let mut pools: Vec<_> = pools.collect();
+            pools.shrink_to_fit();
+            Stage { percent: *percent, pools }
         };
         let mut stages: Vec<Stage> = self.stages.iter().map(stage).collect();
         if !is_published && stages.iter().all(|stage| stage.pools.is_empty()) {
@@ -192,7 +194,7 @@ impl Evaluation {
             stages
                 .iter_mut()
                 .filter(|stage| stage.pools.is_empty())
-                .for_each(|stage| stage.pools.push(fallback.clone()));
+                .for_each(|stage| stage.pools = vec![fallback.clone()]);
         }
         stages.dedup_by(|later, earlier| {
             let is_same = later.pools == earlier.pools;
@@ -255,23 +257,28 @@ impl Context<'_> {
         let targets = names.map(|(name, coverage)| (name, evaluation.published_targets(&coverage)));
         targets.filter(|(_, targets)| !targets.is_empty()).collect()
     }
+}
 
-    /// Returns this server's answers at the names of a record.
+impl Engine {
+    /// Returns this server's answers at the names of a record. Each shares its allocation with equal answers that are
+    /// already served, or with those of the previous name: a region often has the same as its availability zones.
     pub(super) fn steered_names(
         &self,
         evaluation: &Evaluation,
         computed: &Computed,
     ) -> BTreeMap<OwnerName, Arc<SteeredName>> {
-        let names = self.coverage(evaluation, computed).into_iter().filter(|(name, _)| !computed.is_removed(name));
-        let steered = names.filter_map(|(name, coverage)| {
+        let names = self.context().coverage(evaluation, computed).into_iter();
+        let mut previous = None;
+        let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {
             let steered = evaluation.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
-            Some((name, Arc::new(steered)))
+            let mut known = self.snapshot().steering().get(&name).into_iter().chain(previous.as_ref());
+            let shared = known.find(|known| ***known == steered).cloned().unwrap_or_else(|| Arc::new(steered));
+            previous = Some(Arc::clone(&shared));
+            Some((name, shared))
         });
         steered.collect()
     }
-}
 
-impl Engine {
     /// Returns the names whose steered answers differ from those in the snapshot.
     pub(in crate::records) fn steering_changes(
         &mut self,

@@ -1,0 +1,65 @@
+//! Makes objects that are read together take less memory.
+
+#![expect(clippy::disallowed_types, reason = "the set is never iterated")]
+
+use std::{collections::HashSet, sync::Arc};
+
+use crate::{Object, ObjectKey, Resource, Scope};
+
+/// Gives equal strings one allocation. It keeps every string that it has seen, so use one for each batch.
+#[derive(Debug, Default)]
+pub struct Interner(HashSet<Arc<str>>);
+
+impl Interner {
+    /// Shares the strings that repeat across objects and clusters, and frees spare capacity. No value changes.
+    pub fn compact(&mut self, key: &mut ObjectKey, object: &mut Arc<Object>) {
+        if let Scope::Member(cluster) = &mut key.scope {
+            self.share(cluster);
+        }
+        self.share(&mut key.namespace);
+        let Some(Object { resource, origin, .. }) = Arc::get_mut(object) else { return };
+        if let Some(origin) = origin {
+            self.share(&mut origin.file);
+        }
+        match resource {
+            Resource::LoadBalancer(items) => items.shrink_to_fit(),
+            Resource::Service(service) => Arc::make_mut(service).load_balancer.shrink_to_fit(),
+            _ => {}
+        }
+        // The name of a slice is random; that of its Service repeats.
+        self.share(match resource {
+            Resource::Endpoints(endpoints) => &mut endpoints.service,
+            Resource::Slice(slice) => &mut Arc::make_mut(slice).service,
+            _ => &mut key.name,
+        });
+    }
+
+    fn share(&mut self, text: &mut Arc<str>) {
+        if let Some(known) = self.0.get(text) {
+            *text = Arc::clone(known);
+        } else {
+            self.0.insert(Arc::clone(text));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ResourceKind;
+
+    #[test]
+    fn a_service_has_one_name_in_all_clusters() {
+        let service = |cluster: &str| {
+            let key = ObjectKey::member(&cluster.into(), ResourceKind::Service, "shop", "web");
+            (key, Arc::new(Object::new(Resource::LoadBalancer(Vec::new()))))
+        };
+        let (mut interner, mut services) = (Interner::default(), ["a", "b"].map(service));
+        for (key, object) in &mut services {
+            interner.compact(key, object);
+        }
+        assert_eq!(services, ["a", "b"].map(service));
+        let [(one, _), (other, _)] = services;
+        assert!(Arc::ptr_eq(&one.name, &other.name) && Arc::ptr_eq(&one.namespace, &other.namespace));
+    }
+}
