@@ -39,5 +39,5 @@ pub fn rendered(
     findings: Vec<Finding>,
     output: PlanFormat,
 ) -> PlanAnswer {
-    render(plans, failed, findings.into_iter().map(Into::into).collect(), output)
+    render(plans, &[], failed, findings.into_iter().map(Into::into).collect(), output)
 }

@@ -21,6 +21,7 @@ mod console;
 pub mod cordon;
 pub mod drain;
 mod error;
+mod estimate;
 pub mod events;
 pub mod explain;
 pub mod families;
@@ -60,6 +61,7 @@ use std::{
 use axum::http::StatusCode;
 use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
+use mcdns_publish::Destination;
 use mcdns_runtime::{
     RuntimeHandle, State, faults,
     internal::{Commit, Subscriber},
@@ -80,6 +82,7 @@ use traffic_metrics::TrafficMetrics;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
+        estimate::describe_estimates,
         findings::ReportedFinding,
         site_metrics::collect_sites,
         sites::{SiteContact, SitePublisher, SiteSummary, Topology},
@@ -103,6 +106,8 @@ pub struct Admin {
     pub authority: Arc<Authority>,
     /// The time that probes take to make a failed member unready, for simulations.
     pub until_unready: Duration,
+    /// The entries of `publish.to`, for the estimates of simulations.
+    pub destinations: Vec<Destination>,
     shared_index: index::SharedIndex,
     events: events::Events,
     /// Lets one simulation run at a time.
@@ -130,6 +135,7 @@ impl Admin {
             host: None,
             authority: Arc::default(),
             until_unready: Duration::ZERO,
+            destinations: Vec::new(),
             shared_index: index::SharedIndex::default(),
             events: events::Events::default(),
             simulations: Arc::new(Semaphore::new(1)),
@@ -158,6 +164,7 @@ impl Admin {
                 .value(&[], faults::all().count);
             if let Some(publishing) = runtime.publishing() {
                 publish_metrics::collect_publishers(&publishing.reports(), families);
+                publish_metrics::collect_backlogs(publishing.backlogs(), families);
             }
         });
         let traffic = Arc::<Mutex<TrafficMetrics>>::default();

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
+use mcdns_engine::PublishingEstimate;
 use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
 use mcdns_plan::{Plan, PlanReport, SkipReason};
-use mcdns_publish::{PublishError, Publishing, Reviewed};
+use mcdns_publish::{PublishError, Publisher, Publishing, Reviewed};
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -16,6 +17,7 @@ pub use crate::compat::rendered;
 use crate::{
     Admin,
     error::{ApiError, Result},
+    estimate::{describe_estimates, estimate_plans},
 };
 
 /// Why there is no plan although the settings have publishers.
@@ -71,6 +73,8 @@ struct JsonReport<'a> {
     report: PlanReport<'a>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     findings: &'a [Diagnostic],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    estimates: &'a [PublishingEstimate],
 }
 
 /// [`respond`], if anything is published.
@@ -116,7 +120,15 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
         return PlanAnswer { text: String::new(), failed, findings: true };
     }
     let findings = runtime.view(input_findings).await.unwrap_or_default();
-    render(&plans, failed, findings, query.output)
+    let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
+    let output = query.output;
+    // A large plan must not delay the probes of the admin port.
+    let answer = tokio::task::spawn_blocking(move || render(&plans, &publishers, failed, findings, output));
+    answer.await.unwrap_or_else(|error| PlanAnswer {
+        text: String::new(),
+        failed: vec![error.to_string()],
+        findings: true,
+    })
 }
 
 /// All findings except those of the publishers, which the plans repeat.
@@ -127,9 +139,11 @@ fn input_findings(state: &State) -> Vec<Diagnostic> {
     findings
 }
 
-/// Renders plans, the errors of zones that could not be read, and the errors and warnings among `findings`.
+/// Renders plans, their duration at the limits of `publishers`, the errors of zones that could not be read, and the
+/// errors and warnings among `findings`.
 pub fn render(
     plans: &[Plan],
+    publishers: &[Arc<dyn Publisher>],
     failed: Vec<(String, OwnerName, PublishError)>,
     mut findings: Vec<Diagnostic>,
     output: PlanFormat,
@@ -139,12 +153,17 @@ pub fn render(
     let failed: Vec<String> = failed.into_iter().map(line).collect();
     let plain: Vec<Finding> = findings.iter().map(|one| one.finding.clone()).collect();
     let report = PlanReport { plans, failed: &failed, findings: &plain };
+    let estimates = &estimate_plans(plans, publishers);
+    let messages = describe_estimates(estimates);
     let text = match output {
-        PlanFormat::Text => report.to_text(),
-        PlanFormat::Markdown => report.to_markdown(),
+        PlanFormat::Text => messages.iter().fold(report.to_text(), |text, message| text + message + "\n"),
+        PlanFormat::Markdown if messages.is_empty() => report.to_markdown(),
+        PlanFormat::Markdown => {
+            format!("{}## Duration\n\n```text\n{}\n```\n", report.to_markdown(), messages.join("\n"))
+        }
         // Plans are plain data, which always has a JSON form.
         PlanFormat::Json => {
-            let report = JsonReport { report: PlanReport { findings: &[], ..report }, findings: &findings };
+            let report = JsonReport { report: PlanReport { findings: &[], ..report }, findings: &findings, estimates };
             serde_json::to_string_pretty(&report).unwrap_or_default() + "\n"
         }
     };

@@ -103,10 +103,10 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
         Ok::<_, ApiError>((state.engine().simulator_for(&scenario), scenario, Topology::of(state.sites())))
     });
     let (simulator, scenario, topology) = prepared.await??;
-    let until_unready = admin.until_unready;
+    let (until_unready, destinations) = (admin.until_unready, admin.destinations.clone());
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        topology.simulate(simulator, &scenario, until_unready)
+        topology.simulate(simulator, &scenario, until_unready, &destinations)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

@@ -8,9 +8,12 @@ use mcdns_model::{
     report::SiteReport,
     site::{Contact, Link, SiteName, SiteRole, operations::Publication},
 };
+use mcdns_publish::Destination;
 use mcdns_sites::{Sites, transport::SILENCE};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::estimate;
 
 /// One linked site, as one server sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -217,12 +220,13 @@ impl Topology {
         Self(SiteSummary::all(sites).into_iter().map(locate).collect())
     }
 
-    /// Runs a simulation, and adds what a failure leaves of the sites.
+    /// Runs a simulation, and adds what a failure leaves of the sites, and how long the destinations would take.
     pub fn simulate(
         &self,
         simulator: Simulator,
         scenario: &Scenario,
         until_unready: Duration,
+        destinations: &[Destination],
     ) -> Result<Simulation, UnknownLocation> {
         let sites = match scenario {
             Scenario::Fail { clusters, regions } if !self.0.is_empty() => Some(self.survival(clusters, regions)),
@@ -230,7 +234,7 @@ impl Topology {
         };
         let loses_site = sites.as_ref().is_some_and(|sites| !sites.lost.is_empty());
         let until_unready = if loses_site { until_unready.max(SILENCE) } else { until_unready };
-        Ok(Simulation { sites, ..simulator.simulate(scenario, until_unready)? })
+        Ok(Simulation { sites, ..estimate::simulate(simulator, scenario, until_unready, destinations)? })
     }
 
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {

@@ -13,7 +13,7 @@ use mcdns_control::{
     drain as objects,
     orders::{Linkage, OrderStore},
 };
-use mcdns_engine::Simulation;
+use mcdns_engine::{Scenario, Simulation};
 use mcdns_model::{
     check::{OneLine, Reason},
     units::TimeSpan,
@@ -82,7 +82,8 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
             }
             let plan = request.plan(&target.cluster, &engine, &DrainSource::Host).map_err(anyhow::Error::msg)?;
             if request.dry_run {
-                return preview(&engine.simulator().simulate_drain(&plan.name, &plan.spec), target, output);
+                let scenario = Scenario::Drain(plan.name, plan.spec);
+                return preview(&simulate::offline(&engine, &sites, &scenario, settings)?, target, output);
             }
             if let Some(uid) = sites.operations.stale_copy(&plan.name) {
                 runtime.block_on(OrderStore::new(client, namespace).delete_drain(&plan.name, uid))?;

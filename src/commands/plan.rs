@@ -74,7 +74,8 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
         PlanOutput::Json => PlanFormat::Json,
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
-    Ok(render(&plans, failed, findings, format))
+    let publishers: Vec<_> = destinations.into_iter().map(|one| one.publisher).collect();
+    Ok(render(&plans, &publishers, failed, findings, format))
 }
 
 fn ask(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {

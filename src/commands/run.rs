@@ -43,6 +43,7 @@ pub(super) fn run(
         // Settings with a refused entry do not get here.
         let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
         let to: Vec<String> = destinations.iter().map(describe).collect();
+        builder.admin.destinations.clone_from(&destinations);
         if let Some(manager) = settings.publish.value.manager.clone() {
             let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership);
             builder.components.subscribers.push(Box::new(publishers));

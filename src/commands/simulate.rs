@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::internal::Topology;
-use mcdns_engine::{Scenario, SimulatedName, SimulatedOutcome, Simulation, Survival};
+use mcdns_admin::internal::{Topology, describe_estimates};
+use mcdns_engine::{Engine, Scenario, SimulatedName, SimulatedOutcome, Simulation, Survival};
 use mcdns_model::{ClusterName, check::OneLine};
+use mcdns_sites::Sites;
 
 use super::{
     Outcome,
     admin_port::{AdminPort, SLOW},
     live, load,
+    publishers::destinations,
 };
 use crate::{
     args::{self, Simulate},
@@ -31,7 +33,7 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
         }
         let scenario =
             Scenario::Fail { clusters: arguments.fail_cluster.clone(), regions: arguments.fail_region.clone() };
-        Topology::of(&loaded.sites).simulate(loaded.engine.simulator(), &scenario, settings.kubernetes.until_unready())
+        offline(&loaded.engine, &loaded.sites, &scenario, settings)
     };
     let directory = live::directory_instead(arguments.directory.as_deref(), &arguments.host, settings);
     let simulation = match (directory, &arguments.admin) {
@@ -48,6 +50,17 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
         && is_complete
         && simulation.sites.as_ref().is_none_or(Survival::is_safe);
     Ok(if is_safe { Outcome::Fine } else { Outcome::Findings })
+}
+
+/// Simulates without a server, with the publishers of the settings.
+pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, settings: &Settings) -> Result<Simulation> {
+    let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
+    Ok(Topology::of(sites).simulate(
+        engine.simulator(),
+        scenario,
+        settings.kubernetes.until_unready(),
+        &destinations,
+    )?)
 }
 
 /// Prints the affected names, and a summary that begins with `cause` and the pools.
@@ -84,6 +97,9 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
     output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary.join(", ")));
     for (text, is_warning) in simulation.sites.iter().flat_map(Survival::sentences) {
         output.say(&format!("{}{}", if is_warning { "warning: " } else { "" }, OneLine(&text)));
+    }
+    for message in describe_estimates(&simulation.estimates) {
+        output.say(&message);
     }
     for warning in simulation.unchecked_warnings() {
         output.say(&format!(

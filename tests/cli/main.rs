@@ -11,6 +11,7 @@ mod demo;
 mod drains;
 mod durability;
 mod encrypted;
+mod estimates;
 mod examples_run;
 mod exit_codes;
 mod file_formats;

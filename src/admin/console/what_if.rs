@@ -14,7 +14,7 @@ use super::{
 use crate::{
     Admin, Page,
     error::Result,
-    overview,
+    estimate, overview,
     paging::Limit,
     simulate::{self, Action, SimulateQuery},
 };
@@ -150,6 +150,18 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 ul.attention {
                     @for (text, is_warning) in &sentences {
                         li { (if *is_warning { Tone::Warn.badge("Warning") } else { Tone::Good.badge("Survives") }) span { (text) } }
+                    }
+                }
+            }))
+        }
+        @if !simulation.estimates.is_empty() {
+            (card("Publishers", &html! {
+                ul.attention {
+                    @for (text, help) in simulation.estimates.iter().flat_map(estimate::sentences) {
+                        li {
+                            @if let Some(help) = help { (Tone::Warn.badge("Warning")) span { (text) "; " (help) } }
+                            @else { (Tone::Neutral.badge("Estimate")) span { (text) } }
+                        }
                     }
                 }
             }))

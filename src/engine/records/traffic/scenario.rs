@@ -67,12 +67,23 @@ impl Engine {
 impl Simulator {
     /// Returns what a scenario does. Only a failure can name an unknown location. `until_unready` is the time
     /// that the probes of a failed cluster take to make it unready.
-    pub fn simulate(self, scenario: &Scenario, until_unready: Duration) -> Result<Simulation, UnknownLocation> {
+    pub fn simulate(mut self, scenario: &Scenario, until_unready: Duration) -> Result<Simulation, UnknownLocation> {
+        self.apply(scenario, until_unready, &mut |_| {})
+    }
+
+    /// Like [`Simulator::simulate`]. `inspect` sees the copy just before the scenario changes it.
+    #[doc(hidden)]
+    pub fn apply(
+        &mut self,
+        scenario: &Scenario,
+        until_unready: Duration,
+        inspect: &mut dyn FnMut(&Engine),
+    ) -> Result<Simulation, UnknownLocation> {
         match scenario {
-            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, until_unready),
-            Scenario::Drain(name, drain) => Ok(self.simulate_drain(name, drain)),
-            Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names)),
-            Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned)),
+            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, until_unready, inspect),
+            Scenario::Drain(name, drain) => Ok(self.complete_drain(name, drain, inspect)),
+            Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names, inspect)),
+            Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned, inspect)),
         }
     }
 }

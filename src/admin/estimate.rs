@@ -1,0 +1,207 @@
+//! How long changes would take at the rate limits of publishers.
+//!
+//! Only pure methods of [`Publisher`] are called, so an estimate sends nothing and leaves a running publisher as it is.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ptr,
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_engine::{Engine, PublishingEstimate, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation};
+use mcdns_model::{check::OneLine, units::TimeSpan};
+use mcdns_plan::{
+    Content, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Standing, Urgency, active_targets,
+    level, plan, type_family, urgencies,
+};
+use mcdns_publish::{Budget, Destination, EngineView, Publisher, RoutedName};
+use mcdns_runtime::plural;
+
+/// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
+const SLOW_SECONDS: u64 = 30;
+
+/// The changes of one zone at one publisher.
+struct ZoneChanges<'a> {
+    publisher: &'a dyn Publisher,
+    plan: &'a Plan,
+    /// The global names and hosts whose clients do not wait for a change.
+    automatic: &'a BTreeSet<OwnerName>,
+}
+
+/// Estimates the plans of these publishers. Held changes do not count.
+pub(crate) fn estimate_plans(plans: &[Plan], publishers: &[Arc<dyn Publisher>]) -> Vec<PublishingEstimate> {
+    let automatic = &BTreeSet::new();
+    estimate(plans.iter().filter(|plan| !plan.changes.is_empty()).filter_map(|plan| {
+        let publisher = &**publishers.iter().find(|publisher| publisher.name() == plan.publisher)?;
+        Some(ZoneChanges { publisher, plan, automatic })
+    }))
+}
+
+/// Runs a simulation, and estimates its changes. Each destination is assumed to hold what is wanted beforehand.
+pub(crate) fn simulate(
+    mut simulator: Simulator,
+    scenario: &Scenario,
+    until_unready: Duration,
+    destinations: &[Destination],
+) -> Result<Simulation, UnknownLocation> {
+    let limited = destinations.iter().filter(|one| one.publisher.budget().is_some());
+    let zones: Vec<_> = limited.flat_map(|one| one.zones.iter().map(move |apex| (one, apex))).collect();
+    let mut before = Vec::new();
+    let simulation = simulator.apply(scenario, until_unready, &mut |engine| {
+        before.extend(zones.iter().map(|(destination, apex)| wanted_names(engine, destination, apex)));
+    })?;
+    let is_failure = matches!(scenario, Scenario::Fail { .. });
+    let failed_over = simulation.names.iter().filter(|one| is_failure && one.outcome == SimulatedOutcome::Moved);
+    let failed_over: BTreeSet<_> = failed_over.map(|one| &one.name).collect();
+
+    let mut planned = Vec::new();
+    for ((destination, apex), before) in zones.into_iter().zip(before) {
+        let (publisher, after) = (&*destination.publisher, wanted_names(simulator.engine(), destination, apex));
+        let translate = |name: &RoutedName| Some(publisher.translate_routed(name).ok()?.group);
+        let (mut current, mut desired, mut automatic) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
+        for owner in before.keys().chain(after.keys().filter(|owner| !before.contains_key(owner))) {
+            let (old, new) = (before.get(owner), after.get(owner));
+            if old == new {
+                continue;
+            }
+            let (old, new) = (old.and_then(translate), new.and_then(translate));
+            if failed_over.contains(owner)
+                && level(apex, owner).is_none()
+                && fails_over(publisher, apex, old.as_ref(), new.as_ref())
+            {
+                automatic.insert(owner.clone());
+            }
+            current.extend(old.map(|group| Standing::new(group, Ownership::Ours)));
+            desired.extend(new.map(|group| (owner.clone(), Desired::Group { group, reason: String::new() })));
+        }
+        let plan = plan(publisher.name(), apex, &CurrentZone::new(current), &desired, destination.options);
+        if !(plan.changes.is_empty() && plan.skipped.is_empty() && automatic.is_empty()) {
+            planned.push((publisher, plan, automatic));
+        }
+    }
+    let zones =
+        planned.iter().map(|(publisher, plan, automatic)| ZoneChanges { publisher: *publisher, plan, automatic });
+    let mut estimates = estimate(zones);
+    for estimate in &mut estimates {
+        // No health check speeds up a drain or a cordon.
+        estimate.needs_health_checks &= is_failure;
+    }
+    Ok(Simulation { estimates, ..simulation })
+}
+
+/// The names of a zone that depend on clusters, with the types that the publisher supports.
+fn wanted_names(engine: &Engine, destination: &Destination, apex: &OwnerName) -> BTreeMap<OwnerName, RoutedName> {
+    let capabilities = destination.publisher.capabilities();
+    let names = EngineView(engine, destination.empty_levels).routed(apex, None).into_iter().flatten();
+    let names = names.filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
+        name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
+        let wanted = capabilities.fit(name.wanted).ok()??;
+        Some((wanted.owner.clone(), RoutedName { wanted, ..name }))
+    });
+    names.collect()
+}
+
+/// Whether the provider notices the failure of every target that `after` lacks, and has another one of the same type.
+fn fails_over(publisher: &dyn Publisher, apex: &OwnerName, before: Option<&Group>, after: Option<&Group>) -> bool {
+    let (Some(before), Some(remaining)) = (before, after.map(active_targets)) else { return false };
+    // An alias within the zone leads to other sets of the group.
+    let is_nested = |set: &RecordSet| matches!(&set.content, Content::Alias(name) if name.is_below(apex));
+    let sets = before.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A && !is_nested(set));
+    let (kept, lost): (Vec<_>, Vec<_>) = sets.clone().partition(|set| match &set.content {
+        Content::Alias(host) => remaining.contains(host.as_wire()),
+        Content::Data(data) => data.iter().all(|one| remaining.contains(&**one)),
+    });
+    sets.into_iter().any(|set| publisher.monitors(set))
+        && lost.iter().all(|set| publisher.monitors(set) && kept.iter().any(|one| one.record_type == set.record_type))
+}
+
+/// Returns one estimate for each rate limit, which the zones and publishers of an account share.
+fn estimate<'a>(zones: impl Iterator<Item = ZoneChanges<'a>>) -> Vec<PublishingEstimate> {
+    let mut accounts: Vec<(&Budget, Vec<ZoneChanges<'a>>)> = Vec::new();
+    for zone in zones {
+        let Some(budget) = zone.publisher.budget() else { continue };
+        match accounts.iter_mut().find(|(other, _)| ptr::eq(*other, budget)) {
+            Some((_, zones)) => zones.push(zone),
+            None => accounts.push((budget, vec![zone])),
+        }
+    }
+    accounts.iter().map(|(budget, zones)| estimate_account(budget, zones)).collect()
+}
+
+fn estimate_account(budget: &Budget, zones: &[ZoneChanges<'_>]) -> PublishingEstimate {
+    let (mut estimate, mut work, mut is_unmonitored) = (PublishingEstimate::default(), Vec::new(), false);
+    for &ZoneChanges { publisher, plan, automatic } in zones {
+        for (change, urgency) in plan.changes.iter().zip(urgencies(&plan.zone, &plan.changes)) {
+            work.push((urgency, publisher.cost(&plan.zone, change)));
+            if urgency == Urgency::Global && !automatic.contains(change.owner()) {
+                estimate.global_names += 1;
+                let before = change.before().map(|before| &before.group);
+                is_unmonitored |= !fails_over(publisher, &plan.zone, before, change.after());
+            }
+        }
+        let blocked = plan.skipped.iter().filter(|one| matches!(one.why, SkipReason::Policy(_)));
+        estimate.blocked_names += blocked.map(|one| &one.owner).collect::<BTreeSet<_>>().len();
+        estimate.automatic_names += automatic.len();
+        estimate.health_checks += publisher.missing_checks(&plan.zone, &plan.changes);
+        estimate.publishers.insert(plan.publisher.clone());
+    }
+    estimate.names = work.len();
+    estimate.tokens = work.iter().map(|(_, cost)| u64::from(*cost)).sum();
+    let times = budget.limit().estimate(work);
+    let checks = zones.iter().map(|zone| zone.publisher.check_creation_time(estimate.health_checks));
+    let seconds = |time: Duration| time.as_secs() + u64::from(time.subsec_nanos() > 0);
+    estimate.global_seconds =
+        times.get(&Urgency::Global).copied().filter(|_| estimate.global_names > 0).map_or(0, seconds);
+    estimate.total_seconds = times.into_values().chain(checks).max().map_or(0, seconds);
+    estimate.needs_health_checks = is_unmonitored && estimate.global_seconds > SLOW_SECONDS;
+    estimate
+}
+
+/// Returns sentences for people, each with its remedy if it is a warning.
+pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<&'static str>)> {
+    let publishers = estimate.publishers.iter().cloned().collect::<Vec<_>>().join(", ");
+    let time = |seconds| match seconds {
+        0 => "without delay".to_owned(),
+        _ => format!("after {}", TimeSpan(Duration::from_secs(seconds))),
+    };
+    let global = |count| match count {
+        1 => "1 global name or host".to_owned(),
+        _ => format!("{count} global names and hosts"),
+    };
+    let mut sentences = Vec::new();
+    let mut add = |text: String, help| sentences.push((format!("{publishers}: {text}"), help));
+    if estimate.automatic_names > 0 {
+        add(format!("the provider fails over {} by itself", global(estimate.automatic_names)), None);
+    }
+    if estimate.names > 0 {
+        let first = match estimate.global_names {
+            0 => "everything would be right".to_owned(),
+            count => format!("{} would be right {}, everything", global(count), time(estimate.global_seconds)),
+        };
+        let tokens = usize::try_from(estimate.tokens).unwrap_or(usize::MAX);
+        let mut work = vec![plural(estimate.names, "name"), plural(tokens, "token")];
+        work.extend((estimate.health_checks > 0).then(|| plural(estimate.health_checks, "new health check")));
+        add(format!("at the rate limits, {first} {} ({})", time(estimate.total_seconds), work.join(", ")), None);
+    }
+    if estimate.needs_health_checks {
+        let help = "Route 53 fails over by itself with managedHealthChecks and a TrafficPolicy whose healthCheck it can \
+                    run; or have AWS raise the limit, and set quotas";
+        add(format!("the rate limits delay a failover of this size by more than {SLOW_SECONDS}s"), Some(help));
+    }
+    if estimate.blocked_names > 0 {
+        let text = format!("the publisher's policy keeps {} from changing", plural(estimate.blocked_names, "name"));
+        add(text, Some("set policy: sync to allow all changes"));
+    }
+    sentences
+}
+
+/// Returns the estimates as messages for a terminal.
+pub fn describe_estimates(estimates: &[PublishingEstimate]) -> Vec<String> {
+    let message = |(text, help): (String, Option<&str>)| match help {
+        Some(help) => format!("warning: {}\n  help: {help}", OneLine(&text)),
+        None => OneLine(&text).to_string(),
+    };
+    estimates.iter().flat_map(sentences).map(message).collect()
+}
