@@ -1,5 +1,6 @@
 //! Metrics of publishers. Labels are the publishers of the settings and zones.
 
+use mcdns_dns::OwnerName;
 use mcdns_publish::ZoneReport;
 
 use super::families::Families;
@@ -23,6 +24,19 @@ pub fn collect_publishers(reports: &[ZoneReport], families: &mut Families) {
         counter("mcdns_publish_changes_total", "Changes applied", report.changes);
         counter("mcdns_publish_calls_total", "Calls that change records", report.calls);
         counter("mcdns_publish_comparisons_total", "Comparisons of the whole zone", report.comparisons);
+    }
+}
+
+/// Appends the backlog of each zone at each publisher.
+#[doc(hidden)]
+pub fn collect_backlogs<'a>(
+    backlogs: impl IntoIterator<Item = (&'a str, &'a OwnerName, u64)>,
+    families: &mut Families,
+) {
+    for (publisher, zone, seconds) in backlogs {
+        families
+            .gauge("mcdns_publish_backlog_seconds", "Estimated time to send the queued changes")
+            .value(&[("publisher", publisher), ("zone", zone.to_string().as_str())], seconds);
     }
 }
 

@@ -102,6 +102,19 @@ impl Guard {
 
     /// Moves what must wait to the held changes of the plan. The rest counts as applied.
     pub fn check(&mut self, plan: Plan, world: World<'_>, now: Timestamp) -> Plan {
+        self.check_new(plan, world, now, &|_| false)
+    }
+
+    /// Like [`Guard::check`]. Queued changes have passed or were released, so they are neither held nor counted again.
+    #[doc(hidden)]
+    pub fn check_new(
+        &mut self,
+        plan: Plan,
+        world: World<'_>,
+        now: Timestamp,
+        is_queued: &dyn Fn(&Change) -> bool,
+    ) -> Plan {
+        let queued: BTreeSet<_> = plan.changes.iter().filter(|change| is_queued(change)).map(Change::owner).collect();
         self.just_used.clear();
         let window = now.plus_seconds(-self.options.window);
         self.lost.retain(|loss| loss.at > window);
@@ -109,7 +122,7 @@ impl Guard {
         let mut losses = after.losses(&plan, world.current);
         let mut why: BTreeMap<OwnerName, HeldWhy> =
             plan.changes.iter().filter_map(|change| left_by_former_owner(change, world.current)).collect();
-        losses.retain(|(_, by)| !why.contains_key(*by));
+        losses.retain(|(_, by)| !why.contains_key(*by) && !queued.contains(by));
         let back =
             |loss: &Loss| plan.changes.iter().any(|change| *change.owner() == loss.owner && after.answers(&loss.owner));
         self.lost.retain(|loss| !back(loss));
@@ -138,6 +151,7 @@ impl Guard {
         {
             why.insert(apex.owner().clone(), HeldWhy::ApexChange);
         }
+        why.retain(|owner, _| !queued.contains(owner));
         let by_reason = self.held(&plan, &why);
         let held: BTreeSet<&OwnerName> = by_reason.iter().flat_map(|(_, changes)| changes).map(Change::owner).collect();
         for (lost, by) in &losses {

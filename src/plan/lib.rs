@@ -28,6 +28,7 @@ mod guard;
 mod render;
 mod standing;
 mod takeover;
+mod urgency;
 mod wanted;
 
 pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
@@ -37,4 +38,5 @@ pub use guard::{Guard, GuardOptions, World};
 
 pub use render::{PlanReport, to_json, to_markdown, to_text};
 pub use standing::{Beside, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership, Standing};
+pub use urgency::{RateLimit, Urgency, active_targets, level, urgencies};
 pub use wanted::{Infrastructure, RoutedSet, WantedName};

@@ -76,7 +76,12 @@ pub async fn apply_changes(
                         }
                         Some(Outcome::Left(error)) => {
                             applied.left.insert(owner);
-                            applied.error = Some(error);
+                            // A name that merely waits hides no error of another.
+                            if applied.error.is_none()
+                                || !matches!(error, PublishError::Throttled { after: Some(_), .. })
+                            {
+                                applied.error = Some(error);
+                            }
                         }
                         Some(Outcome::Unknown(words)) => {
                             applied.unknown.insert(owner, words);

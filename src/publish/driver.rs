@@ -7,6 +7,8 @@
 //!   somebody else wrote (watch)           ┘
 //! ```
 //!
+//! A step plans what is due, and sends one batch of the queue, so an urgent change overtakes a long plan.
+//!
 //! Names that change during a step are collected and handled in the next one, in their newest state. An error makes the
 //! task wait, but never ends it. Zones of one publisher are read one after the other. Names that change in a zone while
 //! it is being read are published meanwhile: reading 10,000 names takes a noticeable time. A plan that a client asks for has
@@ -15,7 +17,7 @@
 use std::{
     collections::{BTreeSet, hash_map::DefaultHasher},
     hash::{Hash, Hasher},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -34,6 +36,7 @@ use crate::{
     Drift, PublishError, PublishedZone, Publisher, Retry, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
     inbox::{Ends, Inbox, Informed, Pending},
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
+    review::Review,
 };
 
 /// Times between comparisons and after errors.
@@ -97,6 +100,8 @@ pub fn start(
         read: None,
         previewing: None,
         askers: Vec::new(),
+        reviews: Vec::new(),
+        applying: Vec::new(),
         newest,
         _follower: Ends(tokio::spawn(follower)),
         lease: LeaseStatus::default(),
@@ -133,6 +138,9 @@ struct Driver {
     /// The reading for a requested plan, and the clients that wait for it.
     previewing: Option<BoxFuture<'static, Result<CurrentZone, PublishError>>>,
     askers: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
+    /// Requests to apply a plan, which wait for the same reading.
+    reviews: Vec<(String, bool, oneshot::Sender<Reviewed>)>,
+    applying: Vec<Review>,
     /// The receipt of the newest change, for the task that follows it; empty once there is nothing to wait for.
     newest: watch::Sender<String>,
     _follower: Ends<()>,
@@ -195,7 +203,7 @@ impl Driver {
                 // A new leader compares everything first.
                 pending.drop_changes();
             }
-            self.answer(leads).await;
+            self.answer(leads);
             if leads && self.not_before.is_none_or(|time| time <= Instant::now()) {
                 if drift.is_none() {
                     // Watch before reading, so that no change is missed in between.
@@ -249,14 +257,7 @@ impl Driver {
                     self.reading = None;
                     self.read = Some(read);
                 }
-                Woken::Preview(read) => {
-                    self.previewing = None;
-                    let plan = self.zone.preview_of(&*self.source, read, self.now()).await;
-                    for asker in self.askers.drain(..) {
-                        // Whoever asked may have gone.
-                        let _ = asker.send(plan.clone());
-                    }
-                }
+                Woken::Preview(read) => self.previewed(read).await,
                 Woken::Inbox | Woken::Time | Woken::Leadership => {}
             }
         }
@@ -279,46 +280,94 @@ impl Driver {
     }
 
     /// Answers requests for plans.
-    async fn answer(&mut self, leads: bool) {
+    fn answer(&mut self, leads: bool) {
         let (previews, reviews, releases, offer) = {
             let mut pending = self.inbox.lock();
             let Pending { previews, reviews, releases, offer, .. } = &mut *pending;
             // Requests that arrive during a reading wait for the next one.
             let previews = if self.previewing.is_none() { std::mem::take(previews) } else { Vec::new() };
-            (previews, std::mem::take(reviews), std::mem::take(releases), offer.clone())
+            let reviews = if self.previewing.is_none() || !leads { std::mem::take(reviews) } else { Vec::new() };
+            (previews, reviews, std::mem::take(releases), offer.clone())
         };
         self.take_offer(offer);
         for checksum in releases {
             self.zone.release(&checksum);
         }
-        if !previews.is_empty() {
+        self.reviews.extend(reviews);
+        if !leads {
+            self.end_reviews();
+        }
+        if self.previewing.is_none() && !(previews.is_empty() && self.reviews.is_empty()) {
             self.askers = previews;
             let task = Ends(tokio::spawn(self.zone.begin_preview().in_current_span()));
             self.previewing = Some(Box::pin(done(task)));
         }
-        for (checksum, force, asker) in reviews {
-            let answer = if leads {
-                let now = self.now();
-                match self.zone.apply_reviewed(&*self.source, &checksum, force, now).await {
-                    Ok(Some(step)) => {
-                        self.settle(step.clone());
-                        Reviewed::Applied(step)
-                    }
-                    Ok(None) => Reviewed::Outdated,
-                    Err(error) => Reviewed::Failed(error),
-                }
-            } else {
-                Reviewed::Failed(PublishError::NotLeader)
+    }
+
+    /// Answers the requests that waited for this reading, and queues the plans to apply.
+    async fn previewed(&mut self, read: Result<CurrentZone, PublishError>) {
+        self.previewing = None;
+        let (read, now) = (self.zone.end_preview(read), self.now());
+        if !self.askers.is_empty() {
+            let plan = match &read {
+                Ok(read) => self.zone.plan_from(read, &*self.source, now).await,
+                Err(error) => Err(error.clone()),
             };
-            let _ = asker.send(answer);
+            for asker in self.askers.drain(..) {
+                // Whoever asked may have gone.
+                let _ = asker.send(plan.clone());
+            }
         }
+        for (checksum, force, asker) in std::mem::take(&mut self.reviews) {
+            let queued = match read.clone() {
+                Ok(read) => self.zone.queue_reviewed(&*self.source, read, &checksum, force, now).await,
+                Err(error) => Err(error),
+            };
+            match queued {
+                Ok(Some(names)) => {
+                    self.applying.push(Review::new(names, asker));
+                    self.not_before = None;
+                    self.refresh_with(|_| ());
+                }
+                Ok(None) => _ = asker.send(Reviewed::Outdated),
+                Err(error) => _ = asker.send(Reviewed::Failed(error)),
+            }
+        }
+    }
+
+    /// Tells the clients that apply plans that the term has ended.
+    fn end_reviews(&mut self) {
+        for (_, _, asker) in self.reviews.drain(..) {
+            let _ = asker.send(Reviewed::Failed(PublishError::NotLeader));
+        }
+        self.advance_reviews(&Step { error: Some(PublishError::NotLeader), ..Step::default() }, &[]);
+    }
+
+    fn advance_reviews(&mut self, step: &Step, done: &[OwnerName]) {
+        self.applying = self.applying.drain(..).filter_map(|review| review.advance(&self.zone, step, done)).collect();
+    }
+
+    /// Sends one batch, unless the planning has failed.
+    async fn send(&mut self, planned: Step) -> Step {
+        let (step, done) = if planned.error.is_none() {
+            let pending = self.zone.queued();
+            self.told.send_if_modified(|report| {
+                report.pending = report.pending.max(pending);
+                pending > 0 && std::mem::take(&mut report.in_sync)
+            });
+            self.zone.send(&*self.source, self.now()).await
+        } else {
+            (planned, Vec::new())
+        };
+        self.advance_reviews(&step, &done);
+        step
     }
 
     /// Answers each barrier whose names the system holds, once the newest change is in force.
     async fn pass_barriers(&mut self) {
         let barriers = std::mem::take(&mut self.inbox.lock().barriers);
         for (names, mut asker) in barriers.into_iter().filter(|(_, asker)| !asker.is_closed()) {
-            if self.is_comparing() || !self.zone.holds(&*self.source, &names).await {
+            if self.zone.hasten(&names) || self.is_comparing() || !self.zone.holds(&*self.source, &names).await {
                 self.inbox.lock().barriers.push((names, asker));
                 continue;
             }
@@ -372,10 +421,13 @@ impl Driver {
         }
         // The comparison covers the other names too.
         looked_at.retain(|owner| self.zone.is_known(owner));
-        let pending = looked_at.len() + usize::from(self.is_comparing());
+        let pending = looked_at.len() + self.zone.queued() + usize::from(self.is_comparing());
         self.told.send_if_modified(|report| std::mem::replace(&mut report.pending, pending) != pending);
-        if !looked_at.is_empty() {
-            let step = self.zone.converge(&*self.source, Scope::Names(looked_at), now).await;
+        let (plans, queued) = (!looked_at.is_empty(), self.zone.queued());
+        let planned =
+            if plans { self.zone.plan(&*self.source, Scope::Names(looked_at), now).await } else { Step::default() };
+        let step = self.send(planned).await;
+        if plans || step.calls > 0 || step.error.is_some() || !step.again.is_empty() || queued != self.zone.queued() {
             self.settle(step);
         }
     }
@@ -408,7 +460,8 @@ impl Driver {
         if let Some(checksum) = &offer {
             self.zone.release(checksum);
         }
-        let step = self.zone.compare(&*self.source, read, self.now()).await;
+        let step = self.zone.plan_reading(&*self.source, read, self.now()).await;
+        let step = self.send(step).await;
         if let Some(checksum) = &offer {
             self.zone.withdraw(checksum);
         }
@@ -426,6 +479,8 @@ impl Driver {
     /// Forgets what was read, because another program may have written since.
     fn read_anew(&mut self) {
         self.zone.forget();
+        self.end_reviews();
+        self.inbox.backlog.store(0, Ordering::Relaxed);
         (self.reading, self.read) = (None, None);
         self.stale = true;
     }
@@ -437,10 +492,16 @@ impl Driver {
     /// Handles the result of a step.
     fn settle(&mut self, step: Step) {
         let (done, calls) = (step.done as u64, step.calls as u64);
-        if let Some(lease) = self.zone.lease().filter(|_| step.error != Some(PublishError::NotLeader)) {
+        // Waiting for tokens says nothing about the provider.
+        let is_waiting = calls == 0 && step.error.is_none() && self.zone.queued() > 0;
+        if done > 0 && self.zone.queued() > 0 {
+            self.unsure = 0;
+        }
+        if let Some(lease) = self.zone.lease().filter(|_| !is_waiting && step.error != Some(PublishError::NotLeader)) {
             lease.note_publishing(step.error.is_some());
         }
         match &step.error {
+            None if is_waiting => {}
             None => {
                 self.failures = 0;
                 if step.again.is_empty() {
@@ -456,6 +517,13 @@ impl Driver {
                     self.read_anew();
                 }
                 self.failed(error);
+                if calls > 0
+                    && matches!(error, PublishError::Throttled { .. })
+                    && self.zone.publisher().budget().is_some()
+                {
+                    // The budget pauses only the urgency that was throttled.
+                    (self.failures, self.not_before) = (0, None);
+                }
             }
         }
         // Names that could not be published are checked again.
@@ -467,12 +535,20 @@ impl Driver {
         if let Some(newest) = step.receipts.into_iter().next_back() {
             self.newest.send_replace(newest);
         }
-        let now = self.now();
-        let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());
-        self.told.send_modify(|report| {
+        self.refresh_with(|report| {
             report.changes += done;
             report.calls += calls;
-            report.refresh(&self.zone, pending, now);
+        });
+    }
+
+    /// Updates the report and the backlog.
+    fn refresh_with(&self, update: impl FnOnce(&mut ZoneReport)) {
+        let backlog = self.zone.backlog();
+        self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
+        let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());
+        self.told.send_modify(|report| {
+            update(report);
+            report.refresh(&self.zone, pending, self.now());
         });
     }
 
@@ -525,7 +601,7 @@ impl Driver {
         let begins = self.reading.is_none() && (self.stale || unread);
         let waiting = begins || self.read.is_some() || self.inbox.lock().waiting() > 0;
         let work = if waiting { Some(self.not_before.unwrap_or_else(Instant::now)) } else { None };
-        let earliest = [retry, self.next_comparison, work].into_iter().flatten().min()?;
+        let earliest = [retry, self.next_comparison, work, self.zone.next_batch()].into_iter().flatten().min()?;
         Some(self.not_before.map_or(earliest, |time| earliest.max(time)))
     }
 

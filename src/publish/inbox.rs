@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -50,6 +50,8 @@ pub(crate) struct Inbox {
     pending: Mutex<Pending>,
     /// Notifies the task of new requests.
     pub(crate) filled: Notify,
+    /// The seconds that the queued changes take.
+    pub(crate) backlog: AtomicU64,
 }
 
 /// Requests that wait for the task.

@@ -13,6 +13,7 @@
 
 mod apply;
 pub mod battery;
+mod budget;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod driver;
@@ -24,12 +25,15 @@ mod limitations;
 pub mod ownership;
 mod publisher;
 mod report;
+mod review;
 mod routed;
 mod section;
 mod together;
 mod zone;
 
 pub use apply::{Applied, apply_changes};
+#[doc(hidden)]
+pub use budget::Budget;
 pub use driver::{Timing, start};
 pub use error::{PublishError, Retry};
 pub use inbox::{Reviewed, ZoneHandle};

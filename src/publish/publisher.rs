@@ -4,16 +4,17 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     sync::Arc,
+    time::Duration,
 };
 
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, Group, Infrastructure, ManagerId, Standing, WantedName};
+use mcdns_plan::{Change, CurrentZone, Group, Infrastructure, ManagerId, RecordSet, Standing, WantedName};
 use thiserror::Error;
 use tokio::sync::watch;
 
 use crate::{
-    PublishError, RoutedName, Translation,
+    Budget, PublishError, RoutedName, Translation,
     lease::{Fence, LeaseStore},
 };
 
@@ -143,6 +144,50 @@ pub trait Publisher: Send + Sync + 'static {
     fn changes<'a>(&'a self, apex: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
         let _ = apex;
         None
+    }
+
+    /// The system's limit on changes. The loop waits for tokens, and the publisher [spends](Budget::spend) them.
+    ///
+    /// With a budget, [`PublishError::Throttled`] from [`apply`](Self::apply) returns changes to the queue. With `after`,
+    /// only those names wait, as for a health check. Without it, the system has throttled the batch.
+    #[doc(hidden)]
+    fn budget(&self) -> Option<&Budget> {
+        None
+    }
+
+    /// The tokens that a change costs; pure and cheap.
+    #[doc(hidden)]
+    fn cost(&self, apex: &OwnerName, change: &Change) -> u32 {
+        let _ = (apex, change);
+        1
+    }
+
+    /// The time to create what these changes need beside records, such as health checks; pure.
+    #[doc(hidden)]
+    fn setup_time(&self, apex: &OwnerName, changes: &[&Change]) -> Duration {
+        let _ = (apex, changes);
+        Duration::ZERO
+    }
+
+    /// The number of health checks that these changes would create; pure.
+    #[doc(hidden)]
+    fn missing_checks(&self, apex: &OwnerName, changes: &[Change]) -> usize {
+        let _ = (apex, changes);
+        0
+    }
+
+    /// The time to create this many health checks, from a full bucket.
+    #[doc(hidden)]
+    fn check_creation_time(&self, checks: usize) -> Duration {
+        let _ = checks;
+        Duration::ZERO
+    }
+
+    /// True if the system itself stops answering with this set when its target fails.
+    #[doc(hidden)]
+    fn monitors(&self, set: &RecordSet) -> bool {
+        let _ = set;
+        false
     }
 
     /// The lease of linked sites, if the system stores one. Without it, only the coordinator publishes.

@@ -102,10 +102,11 @@ impl ZoneReport {
     /// Updates the report with the current state of the zone.
     pub(crate) fn refresh(&mut self, zone: &PublishedZone, pending: usize, now: Timestamp) {
         let plan = zone.last_plan();
-        self.pending = pending;
+        self.pending = pending + zone.queued();
         self.published = zone.current().map_or(0, |current| current.ours().count());
         self.held.clone_from(&plan.held);
         self.skipped.clone_from(&plan.skipped);
+        self.skipped.extend(zone.stuck());
         let quarantine = zone.quarantine().iter().map(|(owner, one)| QuarantineReport {
             owner: owner.clone(),
             words: one.words.clone(),
@@ -114,7 +115,7 @@ impl ZoneReport {
         });
         self.quarantined = quarantine.collect();
         let nothing_left = self.held.is_empty() && self.skipped.is_empty() && self.quarantined.is_empty();
-        self.in_sync = zone.current().is_some() && pending == 0 && nothing_left && self.last_error.is_none();
+        self.in_sync = zone.current().is_some() && self.pending == 0 && nothing_left && self.last_error.is_none();
     }
 
     /// The condition of a record with these names in the zone: `True` unless one of them is known to be left out.

@@ -5,7 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
 };
 
 use futures::{FutureExt as _, future::BoxFuture};
@@ -41,6 +41,12 @@ pub struct Destination {
     pub empty_levels: EmptyLevels,
 }
 
+impl std::fmt::Debug for Destination {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Destination").field("publisher", &self.publisher.name()).finish_non_exhaustive()
+    }
+}
+
 impl Destination {
     /// Every zone that is published to this system, for [`PublishedZone::beside`].
     pub fn neighbours(&self) -> impl Iterator<Item = Neighbour> {
@@ -62,6 +68,7 @@ pub struct EngineSource {
 /// All publishers of a program. They stop when this is dropped.
 #[derive(Debug, Default)]
 pub struct Publishing {
+    destinations: Vec<Destination>,
     zones: Vec<(String, OwnerName, ZoneHandle)>,
     /// The publishers that can publish host names as aliases.
     with_aliases: BTreeSet<String>,
@@ -205,8 +212,8 @@ impl Publishing {
         let with_aliases = destinations.iter().map(|one| &one.publisher).filter(|one| one.capabilities().alias);
         let with_aliases = with_aliases.map(|publisher| publisher.name().to_owned()).collect();
         let mut started = Vec::new();
-        for destination in destinations {
-            let Destination { ref publisher, ref zones, options, empty_levels, .. } = destination;
+        for destination in &destinations {
+            let Destination { ref publisher, ref zones, options, empty_levels, .. } = *destination;
             let comparing = Arc::new(Semaphore::new(1));
             let source = source(empty_levels);
             for apex in zones {
@@ -222,7 +229,7 @@ impl Publishing {
                 started.push((publisher.name().to_owned(), apex.clone(), handle));
             }
         }
-        Self { zones: started, with_aliases }
+        Self { destinations, zones: started, with_aliases }
     }
 
     /// Reports the result of observations. `engine` must have processed them already; call this before it is read again.
@@ -259,6 +266,12 @@ impl Publishing {
     #[doc(hidden)]
     pub fn holders(&self) -> Vec<(String, OwnerName, Option<SiteName>)> {
         self.leases().into_iter().map(|(publisher, apex, lease)| (publisher, apex, lease.holder)).collect()
+    }
+
+    /// Each zone with its publisher, in the order of the settings.
+    #[doc(hidden)]
+    pub fn publishers(&self) -> impl Iterator<Item = (&Arc<dyn Publisher>, &OwnerName)> {
+        self.destinations.iter().flat_map(|one| one.zones.iter().map(|apex| (&one.publisher, apex)))
     }
 
     /// Compares every zone soon.
@@ -332,6 +345,14 @@ impl Publishing {
     /// The reports of all zones, in the order of the settings.
     pub fn reports(&self) -> Vec<ZoneReport> {
         self.zones.iter().map(|(_, _, handle)| handle.report().borrow().clone()).collect()
+    }
+
+    /// The seconds that the queued changes take, for each publisher and zone.
+    #[doc(hidden)]
+    pub fn backlogs(&self) -> impl Iterator<Item = (&str, &OwnerName, u64)> {
+        self.zones
+            .iter()
+            .map(|(name, apex, handle)| (name.as_str(), apex, handle.inbox.backlog.load(Ordering::Relaxed)))
     }
 
     /// Reports from now on when the state of some zone changes; for the loop that writes conditions.

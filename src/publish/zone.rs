@@ -1,10 +1,10 @@
 //! One zone of one publisher: its known state, and the steps that reconcile it with the wanted records.
 //!
-//! There are no tasks and no timers here; [`driver`](crate::driver) provides the time and triggers the steps.
+//! There are no tasks here; [`driver`](crate::driver) provides the time and triggers the steps.
 //!
 //! ```text
 //!        read ─► current ─┐
-//!   wanted ─► desired ────┼─► plan ─► quarantine ─► guard ─► apply ─► current, report
+//!   wanted ─► desired ────┼─► plan ─► quarantine ─► guard ─► queue ─► apply ─► current, report
 //! ```
 //!
 //! Invariants:
@@ -14,7 +14,11 @@
 
 mod outdated;
 mod partial;
+mod queue;
 mod reading;
+mod references;
+mod sending;
+mod unchecked;
 mod wishes;
 
 use std::{
@@ -27,8 +31,7 @@ use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{
-    Change, CurrentZone, Guard, GuardOptions, HeldWhy, ManagerId, Plan, PlanOptions, SkipReason, Skipped, Standing,
-    World,
+    Change, CurrentZone, Guard, GuardOptions, ManagerId, Plan, PlanOptions, SkipReason, Skipped, Standing, World,
 };
 use tokio::time::Instant;
 
@@ -38,7 +41,7 @@ use crate::{
 };
 
 pub use self::wishes::WantedSource;
-use self::wishes::Wishes;
+use self::{queue::Queue, references::Referrers, wishes::Wishes};
 
 /// Delays between retries of a quarantined name.
 const BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
@@ -91,6 +94,14 @@ pub struct PublishedZone {
     causes: BTreeMap<OwnerName, Arc<str>>,
     last: Plan,
     limitations: Limitations,
+    queue: Queue,
+    referrers: Referrers,
+    /// When to ask the budget again, if it had no tokens.
+    next_claim: Option<Instant>,
+    /// Number of batches that could not take the whole queue.
+    batches: usize,
+    /// As measured in the last batch.
+    time_per_change: Duration,
 }
 
 /// The result of one step.
@@ -162,6 +173,11 @@ impl PublishedZone {
             causes: BTreeMap::new(),
             last,
             limitations: Limitations::default(),
+            queue: Queue::default(),
+            referrers: Referrers::default(),
+            next_claim: None,
+            batches: 0,
+            time_per_change: Duration::from_millis(1),
         }
     }
 
@@ -218,6 +234,10 @@ impl PublishedZone {
 
     /// Calls [`Publisher::maintain`] if the state of every name is known. Returns true to be called again at once.
     pub async fn maintain(&self) -> bool {
+        // Queued changes go first, and may need health checks that no published set uses.
+        if self.queued() > 0 {
+            return false;
+        }
         match self.current.as_ref().filter(|_| self.doubtful.is_empty() && self.leadership.holds()) {
             Some(current) => self.publisher.maintain(&self.apex, current, &*self.leadership).await,
             None => false,
@@ -236,12 +256,20 @@ impl PublishedZone {
 
     /// When the first refused name is tried again.
     pub fn next_retry(&self) -> Option<Timestamp> {
-        self.quarantine.values().map(|one| one.until).min()
+        self.quarantine.iter().filter(|(name, _)| !self.is_on_its_way(name)).map(|(_, one)| one.until).min()
     }
 
     /// Names whose wait is over.
     pub fn due(&self, now: Timestamp) -> BTreeSet<OwnerName> {
-        self.quarantine.iter().filter(|(_, one)| one.until <= now).map(|(name, _)| name.clone()).collect()
+        self.quarantine
+            .iter()
+            .filter(|(name, one)| one.until <= now && !self.is_on_its_way(name))
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
+    fn is_on_its_way(&self, owner: &OwnerName) -> bool {
+        self.queue.get(owner).is_some_and(|entry| entry.state != queue::State::Stale)
     }
 
     /// Releases the held changes with this checksum, once.
@@ -287,7 +315,7 @@ impl PublishedZone {
     }
 
     /// The plan for the whole zone, guarded, with nothing noted.
-    async fn plan_from(
+    pub(crate) async fn plan_from(
         &self,
         current: &CurrentZone,
         source: &dyn WantedSource,
@@ -302,9 +330,15 @@ impl PublishedZone {
     }
 
     /// Reconciles names with what is wanted now. With [`Scope::Zone`], or if nothing has been read yet, the zone is
-    /// read first.
+    /// read first. Waits for the publisher's rate limit, until nothing more can be sent.
     pub async fn converge(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
         self.enter_term();
+        let step = self.plan(source, scope, now).await;
+        self.flush(source, step, now).await
+    }
+
+    /// Like [`PublishedZone::converge`], but only queues the changes.
+    pub(crate) async fn plan(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
         if !self.leadership.holds() {
             self.forget();
             return failed(PublishError::NotLeader, scope);
@@ -316,13 +350,18 @@ impl PublishedZone {
         self.bring_about(source, if whole { Scope::Zone } else { scope }, now).await
     }
 
-    /// Reconciles names with what is wanted now, from the known state.
+    /// Queues the changes from the known state to what is wanted now.
     async fn bring_about(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
         let Some(current) = self.current.take() else { return Step { again: scope.names(), ..Step::default() } };
         let planned = self.planned(source, &scope, &current, now).await;
         self.current = Some(current);
         match planned {
-            Ok((plan, scope)) => self.carry_out(plan, &scope, now).await,
+            Ok((plan, scope)) => {
+                let unchecked = self.lacking_checks(&plan.changes);
+                self.enqueue(plan, &scope);
+                self.promote_unchecked(source, &unchecked).await;
+                Step::default()
+            }
             Err(error) => failed(error, scope),
         }
     }
@@ -339,8 +378,16 @@ impl PublishedZone {
         if let Scope::Names(names) = scope {
             // Held changes count together with new ones; otherwise a large loss could pass in parts.
             let waiting: BTreeSet<OwnerName> = self.last.held_names().cloned().collect();
-            let names = names | &waiting;
-            let (plan, wishes) = self.draft(source, Some(&names), current).await?;
+            let mut names = names | &waiting;
+            let (plan, wishes) = loop {
+                let (plan, wishes) = self.draft(source, Some(&names), current).await?;
+                self.index_referrers(&plan.changes, current);
+                let related = self.related(&plan.changes, current);
+                if related.is_subset(&names) {
+                    break (plan, wishes);
+                }
+                names.extend(related);
+            };
             let mut guard = self.guard.clone();
             let plan = self.guarded(&mut guard, self.quarantined(plan, now), current, &wishes, now);
             if plan.held_names().all(|owner| waiting.contains(owner)) {
@@ -349,6 +396,7 @@ impl PublishedZone {
             }
         }
         let (plan, wishes) = self.draft(source, None, current).await?;
+        self.index_referrers(&plan.changes, current);
         let mut guard = self.guard.clone();
         let plan = self.guarded(&mut guard, self.quarantined(plan, now), current, &wishes, now);
         self.guard = guard;
@@ -368,7 +416,24 @@ impl PublishedZone {
         force: bool,
         now: Timestamp,
     ) -> Result<Option<Step>, PublishError> {
-        let mut plan = self.preview(source, now).await?;
+        let read = self.read_zone().await?;
+        if self.queue_reviewed(source, read, checksum, force, now).await?.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(self.flush(source, Step::default(), now).await))
+    }
+
+    /// Like [`PublishedZone::apply_reviewed`], but only queues the changes. Returns their names.
+    pub(crate) async fn queue_reviewed(
+        &mut self,
+        source: &dyn WantedSource,
+        read: CurrentZone,
+        checksum: &str,
+        force: bool,
+        now: Timestamp,
+    ) -> Result<Option<BTreeSet<OwnerName>>, PublishError> {
+        let mut plan = self.plan_from(&read, source, now).await?;
+        let (skipped, mut held) = (plan.skipped.clone(), plan.held.clone());
         // What a person has released does not count as lost, and is not held again while it is applied.
         let mut released: Vec<String> = Vec::new();
         if force {
@@ -385,12 +450,18 @@ impl PublishedZone {
         if plan.checksum != checksum {
             return Ok(None);
         }
+        held.retain(|part| !released.contains(&part.checksum));
         for checksum in released {
             self.guard.use_up(checksum);
         }
-        self.current = Some(self.read_zone().await?);
-        let names = plan.changes.iter().map(|change| change.owner().clone()).collect();
-        Ok(Some(self.carry_out(plan, &Scope::Names(names), now).await))
+        self.index_referrers(&plan.changes, &read);
+        self.current = Some(read);
+        let names: BTreeSet<_> = plan.changes.iter().map(|change| change.owner().clone()).collect();
+        self.enqueue(plan, &Scope::Names(names.clone()));
+        (self.last.skipped, self.last.held) = (skipped, held);
+        // The first batch may not follow at once.
+        self.queue.round += 1;
+        Ok(Some(names))
     }
 
     /// Removes refused changes that still have to wait.
@@ -425,84 +496,15 @@ impl PublishedZone {
             }
         };
         let world = World { current, cause: &cause, zone_known: wishes.zone_known };
+        let mut check = |plan| guard.check_new(plan, world, now, &|change| self.queue.has(change));
         if wishes.withdrawn.is_empty() {
-            return guard.check(plan, world, now);
+            return check(plan);
         }
         let (withdrawn, others): (Vec<_>, _) =
             plan.changes.into_iter().partition(|change| wishes.withdrawn.contains(change.owner()));
-        let mut plan = guard.check(Plan::new(&plan.publisher, plan.zone, others, plan.skipped), world, now);
+        let mut plan = check(Plan::new(&plan.publisher, plan.zone, others, plan.skipped));
         plan.changes.extend(withdrawn);
         Plan { held: plan.held, ..Plan::new(&plan.publisher, plan.zone, plan.changes, plan.skipped) }
-    }
-
-    async fn carry_out(&mut self, plan: Plan, scope: &Scope, now: Timestamp) -> Step {
-        let changes: BTreeMap<OwnerName, Change> =
-            plan.changes.iter().map(|change| (change.owner().clone(), change.clone())).collect();
-        // Names that are up to date by now, are held, or are not ours to change need no retry.
-        let waits = |one: &Skipped| matches!(one.why, SkipReason::Quarantined(_));
-        let waiting: BTreeSet<&OwnerName> =
-            plan.skipped.iter().filter(|one| waits(one)).map(|one| &one.owner).collect();
-        self.quarantine.retain(|owner, _| !scope.has(owner) || changes.contains_key(owner) || waiting.contains(owner));
-        self.since.extend(changes.keys().cloned());
-        if let Some(since) = &mut self.since_preview {
-            since.extend(changes.keys().cloned());
-        }
-        let (publisher, leadership) = (self.publisher.clone(), self.leadership.clone());
-        let began = Instant::now();
-        let mut applied =
-            apply_changes(&*publisher, &self.apex, &self.manager, &leadership, plan.changes.clone()).await;
-        // What is refused waits from now on, however long this has taken.
-        let now = now.plus_seconds(i64::try_from(began.elapsed().as_secs()).unwrap_or(0));
-        self.guard.carried_out(!applied.done.is_empty());
-        for (owner, standing) in &applied.done {
-            self.quarantine.remove(owner);
-            self.causes.remove(owner);
-            self.note_result(owner, standing.clone());
-        }
-        if applied.error.is_none() {
-            self.apply_by_type(&changes, &mut applied).await;
-        }
-        for owner in applied.unknown.keys() {
-            self.doubt(owner.clone());
-        }
-        self.tries.retain(|owner, _| !scope.has(owner) || applied.unknown.contains_key(owner));
-        if applied.error.is_none() {
-            self.give_up(&changes, &mut applied);
-        }
-        for (owner, words) in &applied.refused {
-            let Some(change) = changes.get(owner) else { continue };
-            let before = self.quarantine.get(owner).filter(|one| is_same(&one.change, change));
-            let attempts = before.map_or(0, |one| one.attempts) + 1;
-            let wait = BACKOFF.delay(attempts - 1);
-            let until = now.plus_seconds(i64::try_from(wait.as_secs()).unwrap_or(i64::MAX));
-            let one = Quarantined { words: words.clone(), attempts, until, change: change.clone() };
-            self.quarantine.insert(owner.clone(), one);
-        }
-        if applied.error.as_ref() == Some(&PublishError::NotLeader) {
-            self.forget();
-        }
-        for held in &plan.held {
-            let HeldWhy::Loss { cause, .. } = &held.why else { continue };
-            let cause: Arc<str> = cause.as_str().into();
-            self.causes.extend(held.changes.iter().map(|change| (change.owner().clone(), cause.clone())));
-        }
-        // The cause of a name that is up to date no longer matters.
-        let held = plan.held_names();
-        let skipped = plan.skipped.iter().map(|one| &one.owner);
-        let left = applied.left.iter().chain(applied.unknown.keys()).chain(applied.refused.keys());
-        let waiting: BTreeSet<&OwnerName> = held.chain(skipped).chain(left).collect();
-        self.causes.retain(|owner, _| waiting.contains(owner) || !scope.has(owner));
-        match scope {
-            Scope::Zone => self.last = plan,
-            Scope::Names(names) => self.last = merged(&self.last, plan, names),
-        }
-        Step {
-            done: applied.done.len(),
-            again: applied.unknown.into_keys().chain(applied.left).collect(),
-            error: applied.error,
-            receipts: applied.receipts,
-            calls: applied.calls,
-        }
     }
 
     fn note_result(&mut self, owner: &OwnerName, standing: Option<Standing>) {
@@ -515,7 +517,7 @@ impl PublishedZone {
 
     /// Repeats refused changes of several types one type at a time, so that a refused type blocks no other. The names
     /// stay quarantined until nothing is left to change.
-    async fn apply_by_type(&mut self, changes: &BTreeMap<OwnerName, Change>, applied: &mut Applied) {
+    async fn apply_by_type(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
         let refused = applied.refused.keys().filter_map(|owner| changes.get(owner));
         let mut open: Vec<_> = refused.map(|change| (change, change.changed_families())).collect();
         open.retain(|(_, families)| families.len() > 1);
@@ -538,9 +540,9 @@ impl PublishedZone {
     }
 
     /// Treats changes as refused that have failed too often without an error.
-    fn give_up(&mut self, changes: &BTreeMap<OwnerName, Change>, applied: &mut Applied) {
+    fn give_up(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
         for (owner, words) in std::mem::take(&mut applied.unknown) {
-            let Some(change) = changes.get(&owner) else { continue };
+            let Some(&change) = changes.get(&owner) else { continue };
             let known = self.quarantine.get(&owner).is_some_and(|one| is_same(&one.change, change));
             let before = self.tries.remove(&owner).filter(|(_, before)| is_same(before, change));
             let tries = before.map_or(0, |(tries, _)| tries) + 1;

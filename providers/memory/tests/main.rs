@@ -1,5 +1,6 @@
 //! The publishing loop with the in-memory publisher.
 
+mod backlog;
 mod battery;
 mod lease;
 mod ownership;

@@ -12,15 +12,17 @@ use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{CurrentZone, ManagerId, Plan};
 
-use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed};
+use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed, queue::Queue};
 use crate::{PublishError, Publisher, ReadName, Retry, lease::record_name};
 
 /// More names than this are not read one by one: the zone is read instead.
 const READ_SINGLY: usize = 16;
 
 impl PublishedZone {
-    /// Forgets what was read, because another program may have written since.
+    /// Forgets what was read and queued, because another program may have written since.
     pub fn forget(&mut self) {
+        self.guard.carried_out(false);
+        self.queue = Queue::default();
         self.current = None;
         self.doubtful.clear();
     }
@@ -71,14 +73,34 @@ impl PublishedZone {
         reading: Result<CurrentZone, PublishError>,
         now: Timestamp,
     ) -> Result<Plan, PublishError> {
+        let read = self.end_preview(reading)?;
+        self.plan_from(&read, source, now).await
+    }
+
+    /// The reading started by [`PublishedZone::begin_preview`], with the changes made since.
+    pub(crate) fn end_preview(
+        &mut self,
+        reading: Result<CurrentZone, PublishError>,
+    ) -> Result<CurrentZone, PublishError> {
         let since = self.since_preview.take().unwrap_or_default();
         let read = renewed(reading?, self.current.as_ref(), &since);
         self.recall(&since);
-        self.plan_from(&read, source, now).await
+        Ok(read)
     }
 
     /// Reconciles the whole zone with what is wanted now, from the last reading started.
     pub async fn compare(
+        &mut self,
+        source: &dyn WantedSource,
+        reading: Result<CurrentZone, PublishError>,
+        now: Timestamp,
+    ) -> Step {
+        let step = self.plan_reading(source, reading, now).await;
+        self.flush(source, step, now).await
+    }
+
+    /// Like [`PublishedZone::compare`], but only queues the changes.
+    pub(crate) async fn plan_reading(
         &mut self,
         source: &dyn WantedSource,
         reading: Result<CurrentZone, PublishError>,

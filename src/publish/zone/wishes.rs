@@ -121,6 +121,17 @@ impl PublishedZone {
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
     ) -> Result<(Plan, Wishes), PublishError> {
+        self.draft_as(source, names, current, true).await
+    }
+
+    /// Like [`PublishedZone::draft`]. Without `has_checks`, the provider is not asked to run health checks.
+    pub(super) async fn draft_as(
+        &self,
+        source: &dyn WantedSource,
+        names: Option<&BTreeSet<OwnerName>>,
+        current: &CurrentZone,
+        has_checks: bool,
+    ) -> Result<(Plan, Wishes), PublishError> {
         // Asked first: the source may become complete after it has returned the names.
         let (incomplete, mut outdated) = (source.incomplete(), self.lease().and_then(Outdated::of));
         let wanted = source.routed_names(&self.apex, names);
@@ -131,9 +142,16 @@ impl PublishedZone {
         let reduced =
             outdated.as_mut().map(|outdated| outdated.review(self, source, names, &mut wanted, &known, current));
         let routed = self.amend(&mut wanted, &known, current);
+        for policy in wanted.iter_mut().filter(|_| !has_checks).filter_map(|name| name.policy.as_mut()) {
+            Arc::make_mut(policy).check = None;
+        }
         self.translate(wanted, current, &mut wishes).await?;
         wishes.desired.extend(routed.into_iter().chain(reduced.into_iter().flatten()));
-        self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
+        if has_checks {
+            if has_checks {
+                self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
+            }
+        }
         let Wishes { desired, omissions, .. } = &wishes;
         let names: BTreeSet<&OwnerName> = match names {
             Some(names) => names.iter().collect(),

@@ -401,8 +401,8 @@ async fn what_is_left_of_a_reviewed_plan_is_done_without_a_comparison() {
     setup.until("in sync", |report| report.in_sync).await;
     setup.world.wish(&["a 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     let plan = setup.handle.preview().await.expect("a plan");
-    // The plan is made and the zone read before anything is applied.
-    setup.store.fail(2, Fault::Half);
+    // The zone is read before anything is applied.
+    setup.store.fail(1, Fault::Half);
     let Reviewed::Applied(step) = setup.handle.apply_reviewed(&plan.checksum, false).await else { panic!("refused") };
     assert_eq!((step.done, step.again.len()), (1, 1));
     let report = setup.until("done", |report| report.changes == 2).await;

@@ -1,0 +1,35 @@
+//! Follows a reviewed plan through the queue, for the client that applies it.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::OwnerName;
+use tokio::sync::oneshot;
+
+use crate::{PublishedZone, Reviewed, Step};
+
+pub(crate) struct Review {
+    /// Until the end, `again` has the names that are not done.
+    step: Step,
+    asker: oneshot::Sender<Reviewed>,
+}
+
+impl Review {
+    pub(crate) fn new(names: BTreeSet<OwnerName>, asker: oneshot::Sender<Reviewed>) -> Self {
+        Self { step: Step { again: names, ..Step::default() }, asker }
+    }
+
+    /// Notes a step. Answers the client after an error, or once no more of the plan can be sent.
+    pub(crate) fn advance(mut self, zone: &PublishedZone, step: &Step, done: &[OwnerName]) -> Option<Self> {
+        let done = done.iter().filter(|owner| self.step.again.remove(*owner)).count();
+        self.step.add(Step { done, again: BTreeSet::new(), ..step.clone() });
+        if step.error.is_none() {
+            if zone.queued() > 0 && self.step.again.iter().any(|owner| zone.is_queued(owner)) {
+                return Some(self);
+            }
+            self.step.again.retain(|owner| zone.is_queued(owner));
+        }
+        // The client may have gone.
+        let _ = self.asker.send(Reviewed::Applied(self.step));
+        None
+    }
+}

@@ -1,0 +1,207 @@
+//! Keeps CNAMEs and aliases within a zone from dangling between batches.
+//!
+//! A new reference waits for its target, and a target stays until the references to it are gone. Both are decided
+//! against `current` when a change is picked, because a batch may be applied in part. A change only waits for a name
+//! that is *unfinished*: queued, quarantined, held or skipped. Any other reference dangles in the wanted records too.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_plan::{
+    Change, Content, CurrentZone, Group, Ownership, RecordSet, SkipReason, Standing, active_targets, level, type_family,
+};
+
+use super::{PublishedZone, queue::State};
+
+/// Resolvers follow no longer chains.
+const MAX_CHAIN: usize = 16;
+
+/// By target, the names that may refer to it.
+#[derive(Default)]
+pub(super) struct Referrers(HashMap<OwnerName, BTreeSet<OwnerName>>);
+
+impl Referrers {
+    pub(super) fn add(&mut self, group: &Group) {
+        for target in group.sets().iter().filter_map(target) {
+            self.0.entry(target).or_default().insert(group.owner().clone());
+        }
+    }
+
+    fn of<'a>(&'a self, target: &OwnerName) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
+        self.0.get(target).into_iter().flatten()
+    }
+}
+
+/// The view from which one batch is picked.
+pub(super) struct References<'a> {
+    pub(super) zone: &'a PublishedZone,
+    pub(super) current: &'a CurrentZone,
+    pub(super) held: &'a HashSet<OwnerName>,
+}
+
+impl<'a> References<'a> {
+    /// The name that has to change first.
+    pub(super) fn blocker(&self, change: &Change) -> Option<OwnerName> {
+        if is_removal(change) {
+            return self.unfinished_referrer(change.owner());
+        }
+        new_references(change).find_map(|set| {
+            [false, true].into_iter().find_map(|with_batch| self.follow(change, set, with_batch).err().flatten())
+        })
+    }
+
+    /// Follows a reference to its records, before or after the batch. The error has the unfinished name on the way.
+    fn follow(&self, change: &Change, from: &RecordSet, with_batch: bool) -> Result<(), Option<OwnerName>> {
+        let (mut next, mut unfinished) = (target(from), None);
+        for _ in 0..MAX_CHAIN {
+            let Some(name) = next.filter(|name| name.is_at_or_below(&self.zone.apex)) else { return Ok(()) };
+            if name == *change.owner() {
+                break;
+            }
+            let entry = self.zone.queue.get(&name);
+            let sets: Vec<_> = match entry.filter(|entry| with_batch && entry.state == State::Picked) {
+                Some(entry) => entry.change.after().into_iter().flat_map(Group::sets).collect(),
+                None => self.sets(&name).collect(),
+            };
+            // A name that is only partly skipped may never get other records. Waiting for them would deny a new name.
+            let is_enough = sets.iter().any(|set| leads(set) || change.before().is_none());
+            if self.is_changing(&name) || !is_enough && self.is_skipped(&name) {
+                unfinished.get_or_insert_with(|| name.clone());
+            }
+            let answers = |set: &&RecordSet| {
+                [from.record_type, RecordType::CNAME].contains(&set.record_type)
+                    || from.record_type == RecordType::CNAME && leads(set)
+            };
+            let Some(set) = sets.into_iter().find(answers).filter(|_| !self.is_uncertain(&name)) else { break };
+            next = target(set);
+        }
+        Err(unfinished)
+    }
+
+    /// An unfinished name whose chain leads through `owner`.
+    fn unfinished_referrer(&self, owner: &OwnerName) -> Option<OwnerName> {
+        let (mut open, mut seen, mut found) = (vec![owner], HashSet::new(), None);
+        while let Some(name) = open.pop() {
+            for referrer in self.zone.referrers.of(name) {
+                let refers = self.sets(referrer).filter_map(target).any(|one| one == *name);
+                if referrer == owner {
+                    // The names of a loop answer nothing, and would wait for each other.
+                    if refers && name != owner && !self.is_uncertain(name) {
+                        return None;
+                    }
+                } else if (refers || self.is_uncertain(referrer)) && seen.insert(referrer) {
+                    found = found.or((self.is_changing(referrer) || self.is_skipped(referrer)).then_some(referrer));
+                    open.push(referrer);
+                }
+            }
+        }
+        found.cloned()
+    }
+
+    /// A change that takes unwanted targets out of a name whose own change has to wait.
+    pub(super) fn interim(&self, change: &Change) -> Option<Change> {
+        let before = change.before().filter(|one| one.ownership == Ownership::Ours && one.former.is_none())?;
+        let after = self.skipping_a_level(change).or_else(|| self.reduced(&before.group, change.after()?))?;
+        let reason = format!("{}; the rest of the change waits", change.reason());
+        (after != before.group).then(|| Change::Replace { before: before.clone(), after, reason })
+    }
+
+    /// An emptied level, referring to its global name instead of the level above.
+    fn skipping_a_level(&self, change: &Change) -> Option<Group> {
+        let [set] = change.after()?.sets() else { return None };
+        let (_, global) = level(&self.zone.apex, change.owner())?;
+        let (_, same) = level(&self.zone.apex, &target(set)?)?;
+        let set = RecordSet { content: Content::Data([global.as_wire().into()].into()), ..set.clone() };
+        let is_usable = same == global
+            && set.record_type == RecordType::CNAME
+            && [false, true].into_iter().all(|with_batch| self.follow(change, &set, with_batch).is_ok());
+        is_usable.then(|| Group::new(change.owner().clone(), [set]))
+    }
+
+    /// The published sets without unwanted targets, if every client still gets an answer.
+    fn reduced(&self, before: &Group, after: &Group) -> Option<Group> {
+        let (active, wanted) = (active_targets(before), active_targets(after));
+        let left = self.zone.retaining(before, |target| wanted.contains(target) || !active.contains(target));
+        let has = |group: &Group, set: &RecordSet| group.set(set.record_type, set.identifier.as_deref()).is_some();
+        // Only a weighted set can go: the others of its type take over its clients.
+        let is_covered = |set: &RecordSet| {
+            let is_peer = |other: &RecordSet| {
+                other.properties.get("aws/weight").is_some_and(|weight| weight != "0")
+                    && other.properties.get("mcdns/at") == set.properties.get("mcdns/at")
+            };
+            has(&left, set) || left.sets_of(set.record_type).any(is_peer)
+        };
+        before.sets().iter().all(is_covered).then_some(left)
+    }
+
+    fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
+        self.current.names.get(name).into_iter().flat_map(Standing::all_sets).map(|(set, _)| set)
+    }
+
+    fn is_changing(&self, name: &OwnerName) -> bool {
+        self.zone.queue.get(name).is_some() || self.zone.quarantine.contains_key(name) || self.held.contains(name)
+    }
+
+    /// True if the queued change of a name may have been made.
+    fn is_uncertain(&self, name: &OwnerName) -> bool {
+        self.zone.doubtful.contains(name) && self.zone.queue.get(name).is_some()
+    }
+
+    /// Delegated and unreadable names do not count: they have records that `current` lacks.
+    fn is_skipped(&self, name: &OwnerName) -> bool {
+        let skipped = &self.zone.last.skipped;
+        let reasons = skipped[skipped.partition_point(|one| one.owner < *name)..].iter();
+        reasons
+            .take_while(|one| one.owner == *name)
+            .any(|one| !one.why.is_occluded() && !matches!(one.why, SkipReason::Unreadable(_)))
+    }
+}
+
+impl PublishedZone {
+    /// Indexes the published references, if one of these changes needs them.
+    pub(super) fn index_referrers(&mut self, changes: &[Change], current: &CurrentZone) {
+        if changes.iter().any(is_removal) {
+            for standing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
+                self.referrers.add(&standing.group);
+            }
+        }
+    }
+
+    /// The names that these changes may have to wait for. Only a plan shows whether they are unfinished.
+    pub(super) fn related(&self, changes: &[Change], current: &CurrentZone) -> BTreeSet<OwnerName> {
+        let is_missing = |name: &OwnerName| {
+            let is_helper = name.labels().next().is_some_and(|label| label.starts_with(b"_mcdns-"));
+            name.is_at_or_below(&self.apex)
+                && !is_helper
+                && current.names.get(name).is_none_or(|one| !one.group.has_address())
+        };
+        let targets = changes.iter().flat_map(new_references).filter_map(target).filter(is_missing);
+        let removed = changes.iter().filter(|change| is_removal(change));
+        targets.chain(removed.flat_map(|change| self.referrers.of(change.owner())).cloned()).collect()
+    }
+}
+
+fn target(set: &RecordSet) -> Option<OwnerName> {
+    match &set.content {
+        Content::Alias(target) => Some(target.clone()),
+        Content::Data(data) if set.record_type == RecordType::CNAME => rdata_target(RecordType::CNAME, data.first()?),
+        Content::Data(_) => None,
+    }
+}
+
+fn leads(set: &RecordSet) -> bool {
+    type_family(set.record_type) == RecordType::A
+}
+
+fn new_references(change: &Change) -> impl Iterator<Item = &RecordSet> {
+    change.after().into_iter().flat_map(Group::sets).filter(move |set| {
+        let mut before = change.before().into_iter().flat_map(|one| one.group.sets_of(set.record_type));
+        target(set).is_some() && before.all(|old| old.content != set.content)
+    })
+}
+
+/// True if the name vanishes, or no longer answers address queries.
+fn is_removal(change: &Change) -> bool {
+    let has_target = |group: &Group| group.sets().iter().any(leads);
+    change.after().is_none_or(|after| !has_target(after) && change.before().is_some_and(|one| has_target(&one.group)))
+}
