@@ -394,6 +394,11 @@ async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {
     assert!(zone.handle.preview().await.ok().is_none_or(|plan| plan.is_empty()));
 }
 
+#[test]
+fn a_waiting_level_does_not_refer_to_a_global_name_that_is_being_deleted() {
+    simulate(0, vec![(6, 2, 28, 1), (5, 2, 34, 1)]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 

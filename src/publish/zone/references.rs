@@ -113,6 +113,7 @@ impl<'a> References<'a> {
         let (_, same) = level(&self.zone.apex, &target(set)?)?;
         let set = RecordSet { content: Content::Data([global.as_wire().into()].into()), ..set.clone() };
         let is_usable = same == global
+            && self.zone.queue.get(&global).is_none_or(|entry| !is_removal(&entry.change))
             && set.record_type == RecordType::CNAME
             && [false, true].into_iter().all(|with_batch| self.follow(change, &set, with_batch).is_ok());
         is_usable.then(|| Group::new(change.owner().clone(), [set]))

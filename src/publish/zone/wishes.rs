@@ -148,9 +148,7 @@ impl PublishedZone {
         self.translate(wanted, current, &mut wishes).await?;
         wishes.desired.extend(routed.into_iter().chain(reduced.into_iter().flatten()));
         if has_checks {
-            if has_checks {
-                self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
-            }
+            self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
         }
         let Wishes { desired, omissions, .. } = &wishes;
         let names: BTreeSet<&OwnerName> = match names {
