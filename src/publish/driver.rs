@@ -494,7 +494,8 @@ impl Driver {
         let (done, calls) = (step.done as u64, step.calls as u64);
         // Waiting for tokens says nothing about the provider.
         let is_waiting = calls == 0 && step.error.is_none() && self.zone.queued() > 0;
-        if done > 0 && self.zone.queued() > 0 {
+        // The pause would otherwise grow with every batch, and hold up the changes that were never tried.
+        if self.zone.queued() > 0 {
             self.unsure = 0;
         }
         if let Some(lease) = self.zone.lease().filter(|_| !is_waiting && step.error != Some(PublishError::NotLeader)) {

@@ -208,6 +208,22 @@ impl Zone {
 }
 
 #[tokio::test(start_paused = true)]
+async fn ignored_changes_do_not_hold_up_a_failover() {
+    let (world, ignored) = (World::new(SLOW), many(50, "new"));
+    let zone = world.start("test");
+    zone.want(&["www"], BOTH);
+    zone.synced().await;
+    for label in &ignored {
+        world.store.ignore(&name(&format!("{label}.test")), true);
+    }
+    zone.want(&ignored, ONE);
+    seconds(80).await;
+    zone.want(&["www"], ONE);
+    seconds(3).await;
+    assert_eq!(zone.count(&["www"], ONE), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_thousand_global_names_overtake_levels_and_first_publications() {
     let world = World::new(AWS);
     let (zone, other) = (world.start("test"), world.start("other"));
