@@ -3,7 +3,8 @@
 //! The defaults are from the Route 53 Developer Guide, "Throttling for Amazon Route 53 API requests".
 
 use mcdns_plan::RateLimit;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de::Error as _};
+use serde_json::Value;
 
 /// The largest burst and rate.
 const MAX: f64 = 1_000_000.0;
@@ -39,7 +40,15 @@ pub(crate) struct Quotas {
 #[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "a mapping of burst and perSecond")]
 struct Override {
     burst: Option<u32>,
+    #[serde(default, deserialize_with = "rate")]
     per_second: Option<f64>,
+}
+
+/// A settings file passes fractions on as text.
+fn rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Error> {
+    let Some(value) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
+    let rate = value.as_f64().or_else(|| value.as_str()?.parse().ok());
+    rate.map(Some).ok_or_else(|| D::Error::custom(format!("perSecond: {value} is not a number")))
 }
 
 impl Quotas {

@@ -106,7 +106,7 @@ impl Fixture {
 }
 
 fn low_quota() -> Value {
-    json!({"changes": {"burst": 10, "perSecond": 10}})
+    json!({"changes": {"burst": 10, "perSecond": 10}, "createHealthCheck": {"perSecond": 0.5}})
 }
 
 fn checked() -> Value {
