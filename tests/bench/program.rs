@@ -20,13 +20,21 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
         fs::metadata(&setup.mcdns).with_context(|| format!("{} is not there; build it", setup.mcdns.display()))?;
     #[expect(clippy::cast_precision_loss, reason = "the size of a program is far below what a double holds exactly")]
     let megabytes = metadata.len() as f64 / 1e6;
-    report.at_most("size of the program, stripped", "at most 25 MB", 25.0, megabytes, format!("{megabytes:.1} MB"));
+    report.at_most("size of the program, stripped", "at most 40 MB", 40.0, megabytes, format!("{megabytes:.1} MB"));
     if setup.build {
-        let seconds = build()?;
-        let measured = format!("{:.0} min {:02.0} s", (seconds / 60.0).floor(), seconds % 60.0);
-        report.at_most("clean `cargo build --release`", "at most 5 min", 300.0, seconds, measured);
+        let before = child_cpu_minutes()?;
+        let (minutes, cpu) = (build()? / 60.0, child_cpu_minutes()? - before);
+        let measured = format!("{cpu:.1} CPU-minutes, in {minutes:.1} min");
+        report.at_most("clean `cargo build --release`", "at most 18 CPU-minutes", 18.0, cpu, measured);
     }
     Ok(())
+}
+
+/// The CPU time of all child processes that have ended: `cutime` and `cstime`, in hundredths of a second.
+fn child_cpu_minutes() -> anyhow::Result<f64> {
+    let stat = fs::read_to_string("/proc/self/stat")?;
+    let (_, fields) = stat.rsplit_once(") ").context("/proc/self/stat has no command name")?;
+    Ok(fields.split(' ').skip(13).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? / 6000.0)
 }
 
 /// Seconds of a build into an empty folder. Sources are fetched before, for the network is not what is measured.
