@@ -353,6 +353,19 @@ async fn converge_takes_the_estimated_time_and_plans_a_name_at_most_twice() {
     assert!(world.state().lookups <= 2 * 575);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_partly_unpublishable_reference_keeps_no_deleted_target() {
+    let zone = World::new(AWS).start("test");
+    zone.want(&["web"], ONE);
+    zone.want(&["www"], "CNAME web.test.");
+    zone.synced().await;
+    let unsupported = wish(&zone.apex, r"www 60 TYPE999 \# 1 00").expect("a record");
+    zone.world.state().wanted.get_mut(&unsupported.owner).expect("a name").rrsets.extend(unsupported.rrsets);
+    zone.want(&["web"], "");
+    seconds(5).await;
+    assert_eq!((zone.count(&["web"], ONE), zone.handle.preview().await.expect("a plan").skipped.len()), (0, 1));
+}
+
 /// Runs events of the form (kind, service, detail, milliseconds to the next).
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {

@@ -90,7 +90,9 @@ impl<'a> References<'a> {
                         return None;
                     }
                 } else if (refers || self.is_uncertain(referrer)) && seen.insert(referrer) {
-                    found = found.or((self.is_changing(referrer) || self.is_skipped(referrer)).then_some(referrer));
+                    // Other reasons to skip a name may last for ever, and so would the addresses of a deleted Service.
+                    let is_unsettled = self.skip_reasons(referrer).any(|why| matches!(why, SkipReason::Unsettled(_)));
+                    found = found.or((self.is_changing(referrer) || is_unsettled).then_some(referrer));
                     open.push(referrer);
                 }
             }
@@ -150,11 +152,13 @@ impl<'a> References<'a> {
 
     /// Delegated and unreadable names do not count: they have records that `current` lacks.
     fn is_skipped(&self, name: &OwnerName) -> bool {
+        self.skip_reasons(name).any(|why| !why.is_occluded() && !matches!(why, SkipReason::Unreadable(_)))
+    }
+
+    fn skip_reasons(&self, name: &OwnerName) -> impl Iterator<Item = &SkipReason> {
         let skipped = &self.zone.last.skipped;
         let reasons = skipped[skipped.partition_point(|one| one.owner < *name)..].iter();
-        reasons
-            .take_while(|one| one.owner == *name)
-            .any(|one| !one.why.is_occluded() && !matches!(one.why, SkipReason::Unreadable(_)))
+        reasons.take_while(move |one| one.owner == *name).map(|one| &one.why)
     }
 }
 
