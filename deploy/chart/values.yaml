@@ -222,9 +222,9 @@ state:
   # -- StorageClass of persistent state. Empty uses the cluster default.
   storageClass: ""
 
-# -- Container resources. See docs/reference/benchmarks.md for measured memory use.
+# -- Container resources. See docs/reference/benchmarks.md for a sizing table.
 resources:
-  requests: {cpu: 100m, memory: 128Mi}
+  requests: {cpu: 100m, memory: 192Mi}
   limits: {memory: 512Mi}
 
 serviceAccount:

@@ -498,7 +498,7 @@ spec:
             memory: 512Mi
           requests:
             cpu: 100m
-            memory: 128Mi
+            memory: 192Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

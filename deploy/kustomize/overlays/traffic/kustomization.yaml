@@ -132,7 +132,7 @@ patches:
               },
               "requests": {
                 "cpu": "100m",
-                "memory": "128Mi"
+                "memory": "192Mi"
               }
             },
             "securityContext": {
