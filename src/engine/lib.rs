@@ -14,6 +14,7 @@ mod adapters;
 pub mod compat;
 mod options;
 mod records;
+mod shared;
 mod small;
 mod store;
 

@@ -26,6 +26,7 @@ pub mod stored;
 pub mod text;
 pub mod traffic;
 pub mod units;
+pub mod view;
 
 pub use identity::{
     ClusterName, EndpointFamily, EndpointId, Inventory, NamespacedName, ObjectKey, ObjectRef, Origin, RecordId,

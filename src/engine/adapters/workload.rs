@@ -8,7 +8,7 @@ use mcdns_model::{
 };
 
 use super::{ClaimRules, Discovery, NameClaim, NameTemplate, Names, Placement, kubefed::Objects};
-use crate::store::{Discovered, Exported, Lookup, Model, SharedHost};
+use crate::store::{Discovered, Exported, Lookup, SharedHost, ViewedModel};
 
 const DISCOVERED: ClaimRules = ClaimRules {
     yields: true,
@@ -23,7 +23,7 @@ const DISCOVERED: ClaimRules = ClaimRules {
 /// One application across all clusters: the names that it claims, and its exports.
 #[derive(Clone, Copy)]
 pub(crate) struct Workload<'a> {
-    model: &'a Model,
+    model: &'a ViewedModel,
     adapter: Adapter<'a>,
 }
 
@@ -33,12 +33,12 @@ enum Adapter<'a> {
     Discovery(&'a RecordId, &'a Discovered),
 }
 
-impl Model {
-    /// Returns all workloads, including those without a claim.
+impl ViewedModel {
+    /// Returns all workloads of the view, including those without a claim.
     pub(crate) fn workloads(&self) -> impl Iterator<Item = Workload<'_>> {
         let objects = self.services.iter().map(Objects::service).chain(self.ingresses.iter().map(Objects::ingress));
         let discovered = self.discovered.iter().map(|(id, discovered)| Adapter::Discovery(id, discovered));
-        objects.map(Adapter::KubeFed).chain(discovered).map(|adapter| Workload { model: self, adapter })
+        objects.map(Adapter::KubeFed).chain(discovered).filter_map(|adapter| self.admit(adapter))
     }
 
     /// Returns the shared host that a record is a member of.
@@ -60,7 +60,15 @@ impl Model {
                 Adapter::Discovery(id, discovered)
             }
         };
-        Some(Workload { model: self, adapter })
+        self.admit(adapter)
+    }
+
+    fn admit<'a>(&'a self, adapter: Adapter<'a>) -> Option<Workload<'a>> {
+        let is_admitted = match adapter {
+            Adapter::KubeFed(objects) => self.admits(objects.record.and_then(|record| record.views.as_ref())),
+            Adapter::Discovery(_, discovered) => self.admits_workload(discovered),
+        };
+        is_admitted.then_some(Workload { model: self, adapter })
     }
 }
 
@@ -143,7 +151,10 @@ impl<'a> Workload<'a> {
             }
             // Karmada, ErieCanal and Nacos give addresses in clusters that are not read.
             Adapter::Discovery(_, discovered) => match self.effective(discovered).in_cluster(cluster) {
-                Some(found) => Lookup::Found(found.export.borrowed()),
+                Some(found) => Lookup::Found(match self.model.export_of(self.effective(discovered), cluster) {
+                    Some(in_view) => in_view.export.borrowed(),
+                    None => Export { is_placed: false, addresses: &[][..], ..found.export.borrowed() },
+                }),
                 None if self.model.reported.covers(cluster) => Lookup::Absent,
                 None => self.model.look_up(cluster, ResourceKind::Member, || None),
             },
@@ -169,9 +180,10 @@ impl<'a> Workload<'a> {
                 objects.export(self.model, cluster).and_then(|export| export.endpoints),
                 objects.ready_by_host(self.model, cluster, services),
             ),
-            Adapter::Discovery(_, discovered) => {
-                (self.effective(discovered).in_cluster(cluster).and_then(|found| found.export.endpoints), Vec::new())
-            }
+            Adapter::Discovery(_, discovered) => (
+                self.model.export_of(self.effective(discovered), cluster).and_then(|found| found.export.endpoints),
+                Vec::new(),
+            ),
         };
         let by_host = by_host.into_iter().map(|(host, ready)| (host, count(ready))).collect();
         ReadyEndpoints { total: endpoints.map(|endpoints| count(endpoints.ready)), by_host }

@@ -35,6 +35,11 @@ struct Views {
 }
 
 impl Engine {
+    /// See [`Engine::unsettled_names`].
+    pub fn waiting_names(&mut self) -> Arc<crate::WaitingNames> {
+        self.unsettled_names()
+    }
+
     /// Like [`Engine::load`].
     pub fn observe(&mut self, observations: &[Observation], now: Option<Timestamp>) -> Update {
         self.load(&convert::<_, _, Vec<_>>(observations), now).into()
@@ -247,14 +252,14 @@ impl Engine {
     /// Like [`Engine::cluster_states`].
     pub fn clusters(&self) -> impl Iterator<Item = (&ClusterName, &ClusterState)> {
         let convert = || self.cluster_states().map(|(name, state)| (name.clone(), state.into())).collect();
-        self.views().clusters.get_or_init(convert).iter()
+        self.released().clusters.get_or_init(convert).iter()
     }
 
     /// Like [`Engine::domain_statuses`].
     pub fn domain_conditions(&self) -> BTreeMap<NamespacedName, (&Object, Vec<RecordCondition>)> {
         let statuses = self.domain_statuses();
         let convert = || statuses.iter().map(|(name, (object, _))| (name.clone(), Object::from(&***object))).collect();
-        let objects = self.views().domains.get_or_init(convert).values();
+        let objects = self.released().domains.get_or_init(convert).values();
         statuses
             .into_iter()
             .zip(objects)
@@ -272,7 +277,7 @@ impl Engine {
                 })
                 .collect()
         };
-        let objects = self.views().foreign.get_or_init(convert).iter();
+        let objects = self.released().foreign.get_or_init(convert).iter();
         objects
             .filter_map(|(name, fact)| if let Fact::ForeignRrsets(all) = fact { Some((name, &all[..])) } else { None })
     }
@@ -280,7 +285,7 @@ impl Engine {
     /// Like [`Engine::objects_by_hold`].
     pub fn held_objects(&self) -> BTreeMap<&str, Vec<&ObjectKey>> {
         let all = || self.objects_by_hold().into_iter().map(|(hold, keys)| (hold.to_owned(), convert(keys))).collect();
-        self.views().held.get_or_init(all).iter().map(|(hold, keys)| (&**hold, keys.iter().collect())).collect()
+        self.released().held.get_or_init(all).iter().map(|(hold, keys)| (&**hold, keys.iter().collect())).collect()
     }
 
     /// Like [`Engine::host_resource`].
@@ -295,14 +300,16 @@ impl Engine {
             });
             extensions.collect()
         };
-        self.views().extensions.get_or_init(convert).get(&(kind, name.clone()))
+        self.released().extensions.get_or_init(convert).get(&(kind, name.clone()))
     }
 
     fn released_records(&self) -> &BTreeMap<RecordKey, OnceLock<Option<Object>>> {
-        self.views().records.get_or_init(|| self.record_ids().map(|record| (record.into(), OnceLock::new())).collect())
+        self.released()
+            .records
+            .get_or_init(|| self.record_ids().map(|record| (record.into(), OnceLock::new())).collect())
     }
 
-    fn views(&self) -> &Views {
+    fn released(&self) -> &Views {
         let views = self.released_views.get_or_init(|| Box::new(Views::default()));
         views.downcast_ref().expect("only this function fills the field")
     }

@@ -106,7 +106,7 @@ pub struct PolicyReport {
 }
 
 macro_rules! convert_both_ways {
-    ($from:ty => $to:ty $(, without $newer:ident)?) => {
+    ($from:ty => $to:ty $(, without $($newer:ident),+)?) => {
         impl From<&$from> for $to {
             fn from(update: &$from) -> Self {
                 Self {
@@ -120,14 +120,14 @@ macro_rules! convert_both_ways {
                     resettled: update.resettled.clone(),
                     all_records: update.all_records,
                     causes: update.causes.clone(),
-                    $($newer: BTreeSet::new(),)?
+                    $($($newer: <_>::default(),)+)?
                 }
             }
         }
     };
 }
 
-convert_both_ways!(Update => crate::Update, without exporters);
+convert_both_ways!(Update => crate::Update, without exporters, views, view);
 convert_both_ways!(crate::Update => Update);
 
 impl From<crate::Update> for Update {

@@ -14,7 +14,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{ClusterName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope};
 
-use super::{engine::Engine, record_state::RecordState, update::NameChange};
+use super::{engine::Engine, record_state::RecordState, update::Update};
 use crate::{adapters::Discovery, store::Touched};
 
 /// Causes of the changes of an update.
@@ -175,16 +175,16 @@ impl Engine {
 
     /// The cause of each change. Names of records that were not concerned themselves changed because of `clusters`, if there
     /// are any.
-    pub(super) fn causes(&self, events: Events, clusters: &[ClusterName], changes: &[NameChange]) -> Causes {
+    pub(super) fn causes(&self, events: Events, clusters: &[ClusterName], update: &Update) -> Causes {
         let Events { records, before, others } = events;
         let mut causes = Causes::of_clusters(clusters);
         if clusters.is_empty() {
             causes.others = others;
         }
-        if !records.is_empty() {
-            let event = |name: &OwnerName| before.get(name).or_else(|| records.get(&self.owner_of(name)?));
-            let known = changes.iter().filter_map(|change| Some((change.owner.clone(), event(&change.owner)?.clone())));
-            causes.names = known.collect();
+        for engine in self.served().filter(|_| !records.is_empty()) {
+            let event = |name: &OwnerName| before.get(name).or_else(|| records.get(&engine.owner_of(name)?));
+            let changes = engine.own_part(update).changes.iter();
+            causes.names.extend(changes.filter_map(|one| Some((one.owner.clone(), event(&one.owner)?.clone()))));
         }
         causes
     }

@@ -4,6 +4,8 @@
 //! oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind. The lead of a
 //! [shared host](super::sharing) competes for all its routes and Ingresses.
 //!
+//! In a view, a record without an address there leaves its names to the next record of its namespace that has one.
+//!
 //! A record in force claims every name that its spec gives, published or not. A
 //! service record claims its global name together with all its level names as one *family*, so that a federation of
 //! many levels does not cost a claim for each.
@@ -13,7 +15,10 @@ use std::{cmp::Ordering, collections::BTreeSet};
 use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, Timestamp};
 
-use super::wire::{NameMap, WireKey};
+use super::{
+    views::Presence,
+    wire::{NameMap, WireKey},
+};
 use crate::{adapters::NameClaim, small::SmallSet};
 
 /// A record in the order of precedence.
@@ -24,6 +29,7 @@ pub(crate) struct Claimant {
     follows: bool,
     created: Timestamp,
     record: RecordId,
+    pub(super) presence: Presence,
 }
 
 /// All claims.
@@ -38,9 +44,9 @@ pub(crate) struct Claims {
 }
 
 impl Claimant {
-    pub(crate) fn new(record: &RecordId, claim: &NameClaim<'_>, is_held: bool) -> Self {
+    pub(crate) fn new(record: &RecordId, claim: &NameClaim<'_>, is_held: bool, presence: Presence) -> Self {
         let created = claim.created.unwrap_or(Timestamp(i64::MAX));
-        Self { is_held, yields: claim.rules.yields, follows: claim.follows, created, record: record.clone() }
+        Self { is_held, yields: claim.rules.yields, follows: claim.follows, created, record: record.clone(), presence }
     }
 
     /// True if its deletion was held when it was computed.
@@ -56,7 +62,10 @@ impl Claimant {
 impl Ord for Claimant {
     fn cmp(&self, other: &Self) -> Ordering {
         let rank = |one: &Self| (one.is_held, one.yields, one.follows, one.created);
-        rank(self).cmp(&rank(other)).then_with(|| self.record.compare_by_name(&other.record))
+        rank(self)
+            .cmp(&rank(other))
+            .then_with(|| self.record.compare_by_name(&other.record))
+            .then(self.presence.cmp(&other.presence))
     }
 }
 
@@ -123,7 +132,12 @@ impl Claims {
 
     /// The family that gets this global name (wire format).
     pub(crate) fn first_family(&self, global: &[u8]) -> Option<&Claimant> {
-        self.families.get(&WireKey(global)).and_then(SmallSet::first)
+        self.families.get(&WireKey(global)).and_then(winner)
+    }
+
+    /// The record that gets this name, unless a family does.
+    pub(crate) fn first_single(&self, name: &OwnerName) -> Option<&Claimant> {
+        self.single.get(name).and_then(winner)
     }
 
     /// Names that would be levels of this global name, with single claims or reserved.
@@ -146,4 +160,13 @@ impl Claims {
         }
         names
     }
+}
+
+fn winner(claimants: &SmallSet<Claimant>) -> Option<&Claimant> {
+    let first = claimants.first()?;
+    if first.presence == Presence::Present {
+        return Some(first);
+    }
+    let siblings = claimants.into_iter().filter(|one| one.record.name.namespace == first.record.name.namespace);
+    siblings.min_by_key(|one| one.presence)
 }

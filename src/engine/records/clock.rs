@@ -16,7 +16,9 @@ impl Engine {
             self.traffic.next_deadline(),
             self.discovery.next_deadline(),
         ];
-        deadlines.into_iter().flatten().min()
+        let of_views =
+            self.layers.iter().flat_map(|layer| [layer.waits.next_deadline(), layer.traffic.next_deadline()]);
+        deadlines.into_iter().chain(of_views).flatten().min()
     }
 
     /// True if `now` is before the last observation. [`Engine::load`] is due then.
@@ -43,7 +45,7 @@ impl Engine {
         let Some((before, now)) = times.filter(|(before, now)| now < before) else { return false };
         let shift = |time: &mut Timestamp| time.0 = time.0.saturating_sub_unsigned(before.0.abs_diff(now.0));
         self.clusters.first_unready.values_mut().chain(self.holds.deadlines_mut()).for_each(shift);
-        self.waits.shift(shift);
+        self.in_each_layer(|engine| engine.waits.shift(shift));
         self.shift_traffic(now.0.saturating_sub(before.0));
         self.discovery.review_deadlines();
         true

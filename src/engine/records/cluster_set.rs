@@ -4,7 +4,10 @@
 //! special. Those of every other cluster become one of the zone's [`Views`]. The zone exists only once the default
 //! cluster has been read: an empty one would deny every name, and secondaries would transfer it.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl};
@@ -25,12 +28,15 @@ use crate::options::{ZoneOptions, default_soa};
 const VERSION: &[u8] = b"\x051.0.0";
 const VERSION_TTL: Ttl = 28_800;
 
+/// The names that may have changed in each cluster.
+pub(super) type ChangedImports = BTreeMap<ClusterName, BTreeSet<OwnerName>>;
+
 impl Engine {
     /// Returns what answers for the zone of the cluster set while its default cluster has not been read.
     pub fn unread_cluster_set(&self) -> Option<Arc<Views>> {
         let zone = &self.cluster_set()?.zone;
         // A server without zones is not ready, and must not become so by this one.
-        self.views.clone().filter(|_| !self.clusters.states.is_empty() && self.zones.by_apex(zone).is_none())
+        self.cluster_views.clone().filter(|_| !self.clusters.states.is_empty() && self.zones.by_apex(zone).is_none())
     }
 
     fn cluster_set(&self) -> Option<&ClusterSetOptions> {
@@ -53,17 +59,16 @@ impl Engine {
     }
 
     /// Builds all zones, including that of the cluster set.
-    pub(super) fn build_zones(&self) -> Zones {
+    pub(super) fn build_zones(&self, signed: BTreeSet<OwnerName>) -> Zones {
         let Some(ClusterSetOptions { zone: apex, .. }) = self.cluster_set() else {
-            return Zones::build(&self.model, &self.options, &self.clusters.levels, self.zones.signed.clone(), None);
+            return Zones::build(&self.model, &self.options, &self.clusters.levels, signed, None);
         };
-        let mut options = self.options.clone();
+        let mut options = self.options().clone();
         let position = options.zones.iter().position(|zone| zone.apex == *apex);
         let mut zone = position.map_or_else(|| ZoneOptions::new(apex.clone()), |at| options.zones.remove(at));
         zone.is_lost |= !self.has_default_view;
         options.zones.push(zone);
-        let mut zones =
-            Zones::build(&self.model, &options, &self.clusters.levels, self.zones.signed.clone(), Some(apex));
+        let mut zones = Zones::build(&self.model, &options, &self.clusters.levels, signed, Some(apex));
         if let Some(zone) = zones.list.iter_mut().find(|zone| zone.apex == *apex && zone.domains.is_empty()) {
             zone.is_cluster_set = true;
             let configured = position.and_then(|at| self.options.zones[at].soa.negative_ttl);
@@ -74,19 +79,31 @@ impl Engine {
         zones
     }
 
-    /// Brings the views up to date, and adds the names that have changed in the default one to `affected`.
-    pub(super) fn update_views(&mut self, affected: &mut Affected) {
-        let Some(ClusterSetOptions { zone: apex, cluster: default }) = self.cluster_set().cloned() else {
-            return self.discovery.imports.changed.clear();
-        };
+    /// Takes the changes of imports since the last update.
+    pub(super) fn take_changed_imports(&mut self, affected: &Affected) -> ChangedImports {
         if matches!(affected, Affected::All) {
             self.discovery.imports.change_all();
         }
-        let mut views = self.views.take().unwrap_or_else(|| {
+        let mut changed = std::mem::take(&mut self.discovery.imports.changed);
+        // The addresses of a service decide which of `serve.views` have its other names.
+        if let Some(options) = self.cluster_set().filter(|_| !self.layers.is_empty()) {
+            for (cluster, names) in &mut changed {
+                let imports: BTreeSet<_> = names.iter().filter_map(|name| options.import_of(name)).collect();
+                let imports = imports.iter().filter_map(|import| self.discovery.imports.get(cluster, import));
+                names.extend(imports.flat_map(BTreeMap::keys).cloned());
+            }
+        }
+        changed
+    }
+
+    /// Brings the views up to date, and adds the names that have changed in the default one to `affected`.
+    pub(super) fn update_views(&mut self, affected: &mut Affected, changed: ChangedImports) {
+        let Some(ClusterSetOptions { zone: apex, cluster: default }) = self.cluster_set().cloned() else { return };
+        let mut views = self.cluster_views.take().unwrap_or_else(|| {
             let soa = Soa { negative_ttl: ClusterSetOptions::TTL, ..default_soa(&apex, apex.clone()) };
             Arc::new(Views::new(&apex, &soa))
         });
-        for (cluster, names) in std::mem::take(&mut self.discovery.imports.changed) {
+        for (cluster, names) in changed {
             if cluster == default {
                 if let Affected::Names(affected) = affected {
                     affected.extend(names);
@@ -98,17 +115,17 @@ impl Engine {
                 Some(_) => ViewState::Unread,
                 None => ViewState::Default,
             };
-            let entry = |name: &OwnerName| Some(Entry::fixed(self.published().imported(&cluster, name)?.1.to_vec()));
+            let entry = |name: &OwnerName| Some(Entry::fixed(self.published().imported(&cluster, name)?.1));
             let names = names.iter().map(|name| (name.clone(), entry(name))).collect();
             Arc::make_mut(&mut views).change(cluster, state, &ZonePatch { names, ..ZonePatch::default() });
         }
-        self.views = Some(views);
+        self.cluster_views = Some(views);
     }
 
     /// Returns the apex of the cluster set, with its views unless a Domain has that zone.
     pub(super) fn served_views(&self) -> Option<(OwnerName, Option<Arc<Views>>)> {
         let zone = self.zones.by_apex(&self.cluster_set()?.zone)?;
-        Some((zone.apex.clone(), self.views.clone().filter(|_| zone.is_cluster_set)))
+        Some((zone.apex.clone(), self.cluster_views.clone().filter(|_| zone.is_cluster_set)))
     }
 
     /// Returns all names of the default view.
@@ -184,16 +201,21 @@ impl Engine {
     }
 }
 
-impl<'a> Published<'a> {
+impl Published<'_> {
     /// Returns the import that gives a name in the default view, and its RRsets there.
-    pub(super) fn imported_by_default(&self, name: &OwnerName) -> Option<(NamespacedName, &'a [Rrset])> {
+    pub(super) fn imported_by_default(&self, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
         let (options, zones) = (self.discovery.options.cluster_set.as_ref()?, self.context.zones);
         zones.list[zones.zone_of(name)?].is_cluster_set.then(|| self.imported(&options.cluster, name))?
     }
 
-    fn imported(&self, cluster: &ClusterName, name: &OwnerName) -> Option<(NamespacedName, &'a [Rrset])> {
+    fn imported(&self, cluster: &ClusterName, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
         let import = self.discovery.options.cluster_set.as_ref()?.import_of(name)?;
-        let rrsets = self.discovery.imports.get(cluster, &import)?.get(name)?;
-        self.context.zones.admit(&import.namespace, name).is_ok().then_some((import, rrsets))
+        let (model, names) = (self.context.model, self.discovery.imports.get(cluster, &import)?);
+        let rrsets: Vec<_> = names.get(name)?.iter().filter_map(|rrset| model.narrow(rrset.clone())).collect();
+        let addresses =
+            names.values().flatten().filter(|one| matches!(one.record_type, RecordType::A | RecordType::AAAA));
+        let is_in_view = model.view.is_none()
+            || !rrsets.is_empty() && addresses.flat_map(Rrset::data).any(|data| model.has_encoded(data));
+        (is_in_view && self.context.zones.admit(&import.namespace, name).is_ok()).then_some((import, rrsets))
     }
 }

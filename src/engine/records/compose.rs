@@ -81,7 +81,7 @@ impl<'a> Winner<'a> {
 impl<'a> Published<'a> {
     /// Who gets `name` among the records.
     pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'a>> {
-        let single = self.claims.single(name).next();
+        let single = self.claims.first_single(name);
         let mut family = self.claims.first_family(name.as_wire());
         self.context.each_global_above(name.as_wire(), |global| {
             let other = self.claims.first_family(global);
@@ -140,9 +140,9 @@ impl<'a> Published<'a> {
             return (!rrsets.is_empty()).then(|| Entry::fixed(rrsets));
         }
         if zone.is_cluster_set && rrsets.is_empty() {
-            return Some(Entry::fixed(self.imported_by_default(name)?.1.to_vec()));
+            return Some(Entry::fixed(self.imported_by_default(name)?.1));
         }
-        let family = self.claims.families(name).next();
+        let family = self.claims.first_family(name.as_wire());
         let climb = family.and_then(|claimant| self.records.get(&claimant.key())).and_then(|state| state.climb);
         let mut withheld = false;
         if let Some(winner) = self.winner(name).filter(|_| rrsets.is_empty() || !self.is_reserved(name)) {

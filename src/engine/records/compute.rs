@@ -25,13 +25,14 @@ use mcdns_model::{
         Reason,
         mistakes::{Mistake, too_large},
     },
-    steering::{Candidate, Chosen, Loopback, Offer, Terms, choose_with},
+    steering::{Candidate, Chosen, Loopback, Offer, Terms, choose_in_view},
 };
 
 use super::{
     clusters::ClusterState,
     engine::Context,
     traffic::Evaluation,
+    views::Presence,
     wire::{address_rrsets, alias_rrset},
     zones::{Denial, DomainInfo},
 };
@@ -117,6 +118,7 @@ pub(crate) struct Computed {
     removed: BTreeSet<OwnerName>,
     /// The choice among clusters without a policy or a drain.
     pub(crate) chosen: Chosen,
+    pub(crate) presence: Presence,
     /// Set if a policy or a drain applies; it then decides the addresses.
     pub(crate) traffic: Option<Box<Evaluation>>,
 }
@@ -162,7 +164,8 @@ impl Context<'_> {
     pub(crate) fn compute_claim(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all_clusters: bool) -> Computed {
         let chosen = self.choose_targets(workload, all_clusters);
         let traffic = self.evaluate(workload, claim, &chosen).map(Box::new);
-        let computed = Computed { chosen, traffic, terms: claim.rules.terms, ..Computed::default() };
+        let mut computed = Computed { chosen, traffic, terms: claim.rules.terms, ..Computed::default() };
+        computed.presence = self.presence(workload, &computed);
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),
             Names::Hosts(hosts) => self.compute_hosts(claim, hosts, computed),
@@ -224,7 +227,8 @@ impl Context<'_> {
             .managed_addresses(computed)
             .unwrap_or_else(|| self.addresses_by_level(&computed.chosen, &levels, &global));
         let expanded = self.zones.by_apex(&domain.apex).is_some_and(|zone| zone.expanded);
-        let climbs = self.options.empty_levels == EmptyLevels::Climb;
+        // A fallback would reveal a service of another view.
+        let climbs = self.options.empty_levels == EmptyLevels::Climb && computed.presence == Presence::Present;
         computed.claims.push(Claim { name: global.clone(), family: !expanded });
         for (name, addresses) in &addresses {
             computed.wanted.insert(name.clone(), Wanted::Addresses(address_rrsets(addresses, ttl)));
@@ -407,11 +411,12 @@ impl Context<'_> {
             };
             match export.endpoints.filter(|endpoints| endpoints.ready == 0 && !export.allows_unready) {
                 _ if !export.is_placed => Offer::NotPlaced,
+                Some(_) if self.model.excludes(export.addresses) => Offer::NotPlaced,
                 Some(endpoints) => Offer::NoReadyEndpoint { endpoints: endpoints.total },
                 None => Offer::LoadBalancer(export.addresses),
             }
         });
-        choose_with(&candidates, &self.model.host_addresses, self.loopback())
+        choose_in_view(&candidates, &self.model.host_addresses, self.loopback(), self.model.view.as_deref())
     }
 
     pub(super) fn loopback(&self) -> Loopback {

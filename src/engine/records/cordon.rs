@@ -59,12 +59,13 @@ impl Engine {
     /// Sets the cordons (true) and uncordons that linked sites have ordered, for the next update. Returns whether they
     /// have changed.
     pub fn set_ordered_cordons(&mut self, ordered: BTreeMap<ClusterName, bool>) -> bool {
-        let old = std::mem::replace(&mut self.clusters.ordered_cordons, ordered);
-        let new = &self.clusters.ordered_cordons;
+        let clusters = &mut *self.clusters;
+        let old = std::mem::replace(&mut clusters.ordered_cordons, ordered);
+        let new = &clusters.ordered_cordons;
         for name in old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)) {
             // This host never reports another site's cluster, so an order must end a request to this replica.
-            if self.clusters.states.get(name).is_some_and(|state| state.site.is_some()) {
-                self.clusters.asked_cordons.remove(name);
+            if clusters.states.get(name).is_some_and(|state| state.site.is_some()) {
+                clusters.asked_cordons.remove(name);
             }
             self.staged.insert(Touched::Cluster(name.clone()));
         }
@@ -83,8 +84,13 @@ impl Engine {
         (fact.inventory.is_none() && object.origin.is_none()).then_some(fact.cordoned)
     }
 
-    /// The names that the latest update has left without addresses. A level that falls back to another is not one.
+    /// The names that the latest update has left without addresses in any view. A level that falls back is not one.
     pub fn names_emptied_by<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
+        let names = self.served().flat_map(|engine| engine.emptied_in_layer(engine.own_part(update)));
+        names.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    fn emptied_in_layer<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
         let has_addresses = |entry: Option<&Entry>| {
             let mut types = entry.into_iter().flat_map(|entry| &entry.rrsets).map(|rrset| rrset.record_type);
             types.any(|record_type| matches!(record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME))

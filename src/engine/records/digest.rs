@@ -20,10 +20,18 @@ pub struct ZoneDigests {
 impl ZoneDigests {
     /// Applies what an update changed.
     pub fn record(&mut self, update: &Update) {
-        for NameChange { apex, owner, before, after } in &update.changes {
-            let sum = self.entries.entry(apex.clone()).or_default();
-            *sum = sum.wrapping_sub(entry_hash(owner, before.as_ref()));
-            *sum = sum.wrapping_add(entry_hash(owner, after.as_ref()));
+        for part in update.views.iter().chain([update]) {
+            // An entry that moves to another view must change the sum.
+            let factor = part.view.as_ref().map_or(1, |name| {
+                let mut hash = Fnv::default();
+                hash.add(name.as_bytes());
+                hash.0 | 1
+            });
+            for NameChange { apex, owner, before, after } in &part.changes {
+                let difference = entry_hash(owner, after.as_ref()).wrapping_sub(entry_hash(owner, before.as_ref()));
+                let sum = self.entries.entry(apex.clone()).or_default();
+                *sum = sum.wrapping_add(difference.wrapping_mul(factor));
+            }
         }
         // The names of a removed zone are among the changes, so that its sum must go last.
         for apex in &update.patch.removed_zones {

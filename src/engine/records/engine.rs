@@ -19,11 +19,12 @@ use std::{
 
 use mcdns_answer::{Entry, Patch, PatchError, Snapshot, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
-use mcdns_model::{InventoryReport, Object, Observation, RecordId, Timestamp, discovery::DiscoveryOptions};
+use mcdns_model::{InventoryReport, Object, Observation, RecordId, Timestamp, discovery::DiscoveryOptions, view::View};
 
 use super::{
     accept::{Accepted, accept},
     claims::Claims,
+    cluster_set::ChangedImports,
     clusters::Clusters,
     domains::keep_zones,
     dynamic::Dynamic,
@@ -36,48 +37,54 @@ use super::{
     traffic::Traffic,
     unsettled::{WaitingNames, Waits},
     update::Update,
+    views::Layer,
     wire::alias_rrset,
     zones::Zones,
 };
 use crate::{
     adapters::Discovery,
     options::Options,
+    shared::Shared,
     small::repack,
-    store::{Lookup, Model, Touched},
+    store::{Lookup, Touched, ViewedModel},
 };
 
 /// All observed facts, and the names and answers that follow from them.
 #[derive(Debug)]
 pub struct Engine {
-    pub(super) options: Options,
-    pub(crate) model: Model,
-    pub(super) clusters: Clusters,
-    pub(super) zones: Zones,
-    pub(super) claims: Claims,
-    pub(super) records: BTreeMap<RecordId, RecordState>,
-    pub(super) foreign: Foreign,
-    pub(super) dynamic: Dynamic,
-    pub(super) holds: Holds,
-    pub(super) counts: Counts,
-    pub(super) host_users: HostUsers,
+    pub(super) options: Shared<Options>,
+    pub(crate) model: ViewedModel,
+    pub(super) clusters: Shared<Clusters>,
+    pub(super) zones: Shared<Zones>,
+    pub(super) claims: Shared<Claims>,
+    pub(super) records: Shared<BTreeMap<RecordId, RecordState>>,
+    pub(super) foreign: Shared<Foreign>,
+    pub(super) dynamic: Shared<Dynamic>,
+    pub(super) holds: Shared<Holds>,
+    pub(super) counts: Shared<Counts>,
+    pub(super) host_users: Shared<HostUsers>,
     /// The routes and discovered Ingresses that ask for each host.
-    pub(super) requesters: BTreeMap<Arc<str>, BTreeSet<RecordId>>,
+    pub(super) requesters: Shared<BTreeMap<Arc<str>, BTreeSet<RecordId>>>,
     pub(super) traffic: Traffic,
-    pub(super) discovery: Discovery,
+    pub(super) discovery: Shared<Discovery>,
     /// The views of `sources.clusterSet` other than the default one, and whether that has been read.
-    pub(super) views: Option<Arc<Views>>,
+    pub(super) cluster_views: Option<Arc<Views>>,
     pub(super) has_default_view: bool,
     /// Names that may have changed for publishers in more than their RRsets, since the last update.
     pub(super) resettled: BTreeSet<OwnerName>,
     /// Records that wait for a resolver, and their names, once they were requested.
-    pub(super) waiting: BTreeSet<RecordId>,
-    pub(super) waiting_names: Option<Arc<WaitingNames>>,
-    pub(super) waits: Waits,
-    pub(super) known_targets: KnownTargets,
-    pub(super) target_history: TargetHistory,
+    pub(super) waiting: Shared<BTreeSet<RecordId>>,
+    pub(super) waiting_names: Shared<OnceLock<Arc<WaitingNames>>>,
+    pub(super) waits: Shared<Waits>,
+    pub(super) known_targets: Shared<KnownTargets>,
+    pub(super) target_history: Shared<TargetHistory>,
     /// The time of the last observation; none without a clock.
     pub(super) now: Option<Timestamp>,
     pub(super) snapshot: Snapshot,
+    /// `serve.views`.
+    pub(super) configured_views: Arc<[Arc<View>]>,
+    /// One for each of those; empty while the layer of a view is in place.
+    pub(super) layers: Vec<Layer>,
     /// What [`Engine::substitute`] has touched since the last observations.
     pub(super) staged: BTreeSet<Touched>,
     /// False until the first update.
@@ -90,7 +97,7 @@ pub struct Engine {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(super) options: &'a Options,
-    pub(super) model: &'a Model,
+    pub(super) model: &'a ViewedModel,
     pub(super) clusters: &'a Clusters,
     pub(super) zones: &'a Zones,
     pub(super) traffic: &'a Traffic,
@@ -109,7 +116,7 @@ pub(crate) struct Published<'a> {
 }
 
 /// The names to compose again.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) enum Affected {
     All,
     Names(BTreeSet<OwnerName>),
@@ -119,33 +126,68 @@ impl Engine {
     /// An engine without observations, which serves only what the options hold.
     pub fn new(options: Options) -> Self {
         Self {
-            options,
-            model: Model::default(),
-            clusters: Clusters::default(),
-            zones: Zones::default(),
-            claims: Claims::default(),
-            records: BTreeMap::new(),
-            foreign: Foreign::default(),
-            dynamic: Dynamic::default(),
-            holds: Holds::default(),
-            counts: Counts::default(),
-            host_users: HostUsers::default(),
-            requesters: BTreeMap::new(),
+            options: options.into(),
+            model: ViewedModel::default(),
+            clusters: Shared::default(),
+            zones: Shared::default(),
+            claims: Shared::default(),
+            records: Shared::default(),
+            foreign: Shared::default(),
+            dynamic: Shared::default(),
+            holds: Shared::default(),
+            counts: Shared::default(),
+            host_users: Shared::default(),
+            requesters: Shared::default(),
             traffic: Traffic::default(),
-            discovery: Discovery::default(),
-            views: None,
+            discovery: Shared::default(),
+            cluster_views: None,
             has_default_view: false,
             resettled: BTreeSet::new(),
-            waiting: BTreeSet::new(),
-            waiting_names: None,
-            waits: Waits::default(),
-            known_targets: KnownTargets::default(),
-            target_history: TargetHistory::default(),
+            waiting: Shared::default(),
+            waiting_names: Shared::default(),
+            waits: Shared::default(),
+            known_targets: Shared::default(),
+            target_history: Shared::default(),
             now: None,
             snapshot: Snapshot::default(),
+            configured_views: Arc::default(),
+            layers: Vec::new(),
             staged: BTreeSet::new(),
             started: false,
             released_views: OnceLock::new(),
+        }
+    }
+
+    /// Returns an engine without views that shares all state with this one. It must be dropped before this one changes.
+    pub(super) fn lend(&self) -> Self {
+        Self {
+            options: self.options.clone(),
+            model: self.model.clone(),
+            clusters: self.clusters.clone(),
+            zones: self.zones.clone(),
+            claims: self.claims.clone(),
+            records: self.records.clone(),
+            foreign: self.foreign.clone(),
+            dynamic: self.dynamic.clone(),
+            holds: self.holds.clone(),
+            counts: self.counts.clone(),
+            host_users: self.host_users.clone(),
+            requesters: self.requesters.clone(),
+            traffic: self.traffic.clone(),
+            discovery: self.discovery.clone(),
+            cluster_views: self.cluster_views.clone(),
+            resettled: BTreeSet::new(),
+            waiting: self.waiting.clone(),
+            waiting_names: self.waiting_names.clone(),
+            waits: self.waits.clone(),
+            known_targets: self.known_targets.clone(),
+            target_history: self.target_history.clone(),
+            snapshot: self.snapshot.clone(),
+            configured_views: self.configured_views.clone(),
+            layers: Vec::new(),
+            staged: BTreeSet::new(),
+            released_views: OnceLock::new(),
+            ..*self
         }
     }
 
@@ -175,7 +217,9 @@ impl Engine {
 
     /// Returns the host names among all targets, which a resolver must look up.
     pub fn host_names(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.host_users.names()
+        let of_views = self.layers.iter().flat_map(|layer| layer.host_users.names());
+        let more: BTreeSet<_> = of_views.filter(|host| self.host_users.of(host).next().is_none()).collect();
+        self.host_users.names().chain(more)
     }
 
     /// True if a resolver has answered for each of [`Engine::host_names`], even if the answer was that there are no
@@ -207,7 +251,7 @@ impl Engine {
         }
         touched.append(&mut self.staged);
         touched.extend(self.returned(&accepted).into_iter().map(Touched::Record));
-        touched.extend(self.waits.take_ended(now).into_iter().map(Touched::Record));
+        self.in_each_layer(|engine| touched.extend(engine.waits.take_ended(now).into_iter().map(Touched::Record)));
         self.touch_traffic(&mut touched, is_set_back);
         // Clusters are examined only when one of them is touched or a grace period ends, so that the many changes of
         // endpoints in between do not cost more with more clusters.
@@ -223,10 +267,9 @@ impl Engine {
         let domains_touched = touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
         let cluster_set_changed = self.review_cluster_set(&clusters);
         if first || levels_changed || cluster_set_changed || domains_touched {
-            self.zones = self.build_zones();
             self.recompute_everything();
             if first {
-                repack(&mut self.records);
+                self.in_each_layer(|engine| repack(&mut engine.records));
             }
             let update = self.update(Affected::All, accepted);
             // `all_records` does not cover deleted records.
@@ -234,33 +277,49 @@ impl Engine {
                 Touched::Record(key) => Some(key),
                 _ => None,
             });
-            let (records, causes) = (records.collect(), self.causes(events, &clusters, &update.changes));
+            let (records, causes) = (records.collect(), self.causes(events, &clusters, &update));
             return Update { records, all_records: true, causes, ..update };
         }
         let (names, records) = self.recompute(&touched, &clusters);
         let update = self.update(Affected::Names(names), accepted);
-        let causes = self.causes(events, &clusters, &update.changes);
+        let causes = self.causes(events, &clusters, &update);
         // Every record has an entry for the cluster in its status.
         Update { records, all_records: clusters_touched || grace_over, causes, ..update }
     }
 
     /// Replaces the options, for instance when a master file has changed; everything is recomputed.
     pub fn replace_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
-        self.options = options;
+        *self.options = options;
         self.set_clock(now);
         self.discovery.review_deadlines();
         self.discovery.refresh(&mut self.model, &self.options, now);
         self.clusters.refresh(&self.model, &self.options, now);
-        self.zones = self.build_zones();
         self.recompute_everything();
         let update = self.update(Affected::All, Vec::new());
         Update { all_records: true, ..update }
     }
 
-    /// Applies all differences to the snapshot.
-    pub(super) fn update(&mut self, mut affected: Affected, accepted: Vec<Observation>) -> Update {
+    /// Applies all differences to the snapshots.
+    pub(super) fn update(&mut self, affected: Affected, accepted: Vec<Observation>) -> Update {
         self.released_views.take();
-        self.update_views(&mut affected);
+        let imports = self.take_changed_imports(&affected);
+        let mut views = Vec::new();
+        self.in_each_view(|engine| views.push(engine.update_layer(affected.clone(), imports.clone())));
+        let mut update = self.update_layer(affected, imports);
+        for part in &mut views {
+            update.host_names_changed |= part.host_names_changed;
+            update.refused.append(&mut part.refused);
+            // A zone has one serial for all views.
+            for apex in part.patch.zones.keys() {
+                update.patch.zones.entry(apex.clone()).or_default();
+            }
+        }
+        let exporters = std::mem::take(&mut self.discovery.changed_exporters);
+        Update { accepted, exporters, asked: self.discovery.remote_change.take(), views, ..update }
+    }
+
+    fn update_layer(&mut self, mut affected: Affected, imports: ChangedImports) -> Update {
+        self.update_views(&mut affected, imports);
         let steered = self.steering_changes(&affected);
         let is_full = matches!(affected, Affected::All);
         let (patch, changes) = self.difference(affected);
@@ -280,19 +339,8 @@ impl Engine {
         }
         let host_names_changed = self.host_users.settle();
         let resettled = std::mem::take(&mut self.resettled);
-        let exporters = std::mem::take(&mut self.discovery.changed_exporters);
-        let asked = self.discovery.remote_change.take();
-        Update {
-            patch,
-            accepted,
-            changes,
-            refused,
-            host_names_changed,
-            asked,
-            resettled,
-            exporters,
-            ..Update::default()
-        }
+        let view = self.view().map(|view| view.name.clone());
+        Update { patch, changes, refused, host_names_changed, resettled, view, ..Update::default() }
     }
 
     /// Lets all addresses rotate except those of static records.
@@ -316,6 +364,9 @@ impl Engine {
         let only = Patch { zones: BTreeMap::from([(apex.clone(), zone)]), ..Patch::default() };
         // A copy of the table of zones for each serial would take quadratic time.
         self.snapshot.update(&only)?;
+        for layer in &mut self.layers {
+            layer.snapshot.update(&only)?;
+        }
         if let Some(zone) = patch.zones.get_mut(apex) {
             zone.soa = Some(soa);
         }
@@ -400,7 +451,11 @@ impl Engine {
     }
 
     /// Returns the object that asks for a record's names: its record object, or the oldest object of its workload.
+    /// That is the same in every view.
     pub fn record_object(&self, key: &RecordId) -> Option<&Arc<Object>> {
-        self.model.workload(key)?.object()
+        match key.object_key() {
+            Some(key) => self.model.host_object(&key),
+            None => Some(&self.model.discovered.get(key)?.oldest()?.object),
+        }
     }
 }

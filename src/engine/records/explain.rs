@@ -117,6 +117,7 @@ impl Engine {
         explanation.hints.extend(self.endpoint_hints(name));
         explanation.hints.extend(self.cluster_set_hints(name));
         explanation.hints.extend(self.dynamic_hints(name));
+        explanation.hints.extend(self.view_hints(name));
         explanation.hints.extend(
             self.owner_of(name)
                 .and_then(|record| Some(format!("{record} comes from site {}", self.record_object(&record)?.site()?))),
@@ -283,14 +284,14 @@ impl Engine {
         let lost = |claimant: &&Claimant| reserved || winner.is_none_or(|winner| winner.claimant() != *claimant);
         let sharers: Vec<RecordId> = self.sharers(name).collect();
         let losers = self.claimants(name).into_iter().filter(lost).map(Claimant::key);
-        losers.filter(|key| !sharers.contains(key)).map(|key| key.to_string()).collect()
+        losers.filter(|key| self.is_present(key) && !sharers.contains(key)).map(|key| key.to_string()).collect()
     }
 
     /// The records that neither have a name nor conflict at it.
     fn sharers(&self, name: &OwnerName) -> impl Iterator<Item = RecordId> {
         let winner = self.owner_of(name);
         let unopposed = self.claimants(name).into_iter().filter(|claimant| self.taken_by(claimant, name).is_none());
-        unopposed.map(Claimant::key).filter(move |key| Some(key) != winner.as_ref())
+        unopposed.map(Claimant::key).filter(move |key| self.is_present(key) && Some(key) != winner.as_ref())
     }
 
     fn explain_record(
@@ -435,6 +436,9 @@ impl Engine {
         {
             reason = format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace);
         }
+        if matches!(one.choice, Choice::NotPlaced | Choice::Absent) {
+            reason = self.why_excluded(key, &one.cluster).unwrap_or(reason);
+        }
         for problem in &one.problems {
             reason = format!("{reason}; {problem}");
         }
@@ -525,7 +529,7 @@ impl Engine {
         let text = name.to_string();
         let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
         let (first, second) = (label(0), label(1));
-        for (key, state) in &self.records {
+        for (key, state) in self.records.iter() {
             // Names with the same first label or the same namespace: the rest may be mistyped.
             let same_name = *key.name.name == *first;
             let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();

@@ -7,6 +7,7 @@ use mcdns_model::{
     ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, RecordId, ResourceKind,
     check::{Diagnostic, FindingCode, Reason, Severity, mistakes::host_correction},
     steering::{TargetProblem, Terms},
+    view::VIEW_ANNOTATION,
 };
 
 use super::{
@@ -16,6 +17,7 @@ use super::{
     engine::{Context, Engine},
     record_state::RecordState,
     status::{no_names, no_targets, why_no_targets},
+    views::Presence,
 };
 use crate::{
     adapters::{NameClaim, Names, Workload},
@@ -29,14 +31,11 @@ impl Engine {
         findings.extend(self.cluster_findings());
         findings.extend(self.placement_findings());
         findings.extend(self.records.values().flat_map(|state| self.findings_of(state, true)));
-        findings.extend(self.name_server_findings());
-        findings.extend(self.conflict_findings());
-        findings.extend(self.foreign_findings());
-        findings.extend(self.dynamic_findings());
+        findings.extend(self.served_findings(Self::name_findings));
+        findings.extend(self.view_findings());
         findings.extend(self.discovery.relevant_findings(&self.model, |host| self.is_outside_domains(host)));
         findings.extend(self.unknown_finding());
         findings.extend(self.left_out_findings());
-        findings.extend(self.wildcard_findings());
         findings.extend(self.cluster_set_findings());
         findings.extend(self.policy_findings());
         findings.extend(self.drain_findings());
@@ -50,6 +49,16 @@ impl Engine {
 
         findings.sort();
         findings.dedup();
+        findings
+    }
+
+    /// Returns the findings that depend on who has which name.
+    fn name_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = self.name_server_findings();
+        findings.extend(self.conflict_findings());
+        findings.extend(self.foreign_findings());
+        findings.extend(self.dynamic_findings());
+        findings.extend(self.wildcard_findings());
         findings
     }
 
@@ -146,7 +155,7 @@ impl Engine {
                 }
             }
         }
-        for (host, shared) in &self.model.shared_hosts {
+        for (host, shared) in self.model.shared_hosts.iter() {
             let (lead, name) = (&shared.lead, OwnerName::parse_host(host, true).ok());
             let is_partial = shared.members.get(lead).is_some_and(|unused| !unused.is_empty());
             if let Some(name) = name.filter(|name| is_partial && self.owner_of(name).as_ref() == Some(lead)) {
@@ -181,6 +190,10 @@ impl Engine {
         if self.published().is_reserved(name) {
             let help = "static records and the zone's own names take precedence over records";
             return lost(Reason::NameReserved, "").help(help);
+        }
+        if self.owner_of(name).is_some_and(|winner| !self.is_present(&winner)) {
+            let help = format!("confine that object to its own views with the annotation {VIEW_ANNOTATION}");
+            return lost(Reason::NameClaimed, ", which keeps it for its namespace in every view").help(help);
         }
         let older = "the older object takes precedence; use a different DNS name for this one";
         let rules = |key| self.records.get(key).map(|state| state.rules);
@@ -230,14 +243,15 @@ impl Engine {
         claimants
     }
 
-    /// Who has a name instead of `claimant`, as text for people; none if `claimant` has or shares it.
+    /// Who has a name instead of `claimant`, as text for people; none if `claimant` loses nothing.
     pub(super) fn taken_by(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
         let published = self.published();
         if published.is_reserved(name) {
             return Some(Holder::Zone.to_string());
         }
         let winner = published.winner(name)?.claimant().clone();
-        (winner != *claimant && !self.shares(claimant, &winner, name)).then(|| winner.key().to_string())
+        (winner != *claimant && self.is_present(&claimant.key()) && !self.shares(claimant, &winner, name))
+            .then(|| winner.key().to_string())
     }
 
     /// Returns the findings about one record by itself, and why it has no targets if that is so.
@@ -299,7 +313,8 @@ impl Engine {
                     .help("list the host names that the Ingress serves, such as www.example.com"),
             );
         }
-        let has_no_targets = computed.in_force() && computed.used_pools().is_empty();
+        let has_no_targets =
+            computed.in_force() && computed.presence == Presence::Present && computed.used_pools().is_empty();
         let why = match computed.terms {
             Terms::RecordObject => has_no_targets.then(|| no_targets(computed).into()),
             // No status has the reasons.

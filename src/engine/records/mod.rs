@@ -12,6 +12,7 @@
 //! | Precedence of static records, records and DNSEndpoints; empty levels | `compose.rs` |
 //! | DNSEndpoints of others; records from dynamic updates | `foreign/`, `dynamic.rs` |
 //! | The zone of the MCS API and its views | `cluster_set.rs` |
+//! | The views of `serve.views` | `views/` |
 //! | Policies, probes and drains | `traffic/` |
 //! | This site's report; the clusters of other sites | `report.rs`, `remote.rs` |
 //! | The deletion guard | `hold/` |
@@ -54,6 +55,7 @@ mod status;
 mod traffic;
 mod unsettled;
 mod update;
+mod views;
 mod wanted;
 mod wildcards;
 mod wire;
@@ -76,4 +78,5 @@ pub use status::{ClusterEntry, RecordCondition, RecordStatus};
 pub use traffic::*;
 pub use unsettled::WaitingNames;
 pub use update::{NameChange, Update};
+pub use views::ViewEngine;
 pub use wanted::ChangedNames;

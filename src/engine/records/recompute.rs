@@ -12,6 +12,7 @@ use super::{
     foreign::Foreign,
     record_state::RecordState,
     traffic::RecordUsage,
+    views::Presence,
 };
 use crate::{adapters::Workload, store::Touched};
 
@@ -25,21 +26,34 @@ struct AffectedSets {
 
 impl Engine {
     pub(super) fn recompute_everything(&mut self) {
+        let signed = self.zones.signed.clone();
+        self.requesters.clear();
+        for key in self.records.keys() {
+            self.traffic.note_record(key, false);
+        }
+        self.in_each_layer(|engine| {
+            *engine.zones = engine.build_zones(signed.clone());
+            engine.recompute_layer();
+        });
+        self.target_history.retain(|key| self.records.contains_key(key));
+        self.index_dynamic_records();
+        self.recompute(&BTreeSet::new(), &[]);
+    }
+
+    fn recompute_layer(&mut self) {
         let mut claims = Claims::default();
         for name in self.zones.reserved_names() {
             claims.add_reserved(name, self.context().globals_above(name));
         }
-        self.claims = claims;
-        for (key, state) in std::mem::take(&mut self.records) {
-            self.traffic.note_record(&key, false);
+        *self.claims = claims;
+        for (key, state) in std::mem::take(&mut *self.records) {
             state.traffic.iter().for_each(|traffic| self.traffic.withdraw(&key, traffic));
             self.resettled.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
         }
         self.host_users.remove_all();
         self.waiting.clear();
-        self.waiting_names = None;
+        self.waiting_names.take();
         let keys: Vec<RecordId> = self.model.workloads().filter_map(Workload::record_id).collect();
-        self.requesters.clear();
         self.model.shared_hosts.clear();
         self.share_hosts(&keys);
         for key in &keys {
@@ -49,19 +63,16 @@ impl Engine {
         for key in &gone.cloned().collect::<Vec<_>>() {
             self.note_targets(key, None);
         }
-        self.target_history.retain(|key| self.records.contains_key(key));
         self.waits.retain(|key| self.records.contains_key(key));
         self.traffic.retain(|key| self.records.contains_key(key));
-        let before = std::mem::take(&mut self.foreign);
+        let before = std::mem::take(&mut *self.foreign);
         self.resettled.extend(before.names().filter(|name| before.is_routed(name)).cloned());
         let mut foreign = Foreign::default();
         for (key, object) in self.model.foreign.iter().filter(|(key, _)| !self.model.is_output(key)) {
             foreign.insert(self.context(), key, object);
         }
-        self.foreign = foreign;
-        self.index_dynamic_records();
+        *self.foreign = foreign;
         self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
-        self.recompute(&BTreeSet::new(), &[]);
     }
 
     /// Recomputes what depends on `touched` and `clusters`; returns the names and the records that may have changed.
@@ -70,13 +81,29 @@ impl Engine {
         touched: &BTreeSet<Touched>,
         clusters: &[ClusterName],
     ) -> (BTreeSet<OwnerName>, BTreeSet<RecordId>) {
-        let (mut names, mut records) = self.recompute_once(touched, clusters);
+        let (mut names, mut records) = self.recompute_layers(touched, clusters);
         // The progress of a drain depends on its records, and they depend on it.
         while let Some(touched) = self.review_drains() {
-            let (more_names, more_records) = self.recompute_once(&touched, &[]);
+            let (more_names, more_records) = self.recompute_layers(&touched, &[]);
             names.extend(more_names);
             records.extend(more_records);
         }
+        (names, records)
+    }
+
+    /// What concerns a record in the union may concern it in a view, even in one where it has nothing yet.
+    fn recompute_layers(
+        &mut self,
+        touched: &BTreeSet<Touched>,
+        clusters: &[ClusterName],
+    ) -> (BTreeSet<OwnerName>, BTreeSet<RecordId>) {
+        let (mut names, mut records) = self.recompute_once(touched, clusters);
+        self.in_each_view(|engine| {
+            let touched = touched.iter().cloned().chain(records.iter().cloned().map(Touched::Record)).collect();
+            let (more_names, more_records) = engine.recompute_once(&touched, clusters);
+            names.extend(more_names);
+            records.extend(more_records);
+        });
         (names, records)
     }
 
@@ -151,11 +178,13 @@ impl Engine {
     /// Recomputes one record, and notes in `affected` what may differ now.
     fn recompute_record(&mut self, key: &RecordId, affected: Option<&mut AffectedSets>) {
         let (before, mut state) = (self.records.remove(key), self.compute_state(key));
-        if before.is_some() != state.is_some() {
+        if before.is_some() != state.is_some() && self.view().is_none() {
             self.traffic.note_record(key, state.is_some());
+            if state.is_none() {
+                self.target_history.forget(key);
+            }
         }
         if before.is_some() && state.is_none() {
-            self.target_history.forget(key);
             self.note_targets(key, None);
         }
         let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), self.now);
@@ -199,10 +228,15 @@ impl Engine {
             Target::HostName(host) => Some(host.clone()),
             Target::Address(_) => None,
         });
-        let hosts = hosts.collect();
-        let (claimant, rules) = (Claimant::new(key, &claim, self.ranks_last(key)), claim.rules);
+        let hosts = hosts.chain(self.context().deciding_hosts(workload)).collect();
+        // Only the namespace that owns a shared host may pass it on.
+        let is_guest = workload.shared_host().is_some_and(|shared| shared.namespace != key.name.namespace);
+        let presence = if is_guest { Presence::Present } else { computed.presence };
+        let (claimant, rules) = (Claimant::new(key, &claim, self.ranks_last(key), presence), claim.rules);
         self.note_targets(key, Some(&computed));
-        self.target_history.note(key, &computed);
+        if self.view().is_none() {
+            self.target_history.note(key, &computed);
+        }
         let unsettled = self.unsettled(key, &computed);
         let traffic = self.record_traffic(key, &computed).map(Box::new);
         let usage = RecordUsage::of(&computed);
@@ -253,7 +287,7 @@ impl Engine {
         }
         if state.unsettled.is_some() {
             self.waiting.insert(key.clone());
-            self.waiting_names = None;
+            self.waiting_names.take();
         }
     }
 
@@ -262,7 +296,7 @@ impl Engine {
             self.host_users.remove(host, key);
         }
         if self.waiting.remove(key) {
-            self.waiting_names = None;
+            self.waiting_names.take();
         }
     }
 

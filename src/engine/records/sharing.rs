@@ -22,6 +22,8 @@ use crate::store::{Discovered, Exported, SharedHost};
 struct Candidate<'a> {
     id: &'a RecordId,
     discovered: &'a Discovered,
+    /// The export that counts in each cluster of the view.
+    exports: BTreeMap<&'a ClusterName, &'a Exported>,
     created: Option<Timestamp>,
     has_backends: bool,
     policy: Option<&'a NamespacedName>,
@@ -62,10 +64,12 @@ impl Engine {
         let admitted =
             self.requesters.get(host)?.iter().filter(|id| self.zones.admit(&id.name.namespace, &name).is_ok());
         let candidates = admitted.filter_map(|id| {
-            let discovered = self.model.discovered.get(id)?;
+            let discovered = self.model.discovered.get(id).filter(|one| self.model.admits_workload(one))?;
+            let export = |cluster| Some((cluster, self.model.export_of(discovered, cluster)?));
+            let exports = discovered.clusters.keys().filter_map(export).collect();
             let (created, policy) = (discovered.oldest()?.object.created, self.governing_policy(id));
             let has_backends = discovered.exports().any(|one| has_backends(&one.export));
-            Some(Candidate { id, discovered, created, has_backends, policy })
+            Some(Candidate { id, discovered, exports, created, has_backends, policy })
         });
         let mut all: Vec<Candidate<'_>> = candidates.collect();
         if let [only] = &all[..]
@@ -76,7 +80,13 @@ impl Engine {
         let age = |one: &Candidate<'_>| (one.created.is_none(), one.created);
         all.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.id.compare_by_name(other.id)));
         let (namespace, created) = all.first().map(|oldest| (oldest.id.name.namespace.clone(), oldest.created))?;
-        all.sort_by_key(|one| !one.has_backends);
+        all.retain(|one| !one.exports.is_empty());
+        // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
+        let is_unresolved = |one: &Candidate<'_>| {
+            let items = one.exports().map(|one| &one.export.addresses).filter(|items| !items.is_empty());
+            self.view().is_some() && items.map(|items| self.model.has_any(items)).max() == Some(None)
+        };
+        all.sort_by_cached_key(|one| (is_unresolved(one), !one.has_backends));
 
         let mut owners = all.iter().filter(|one| one.id.name.namespace == namespace);
         let first = owners.next()?;
@@ -96,18 +106,15 @@ impl Engine {
 }
 
 impl<'a> Candidate<'a> {
-    /// Returns the export that counts in each cluster.
     fn exports(&self) -> impl Iterator<Item = &'a Exported> {
-        self.discovered.clusters.keys().filter_map(|cluster| self.discovered.in_cluster(cluster))
+        self.exports.values().copied()
     }
 
     /// Whether it may add its clusters to those of `first`, in the same namespace. Without a sign that both are for the
     /// same clients, it could add an internal load balancer to a public name.
     fn extends(&self, first: &Self) -> bool {
-        let pairs = || {
-            self.exports()
-                .filter_map(|one| Some((&one.export, &first.discovered.in_cluster(&one.export.cluster)?.export)))
-        };
+        let pairs =
+            || self.exports().filter_map(|one| Some((&one.export, &first.exports.get(&one.export.cluster)?.export)));
         let gateways = |one: &Self| -> BTreeSet<&'a NamespacedName> {
             one.exports().flat_map(|one| &one.export.forwarding).flat_map(|forwarding| &forwarding.gateways).collect()
         };

@@ -13,6 +13,7 @@ use mcdns_model::{
 use super::{
     compute::{Computed, Refusal},
     engine::Engine,
+    views::Presence,
 };
 use crate::{adapters::Workload, options::StatusEntries};
 
@@ -65,7 +66,16 @@ impl Engine {
     /// Status of a record; none if there is no such record.
     pub fn status_of(&self, key: &RecordId) -> Option<RecordStatus> {
         let workload = self.model.workload(key)?;
-        let computed = self.context().compute_claim(workload, &workload.claim()?, true);
+        let mut computed = self.context().compute_claim(workload, &workload.claim()?, true);
+        let mut by_view = Vec::new();
+        for engine in self.view_engines().filter(|engine| engine.is_present(key)) {
+            let Some(own) = engine.context().compute(key, true) else { continue };
+            let named = |one: RecordCondition| RecordCondition { message: engine.with_view_name(one.message), ..one };
+            by_view.push([engine.conflict(key), engine.ready(key, &own)].map(named));
+            // A view keeps its last cluster even if that is unready, and servers that read only the host need it too.
+            let pairs = computed.chosen.contributions.iter_mut().zip(own.chosen.contributions);
+            pairs.filter(|(all, _)| all.items.is_empty()).for_each(|(all, own)| all.items = own.items);
+        }
         let contributions = computed.chosen.contributions.iter();
         let clusters = contributions
             .filter(|one| self.options.status_entries == StatusEntries::All || !one.items.is_empty())
@@ -81,9 +91,16 @@ impl Engine {
             })
             .collect();
         let accepted = accepted(&computed);
-        let conflict = self.conflict(key);
+        let (conflict, ready) = if self.layers.is_empty() {
+            (self.conflict(key), self.ready(key, &computed))
+        } else {
+            let hidden = || condition("Ready", false, "NoTargets", "no view has any of its addresses".to_owned());
+            let ready = true_in_any(by_view.iter().map(|[_, ready]| ready))
+                .or_else(|| Some(self.ready(key, &computed)).filter(|ready| !ready.status));
+            let conflict = true_in_any(by_view.iter().map(|[conflict, _]| conflict).filter(|one| one.status));
+            (conflict.unwrap_or_else(no_conflict), ready.unwrap_or_else(hidden))
+        };
         let degraded = self.degraded(&computed, workload, [&accepted, &conflict]);
-        let ready = self.ready(key, &computed);
         let conditions = vec![accepted, conflict, degraded, ready];
         Some(RecordStatus { domain: computed.domain.map(|apex| apex.to_string()), clusters, conditions })
     }
@@ -91,11 +108,7 @@ impl Engine {
     fn conflict(&self, key: &RecordId) -> RecordCondition {
         let taken: Vec<String> =
             self.conflicts(key).into_iter().map(|(name, winner)| format!("{name} belongs to {winner}")).collect();
-        if taken.is_empty() {
-            condition("Conflict", false, "NoConflict", "no other object claims this record's DNS names".to_owned())
-        } else {
-            condition("Conflict", true, "NameTaken", taken.join("; "))
-        }
+        if taken.is_empty() { no_conflict() } else { condition("Conflict", true, "NameTaken", taken.join("; ")) }
     }
 
     /// Names that the record claims but another one has, with the winner.
@@ -246,6 +259,16 @@ impl Engine {
     }
 }
 
+fn no_conflict() -> RecordCondition {
+    condition("Conflict", false, "NoConflict", "no other object claims this record's DNS names".to_owned())
+}
+
+/// Joins the conditions of one type in several views.
+fn true_in_any<'a>(conditions: impl Iterator<Item = &'a RecordCondition> + Clone) -> Option<RecordCondition> {
+    let messages: Vec<&str> = conditions.clone().map(|one| &*one.message).collect();
+    Some(RecordCondition { message: messages.join("; "), ..*conditions.min_by_key(|one| !one.status)? })
+}
+
 fn accepted(computed: &Computed) -> RecordCondition {
     let reason = computed.refusals.first().map(|refusal| match refusal {
         Refusal::DomainMissing { .. } => "DomainMissing",
@@ -324,6 +347,9 @@ pub(super) fn why_no_targets(computed: &Computed) -> String {
     let (what, contributions) = (no_targets(computed), &computed.chosen.contributions);
     if is_cordoned(computed) {
         return what.to_owned();
+    }
+    if computed.presence == Presence::Elsewhere {
+        return format!("{what}: none of its addresses is in this view");
     }
     let mut reasons: Vec<String> = Vec::new();
     for choice in contributions.iter().map(|one| one.choice).filter(|choice| *choice != Choice::NotPlaced) {

@@ -148,14 +148,14 @@ impl Engine {
     }
 
     /// The names that may have addresses once a resolver answers.
-    pub fn waiting_names(&mut self) -> Arc<WaitingNames> {
+    pub fn unsettled_names(&self) -> Arc<WaitingNames> {
         let states = self.waiting.iter().filter_map(|key| self.records.get(key));
         let waiting = || {
             let names: BTreeSet<OwnerName> = states.flat_map(RecordState::unsettled_names).cloned().collect();
             let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();
             Arc::new(WaitingNames { names, wildcards })
         };
-        self.waiting_names.get_or_insert_with(waiting).clone()
+        self.waiting_names.get_or_init(waiting).clone()
     }
 
     /// True if records wait for a resolver and there is nothing yet that could be answered: no address of a record, and

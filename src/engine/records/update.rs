@@ -1,6 +1,6 @@
 //! What observations led to.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Entry, Patch, PatchError};
 use mcdns_dns::OwnerName;
@@ -35,6 +35,10 @@ pub struct Update {
     pub all_records: bool,
     /// What made the names change.
     pub causes: Causes,
+    /// The `patch`, `changes` and `resettled` of each view. The other fields of this update cover all views.
+    pub views: Vec<Self>,
+    /// Set in the elements of `views`.
+    pub view: Option<Arc<str>>,
 }
 
 /// The change of one name.
@@ -51,10 +55,15 @@ pub struct NameChange {
 }
 
 impl Update {
+    /// Returns the changes of the union, and then those of each view.
+    pub fn all_changes(&self) -> impl Iterator<Item = &NameChange> {
+        self.changes.iter().chain(self.views.iter().flat_map(|part| &part.changes))
+    }
+
     /// The cause of the update, as text for people: `Service shop/web in us-east-1 changed, and 3 more`.
     pub fn reason(&self) -> String {
         let objects: Option<BTreeSet<&ObjectKey>> =
-            self.changes.iter().map(|change| self.causes.object(&change.owner)).collect();
+            self.all_changes().map(|change| self.causes.object(&change.owner)).collect();
         let objects = objects.filter(|objects| !objects.is_empty());
         // Objects that changed no name are left out, unless some names have no object of their own to speak of.
         let counts = |key: &ObjectKey| {

@@ -98,7 +98,8 @@ impl Engine {
                 note(&mut changed, apex, [apex.clone()], &update.causes.of(apex));
             }
         }
-        for change in &update.changes {
+        let own = self.own_part(update);
+        for change in &own.changes {
             let cause = update.causes.of(&change.owner);
             note(&mut changed, &change.apex, [change.owner.clone()], &cause);
             let climb = |entry: &Option<mcdns_answer::Entry>| entry.as_ref().and_then(|entry| entry.climb);
@@ -113,7 +114,7 @@ impl Engine {
                 self.note_name(&mut changed, name, update);
             }
         }
-        for name in &update.resettled {
+        for name in &own.resettled {
             self.note_name(&mut changed, name, update);
         }
         changed

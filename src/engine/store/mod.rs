@@ -10,9 +10,12 @@ mod lists;
 mod output;
 mod remote;
 mod reported;
+mod viewed;
 
 pub use self::remote::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
-pub(crate) use self::{exports::Discovered, exports::Exported, exports::SharedHost, lists::Lookup, lists::stale_kinds};
+pub(crate) use self::{
+    exports::Discovered, exports::Exported, exports::SharedHost, lists::Lookup, lists::stale_kinds, viewed::ViewedModel,
+};
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -73,8 +76,6 @@ pub(crate) struct Model {
     resources: BTreeMap<(ResourceKind, Scope), BTreeMap<NamespacedName, Arc<Object>>>,
     /// Derived from `resources` by the [adapters](crate::adapters).
     pub(crate) discovered: BTreeMap<RecordId, Discovered>,
-    /// Derived from `discovered`, by host.
-    pub(crate) shared_hosts: BTreeMap<Arc<str>, SharedHost>,
     /// Derived by the adapters, by the cluster of the clients.
     pub(crate) client_policies: BTreeMap<RecordId, BTreeMap<ClusterName, Arc<ClientPolicy>>>,
     /// What is taken from the site's report.

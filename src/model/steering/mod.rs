@@ -18,7 +18,7 @@ use std::{
 
 use mcdns_dns::Ttl;
 
-use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, health::Standing};
+use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, health::Standing, view::View};
 
 pub use target::Loopback;
 pub use target::{ClusterTarget, Target, TargetProblem};
@@ -122,8 +122,18 @@ pub fn choose_with(
     addresses: &BTreeMap<Arc<str>, HostAddressesFact>,
     loopback: Loopback,
 ) -> Chosen {
+    choose_in_view(candidates, addresses, loopback, None)
+}
+
+/// Like [`choose_with`], among the addresses of a view.
+pub fn choose_in_view(
+    candidates: &[Candidate<'_>],
+    addresses: &BTreeMap<Arc<str>, HostAddressesFact>,
+    loopback: Loopback,
+    view: Option<&View>,
+) -> Chosen {
     let mut contributions: Vec<Contribution> =
-        candidates.iter().map(|candidate| contribution(candidate, addresses, loopback)).collect();
+        candidates.iter().map(|candidate| contribution(candidate, addresses, loopback, view)).collect();
     let with_addresses = || {
         let pairs = candidates.iter().zip(&contributions);
         let standings = pairs
@@ -170,6 +180,7 @@ fn contribution(
     candidate: &Candidate<'_>,
     known: &BTreeMap<Arc<str>, HostAddressesFact>,
     loopback: Loopback,
+    view: Option<&View>,
 ) -> Contribution {
     let nothing = |choice| Contribution {
         cluster: candidate.cluster.clone(),
@@ -208,6 +219,16 @@ fn contribution(
                     }
                 }
             }
+        }
+    }
+    if let Some(view) = view.filter(|_| !addresses.is_empty()) {
+        addresses.retain(|address| view.has_address(*address));
+        // A host name without addresses may still turn out to be in the view.
+        normalised
+            .targets
+            .retain(|one| one.addresses(known).iter().map(|one| view.has_address(*one)).max() != Some(false));
+        if normalised.targets.is_empty() {
+            return nothing(Choice::NotPlaced);
         }
     }
     let choice = match (normalised.targets.is_empty(), addresses.is_empty()) {

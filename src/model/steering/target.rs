@@ -1,11 +1,16 @@
 //! Turns load balancers, as written, into targets.
 
-use std::{collections::BTreeSet, fmt, net::IpAddr, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::IpAddr,
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
 use serde::Serialize;
 
-use crate::{ClusterName, LoadBalancerItem, check::mistakes::ends_in_number};
+use crate::{ClusterName, HostAddressesFact, LoadBalancerItem, check::mistakes::ends_in_number};
 
 /// What steering chooses: one thing that clients can be sent to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -67,6 +72,21 @@ impl Loopback {
 }
 
 impl Target {
+    /// Returns the targets of a load balancer.
+    #[doc(hidden)]
+    pub fn all_in(items: &[LoadBalancerItem]) -> Vec<Self> {
+        normalise(items, Loopback::Allowed).targets
+    }
+
+    /// Returns its addresses, as far as they are known.
+    #[doc(hidden)]
+    pub fn addresses<'a>(&'a self, known: &'a BTreeMap<Arc<str>, HostAddressesFact>) -> &'a [IpAddr] {
+        match self {
+            Self::Address(address) => std::slice::from_ref(address),
+            Self::HostName(host) => known.get(host).map_or(&[], |known| &known.addresses),
+        }
+    }
+
     /// The load balancer item that gives this target.
     pub fn to_item(&self) -> LoadBalancerItem {
         match self {

@@ -119,7 +119,10 @@ impl Foreign {
     pub(super) fn insert(&mut self, context: Context<'_>, key: &EndpointId, object: &Object) -> &[OwnerName] {
         let created = object.created.unwrap_or(Timestamp(i64::MAX));
         let mut indexed = Indexed { created, names: Box::default(), findings: Vec::new() };
-        let entries = if let Resource::DnsEndpoint(entries) = &object.resource { &entries[..] } else { &[] };
+        let entries = match &object.resource {
+            Resource::DnsEndpoint(entries) if context.model.admits(object.views.as_ref()) => &entries[..],
+            _ => &[],
+        };
         let mut admitted = Vec::new();
         for (index, EndpointEntry { rrset: written, routing }) in entries.iter().enumerate() {
             let mut findings = Vec::new();
@@ -150,6 +153,10 @@ impl Foreign {
     /// True if the DNSEndpoint was read and none of its entries was admitted.
     pub(super) fn has_no_names(&self, key: &EndpointId) -> bool {
         self.objects.get(key).is_some_and(|object| object.names.is_empty())
+    }
+
+    pub(super) fn has(&self, name: &OwnerName) -> bool {
+        self.by_name.contains_key(name)
     }
 
     /// All names with entries, in no particular order.
@@ -214,7 +221,7 @@ impl Context<'_> {
             findings.push(Diagnostic::new(Reason::NameNotAllowed, format!("{owner} is omitted: {why}")));
             return None;
         }
-        Some((owner, entry))
+        Some((owner, Entry { rrset: self.model.narrow(entry.rrset)?, ..entry }))
     }
 }
 

@@ -59,6 +59,12 @@ impl Engine {
         sharing.into_iter().chain(findings).take(MAX_HINTS).collect()
     }
 
+    /// Returns a copy of a finding for each entry at a name.
+    pub(in crate::records) fn at_entries(&self, name: &OwnerName, finding: &Diagnostic) -> Vec<Diagnostic> {
+        let objects = self.foreign.entries(name).filter_map(|one| Some((one, self.model.foreign.get(&one.object)?)));
+        objects.map(|(one, object)| locate(finding.clone(), &one.object, object, one.index)).collect()
+    }
+
     fn merge_findings(&self, name: &OwnerName) -> Vec<Diagnostic> {
         let notes = self.published().merge_foreign(name).notes.into_iter();
         let located = |(declared, note): (&Declaration, Note<'_>)| {

@@ -20,13 +20,13 @@ use serde::{Deserialize, Serialize};
 
 pub use self::shared::{AppliedDrain, SharedDrain};
 use super::{
-    drain_clock,
+    LayeredRecord, drain_clock,
     drain_scope::{DrainScope, Selector},
     summarize,
 };
 use crate::{
     records::{Engine, RecordCondition, Update, compute::Computed, status::condition},
-    store::{Model, Touched},
+    store::{Touched, ViewedModel},
 };
 
 /// All drains, by name.
@@ -36,7 +36,7 @@ pub(super) struct Drains {
     /// The drains that have each selector in their scope.
     by_selector: BTreeMap<Selector, BTreeSet<Arc<str>>>,
     /// What the effects that were set since the last review had been.
-    previous_effects: BTreeMap<(Arc<str>, RecordId), Option<RecordEffect>>,
+    previous_effects: BTreeMap<(Arc<str>, LayeredRecord), Option<RecordEffect>>,
     /// The milliseconds by which the clock has stepped while a drain had no status.
     early_steps: BTreeMap<Arc<str>, i64>,
     /// When the last drain started.
@@ -76,7 +76,7 @@ pub(super) struct DrainState {
     /// The status in force, in this server's time; `None` until the drain has started.
     status: Option<DrainStatus>,
     confirmation: Option<(Confirmation, Timestamp)>,
-    effects: BTreeMap<RecordId, RecordEffect>,
+    effects: BTreeMap<LayeredRecord, RecordEffect>,
     deadline: Option<Timestamp>,
 }
 
@@ -149,6 +149,15 @@ impl DrainState {
         }
     }
 
+    /// Returns each record with its worst effect in any view.
+    fn records(&self) -> Vec<(RecordId, DrainEffect)> {
+        let mut records: Vec<_> = self.effects.iter().map(|((key, _), one)| (key.clone(), one.effect)).collect();
+        let rank = |effect| (effect == DrainEffect::Idle, effect == DrainEffect::Moved);
+        records.sort_by(|one, other| (&one.0, rank(one.1)).cmp(&(&other.0, rank(other.1))));
+        records.dedup_by(|later, first| later.0 == first.0);
+        records
+    }
+
     fn checkpoint(&self) -> Option<DrainCheckpoint> {
         let status =
             self.status.as_ref().filter(|status| self.confirmation.is_none() && status.awaits_confirmation())?;
@@ -187,7 +196,7 @@ impl Drains {
     }
 
     /// Like [`Drains::covering`]. The lead of a shared host also has the drains of the other members.
-    pub(super) fn applying(&self, record: &RecordId, model: &Model) -> Vec<&DrainState> {
+    pub(super) fn applying(&self, record: &RecordId, model: &ViewedModel) -> Vec<&DrainState> {
         let Some(shared) = model.shared_host_of(record).filter(|shared| shared.lead == *record) else {
             return self.covering(record);
         };
@@ -197,7 +206,7 @@ impl Drains {
         drains
     }
 
-    pub(super) fn set_effect(&mut self, name: &Arc<str>, record: &RecordId, effect: Option<RecordEffect>) {
+    pub(super) fn set_effect(&mut self, name: &Arc<str>, record: &LayeredRecord, effect: Option<RecordEffect>) {
         let Some(state) = self.states.get_mut(name) else { return };
         let previous = match effect {
             Some(effect) => state.effects.insert(record.clone(), effect),
@@ -293,7 +302,7 @@ impl Engine {
             object: state.object.clone(),
             conditions: vec![accepted, drained(state, status.as_ref())],
             status,
-            records: state.effects.iter().map(|(key, one)| (key.clone(), one.effect)).collect(),
+            records: state.records(),
         })
     }
 
@@ -354,6 +363,7 @@ impl Engine {
                     let concerned = self.records_in(scope).into_iter().filter(|key| {
                         self.governing_policy(key).is_some()
                             || self.model.shared_host_of(key).is_some()
+                            || !self.layers.is_empty() && key.shareable_host().is_some()
                             || self.model.workload(key).is_some_and(|workload| workload.is_in(&spec.cluster))
                     });
                     records.extend(concerned.cloned().map(Touched::Record));

@@ -177,6 +177,7 @@ impl<'a> Context<'a> {
         if is_implied {
             self.add_exports(&mut evaluation, workload);
         }
+        evaluation.pools.retain(|pool| pool.eligibility.choice != Choice::NotPlaced);
 
         // A standby must not answer only because the primary is unknown. It may if a known primary fails.
         let unknown = self.best_unknown_rank(&policy).filter(|_| self.may_lack_targets(&key));
@@ -324,26 +325,29 @@ impl<'a> Context<'a> {
         Some(after(since, max_stale).max(since.plus_seconds(self.options.grace_seconds)))
     }
 
-    /// Returns the targets of a cluster that have addresses.
+    /// Returns the targets of a cluster that have addresses. A host name that is only partly in the view is replaced by
+    /// its addresses, because an alias would lead to the others too.
     pub(crate) fn cluster_targets(&self, contribution: &Contribution) -> impl Iterator<Item = ClusterTarget> {
-        contribution.targets.iter().filter_map(|target| {
-            let mut addresses: BTreeSet<IpAddr> = match target {
-                Target::Address(address) => [*address].into(),
-                Target::HostName(host) => {
-                    self.model.host_addresses.get(host)?.addresses.iter().map(IpAddr::to_canonical).collect()
-                }
-            };
-            addresses.retain(|address| contribution.addresses.contains(address));
-            let cluster = contribution.cluster.clone();
-            (!addresses.is_empty()).then(|| ClusterTarget { cluster, target: target.clone(), addresses })
-        })
+        let mut targets: Vec<(Target, BTreeSet<IpAddr>)> = Vec::new();
+        for target in &contribution.targets {
+            let mut all = target.addresses(&self.model.host_addresses).iter().map(IpAddr::to_canonical);
+            let kept = all.clone().filter(|address| contribution.addresses.contains(address));
+            if all.all(|address| self.model.has_address(address)) {
+                targets.push((target.clone(), kept.collect()));
+            } else {
+                targets.extend(kept.map(|address| (Target::Address(address), [address].into())));
+            }
+        }
+        let targets = targets.into_iter().filter(|(_, addresses)| !addresses.is_empty());
+        targets.map(|(target, addresses)| ClusterTarget { cluster: contribution.cluster.clone(), target, addresses })
     }
 
     pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &TrafficPolicy) -> Pool {
         let name = &target.name;
-        let addresses: BTreeSet<IpAddr> =
-            target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).collect();
-        let choice = if addresses.is_empty() { Choice::NoAddress } else { Choice::Ready };
+        let mut usable = target.addresses.iter().filter_map(|one| self.loopback().usable(*one)).peekable();
+        let if_empty = if usable.peek().is_some() { Choice::NotPlaced } else { Choice::NoAddress };
+        let addresses: BTreeSet<IpAddr> = usable.filter(|address| self.model.has_address(*address)).collect();
+        let choice = if addresses.is_empty() { if_empty } else { Choice::Ready };
         let to_target = |address| ClusterTarget {
             cluster: name.clone(),
             target: Target::Address(address),
@@ -365,7 +369,7 @@ impl<'a> Context<'a> {
     /// An edit of `retryInterval` can move a failing address to another policy's probe, which has not failed yet.
     /// Returns such addresses, each with the time by which that probe would fail. They are held down until then.
     fn kept_failing(&self, key: &RecordId, evaluation: &Evaluation) -> BTreeMap<IpAddr, Timestamp> {
-        let Some((tracked, now)) = self.traffic.tracked.get(key).zip(self.now) else { return BTreeMap::new() };
+        let Some((tracked, now)) = self.traffic.layer.tracked.get(key).zip(self.now) else { return BTreeMap::new() };
         let mut kept = tracked.kept_failing.clone();
         if tracked.retry_interval != evaluation.retry_interval {
             let failing = tracked.view.addresses.iter().filter(|(_, verdict)| **verdict == AddressVerdict::Failing);
@@ -383,7 +387,7 @@ impl<'a> Context<'a> {
     /// Returns this server's view, continued from the previous one. Until an address has a result of its own, it
     /// keeps its previous verdict, or else takes the leader's.
     fn own_view(&self, key: &RecordId, evaluation: &Evaluation, published: Option<&HealthView>) -> HealthView {
-        let tracked = self.traffic.tracked.get(key).filter(|_| evaluation.source.is_some());
+        let tracked = self.traffic.layer.tracked.get(key).filter(|_| evaluation.source.is_some());
         let previous = tracked.map(|tracked| &tracked.view).or(published).cloned().unwrap_or_default();
         let is_kept = |probe: &Probe| evaluation.kept_failing.contains_key(&probe.key.address);
         let verdict = |probe: &Probe| {

@@ -123,7 +123,7 @@ impl Engine {
     /// Counts policies and their records.
     pub fn traffic_counts(&self) -> TrafficCounts {
         let mut counts = TrafficCounts { policies: self.policy_names().count() as u64, ..TrafficCounts::default() };
-        for tracked in self.traffic.tracked.values() {
+        for tracked in self.traffic.layer.tracked.values() {
             let count = match tracked.health() {
                 RecordHealthState::FailedOpen => &mut counts.failed_open,
                 RecordHealthState::FailedOver => &mut counts.failed_over,

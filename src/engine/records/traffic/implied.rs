@@ -53,7 +53,7 @@ impl<'a> Context<'a> {
     }
 
     fn outside_pool(&self, export: &Export<&[LoadBalancerItem]>, policy: &TrafficPolicy) -> Option<Pool> {
-        let outside = export.outside.as_ref()?;
+        let outside = export.outside.as_ref().filter(|_| export.is_placed)?;
         let endpoints = export.endpoints.unwrap_or_default();
         let weight = export.weight.unwrap_or(ENDPOINT_WEIGHT).div_ceil(ENDPOINT_WEIGHT / Weights::PER_ENDPOINT);
         let target = ExternalTarget {

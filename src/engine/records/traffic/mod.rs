@@ -63,7 +63,7 @@ use super::{
     causes::Causes,
     engine::{Affected, Engine},
 };
-use crate::store::Touched;
+use crate::{shared::Shared, store::Touched};
 
 /// Most findings in the message of a condition, which an API server limits in size.
 const MAX_SUMMARIZED: usize = 20;
@@ -101,19 +101,36 @@ pub struct TrafficMemory {
     /// The views that differ in effect from knowing nothing.
     views: Vec<(RecordId, HealthView)>,
     drains: drains::DrainMemory,
+    /// Like `views`, for each of `serve.views`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    layers: BTreeMap<Arc<str>, Vec<(RecordId, HealthView)>>,
 }
 
 /// The engine's state for traffic management.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Traffic {
-    pub(super) options: TrafficOptions,
+    pub(super) options: Shared<TrafficOptions>,
     /// Set in a simulation, where no leader writes statuses, so that zones follow the own view.
     is_simulated: bool,
-    policies: policies::Policies,
-    probes: probes::Probes,
-    drains: drains::Drains,
+    policies: Shared<policies::Policies>,
+    probes: Shared<probes::Probes>,
+    drains: Shared<drains::Drains>,
     /// All records by their name alone, which is how a drain may list them.
-    records_by_name: BTreeSet<(Arc<str>, RecordId)>,
+    records_by_name: Shared<BTreeSet<(Arc<str>, RecordId)>>,
+    pub(super) layer: Shared<TrafficLayer>,
+    /// Resources that the current batch has changed.
+    changed: Vec<ObjectKey>,
+    changes: Shared<TrafficChanges>,
+}
+
+/// A record, and the number of the layer in which it was computed.
+type LayeredRecord = (RecordId, usize);
+
+/// The part of [`Traffic`] that differs among `serve.views`.
+#[derive(Debug, Default)]
+pub(super) struct TrafficLayer {
+    /// 0 for the union.
+    number: usize,
     /// By record with a policy. Unlike the records' states, these survive a full recomputation.
     tracked: BTreeMap<RecordId, track::Tracked>,
     /// The ingress records whose weights follow the endpoints of a Service.
@@ -122,9 +139,21 @@ pub(crate) struct Traffic {
     deadlines: BTreeSet<(Timestamp, RecordId)>,
     /// Names whose steered answers may differ from those in the snapshot.
     stale_names: BTreeSet<OwnerName>,
-    /// Resources that the current batch has changed.
-    changed: Vec<ObjectKey>,
-    changes: TrafficChanges,
+}
+
+impl TrafficLayer {
+    pub(super) fn of_view(index: usize) -> Self {
+        Self { number: index + 1, ..Self::default() }
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadlines.first().map(|(at, _)| *at)
+    }
+
+    fn notable(&self) -> Vec<(RecordId, HealthView)> {
+        let notable = self.tracked.iter().filter(|(_, tracked)| tracked.is_notable);
+        notable.map(|(key, tracked)| (key.clone(), tracked.view.clone())).collect()
+    }
 }
 
 impl Traffic {
@@ -146,12 +175,12 @@ impl Traffic {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        self.deadlines.first().map(|(at, _)| *at).into_iter().chain(self.drains.next_deadline()).min()
+        self.layer.next_deadline().into_iter().chain(self.drains.next_deadline()).min()
     }
 
     /// The records that depend on every cluster, including those that have no object of theirs.
     pub(super) fn governed(&self) -> impl Iterator<Item = &RecordId> {
-        self.tracked.keys()
+        self.layer.tracked.keys()
     }
 }
 
@@ -159,7 +188,7 @@ impl Engine {
     /// Sets the options of an engine that has not observed anything yet.
     #[must_use]
     pub fn with_traffic_options(mut self, options: TrafficOptions) -> Self {
-        self.traffic.options = options;
+        *self.traffic.options = options;
         self
     }
 
@@ -175,35 +204,43 @@ impl Engine {
 
     /// Takes what the updates since the last call have changed beside names and records.
     pub fn take_traffic_update(&mut self) -> TrafficChanges {
-        std::mem::take(&mut self.traffic.changes)
+        std::mem::take(&mut *self.traffic.changes)
     }
 
     /// Returns what to pass to [`Engine::remember_traffic`] after a restart.
     pub fn traffic_memory(&self) -> TrafficMemory {
-        let notable = self.traffic.tracked.iter().filter(|(_, tracked)| tracked.is_notable);
-        let views = notable.map(|(key, tracked)| (key.clone(), tracked.view.clone())).collect();
-        TrafficMemory { views, drains: self.traffic.drains.memory.clone() }
+        let layers = self.views().iter().zip(&self.layers);
+        let layers = layers.map(|(view, layer)| (view.name.clone(), layer.traffic.notable())).collect();
+        TrafficMemory { views: self.traffic.layer.notable(), drains: self.traffic.drains.memory.clone(), layers }
     }
 
     /// Restores verdicts and drains before the first observation.
     pub fn remember_traffic(&mut self, memory: TrafficMemory) {
-        self.traffic.tracked = memory.views.into_iter().map(|(key, view)| (key, track::Tracked::of(view))).collect();
+        self.in_each_layer(|engine| {
+            let saved = engine.view().and_then(|view| memory.layers.get(&view.name)).unwrap_or(&memory.views);
+            engine.traffic.layer.tracked =
+                saved.iter().cloned().map(|(key, view)| (key, track::Tracked::of(view))).collect();
+        });
         self.traffic.drains.recover(memory.drains);
     }
 
     /// Moves the schedules of drains and the ends of failback delays along with a step of the clock.
     pub(super) fn shift_traffic(&mut self, millis: i64) {
         self.traffic.drains.shift(millis);
-        let views = self.traffic.tracked.values_mut().map(|tracked| &mut tracked.view);
+        self.in_each_layer(|engine| engine.shift_delays(millis));
+    }
+
+    fn shift_delays(&mut self, millis: i64) {
+        let views = self.traffic.layer.tracked.values_mut().map(|tracked| &mut tracked.view);
         let tiers = views.flat_map(|view| view.ipv6.as_deref_mut().into_iter().chain([&mut view.tiers]));
         for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()) {
             end.0 = end.0.saturating_add(millis);
         }
-        for end in self.traffic.tracked.values_mut().flat_map(|tracked| tracked.kept_failing.values_mut()) {
+        for end in self.traffic.layer.tracked.values_mut().flat_map(|tracked| tracked.kept_failing.values_mut()) {
             end.0 = end.0.saturating_add(millis);
         }
         self.traffic.changes.memory = true;
-        self.staged.extend(self.traffic.deadlines.iter().map(|(_, key)| Touched::Record(key.clone())));
+        self.staged.extend(self.traffic.layer.deadlines.iter().map(|(_, key)| Touched::Record(key.clone())));
     }
 
     /// Adds the records that the changed resources, the touched Services and the time concern.
@@ -232,7 +269,6 @@ impl Engine {
         for one in touched.iter() {
             match one {
                 Touched::Record(key) => {
-                    records.extend(self.traffic.backend_users.get(&key.name).into_iter().flatten().cloned());
                     self.traffic.changes.policies.extend(self.traffic.policies.of(key).next().cloned());
                 }
                 Touched::Cluster(_) => {
@@ -247,7 +283,12 @@ impl Engine {
             self.traffic.drains.review_unstarted();
         }
         let is_due = |at: &Timestamp| is_set_back || self.now.is_none_or(|now| *at <= now);
-        records.extend(self.traffic.deadlines.iter().take_while(|(at, _)| is_due(at)).map(|(_, key)| key.clone()));
+        for layer in self.layers.iter().map(|layer| &layer.traffic).chain([&self.traffic.layer]) {
+            records.extend(layer.deadlines.iter().take_while(|(at, _)| is_due(at)).map(|(_, key)| key.clone()));
+            let services =
+                touched.iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+            records.extend(services.filter_map(|key| layer.backend_users.get(&key.name)).flatten().cloned());
+        }
         self.traffic.drains.review_due(is_due);
         touched.extend(records.into_iter().map(Touched::Record));
     }

@@ -285,7 +285,7 @@ impl Engine {
         affected: &Affected,
     ) -> Vec<(OwnerName, Option<Arc<SteeredName>>)> {
         self.traffic.probes.settle(&mut self.traffic.changes.probes);
-        let mut names = std::mem::take(&mut self.traffic.stale_names);
+        let mut names = std::mem::take(&mut self.traffic.layer.stale_names);
         let table = self.snapshot().steering();
         match affected {
             Affected::All => {
@@ -293,7 +293,7 @@ impl Engine {
                 names.extend(table.names().chain(routed).cloned());
             }
             // A name may have changed hands between two records, of which only one was computed again.
-            Affected::Names(affected) if !table.is_empty() || !self.traffic.tracked.is_empty() => {
+            Affected::Names(affected) if !table.is_empty() || !self.traffic.layer.tracked.is_empty() => {
                 names.extend(affected.iter().cloned());
             }
             Affected::Names(affected) => {

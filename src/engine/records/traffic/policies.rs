@@ -90,10 +90,12 @@ impl<'a> Context<'a> {
         };
         let has_status = object.origin.is_none() && (status.is_some() || !object.is_remote());
         let published = status.filter(|_| has_status).and_then(|status| {
+            let in_view = self.model.view.as_ref().and_then(|view| status.views.get(&view.name));
+            let records = in_view.unwrap_or(&status.records);
             // The leader writes the records in order, but nothing enforces that.
-            let sorted = status.records.binary_search_by(|one| one.record.cmp(record)).ok();
-            let index = sorted.or_else(|| status.records.iter().position(|one| one.record == *record));
-            index.map(|index| &status.records[index].view)
+            let sorted = records.binary_search_by(|one| one.record.cmp(record)).ok();
+            let index = sorted.or_else(|| records.iter().position(|one| one.record == *record));
+            index.map(|index| &records[index].view)
         });
         Some(Governing { name, policy, has_status, published })
     }
@@ -149,7 +151,14 @@ impl Engine {
 
     /// Returns [`PolicyReport::status`] without computing the conditions.
     pub fn policy_health(&self, name: &NamespacedName) -> Option<PolicyStatus> {
-        self.policy(name).map(|_| policy_status_of(&self.governed_by(name)))
+        self.policy(name)?;
+        let health = |engine: &Self| -> Vec<RecordHealth> {
+            let tracked = engine.governed_by(name).into_iter();
+            tracked.map(|(key, one)| RecordHealth { record: key.clone(), view: one.view.clone() }).collect()
+        };
+        let views = self.views().iter().zip(self.view_engines());
+        let views = views.map(|(view, engine)| (view.name.clone(), health(&engine))).collect();
+        Some(PolicyStatus { records: health(self), views })
     }
 
     /// Returns the existing records that a policy governs.
@@ -166,7 +175,7 @@ impl Engine {
     }
 
     fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &Tracked> {
-        self.records_governed_by(name).iter().filter_map(|key| self.traffic.tracked.get_key_value(key)).collect()
+        self.records_governed_by(name).iter().filter_map(|key| self.traffic.layer.tracked.get_key_value(key)).collect()
     }
 
     /// Returns the status of a policy; `None` if there is no valid version of it.
@@ -182,7 +191,14 @@ impl Engine {
             Some((reason, message)) => condition(kind, true, reason, message),
             None => condition(kind, false, reason, message.to_owned()),
         };
-        let health = tracked.iter().filter_map(|(key, tracked)| {
+        let engines: Vec<_> = self.view_engines().collect();
+        let mut all: Vec<_> = tracked.iter().map(|(key, one)| (self, *key, *one)).collect();
+        for engine in &engines {
+            let own = engine.governed_by(name).into_iter();
+            let worse = own.filter(|(key, one)| tracked.get(key).is_none_or(|union| one.health() < union.health()));
+            all.extend(worse.map(|(key, one)| (&**engine, key, one)));
+        }
+        let health = all.into_iter().filter_map(|(engine, key, tracked)| {
             let (state, view) = (tracked.health(), &tracked.view);
             let (reason, message) = match state {
                 RecordHealthState::FailedOpen => {
@@ -199,7 +215,7 @@ impl Engine {
                 ),
                 RecordHealthState::Healthy => return None,
             };
-            Some((state, reason, format!("{key}: {message}")))
+            Some((state, reason, engine.with_view_name(format!("{key}: {message}"))))
         });
         let health: BTreeSet<_> = health.collect();
         let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
@@ -224,7 +240,7 @@ impl Engine {
         Some(PolicyReport {
             policy: policy.clone(),
             object: object.clone(),
-            status: policy_status_of(&tracked),
+            status: self.policy_health(name)?,
             conditions,
         })
     }
@@ -252,7 +268,7 @@ impl Engine {
         let now = self.context().policy_object(name);
         let now =
             now.map(|(object, policy)| ((object.created.is_none(), object.created, name.clone()), policy.clone()));
-        let Policies { by_record, indexed, .. } = &mut self.traffic.policies;
+        let Policies { by_record, indexed, .. } = &mut *self.traffic.policies;
         if let Some((rank, policy)) = indexed.remove(name) {
             for record in policy.records() {
                 if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
@@ -338,14 +354,16 @@ impl Engine {
                 continue;
             }
             // Sharing a host is no conflict, so nothing else would report this.
-            let owner =
-                state.claims.first().filter(|_| state.rules.shares_names).and_then(|one| self.owner_of(&one.name));
-            if let Some(owner) = owner.filter(|owner| self.governing_policy(owner) != Some(name)) {
+            let engines: Vec<_> = self.served().filter(|engine| engine.is_present(record)).collect();
+            let claim = state.claims.first().filter(|_| state.rules.shares_names);
+            let mut owners = engines.iter().filter_map(|engine| engine.owner_of(&claim?.name));
+            if let Some(owner) = owners.find(|owner| self.governing_policy(owner) != Some(name)) {
                 let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
                 let finding = warning(Reason::PolicyShadowed, message).field(field);
                 findings.push(("NameTaken", finding.help("attach the policy to the object that has the name")));
             }
-            let foreign = self.model.shared_host_of(record).filter(|shared| shared.namespace != name.namespace);
+            let mut shared = engines.iter().filter_map(|engine| engine.model.shared_host_of(record));
+            let foreign = shared.find(|shared| shared.namespace != name.namespace);
             let has_external = self.policy(name).is_some_and(|policy| !policy.spec.external_targets.is_empty());
             if let Some(owner) = foreign.filter(|_| has_external).map(|shared| &shared.namespace) {
                 let message = format!("has no effect on {record}, because only namespace {owner} may add addresses");
@@ -391,12 +409,6 @@ impl Engine {
         }
         findings
     }
-}
-
-fn policy_status_of(tracked: &BTreeMap<&RecordId, &Tracked>) -> PolicyStatus {
-    let records =
-        tracked.iter().map(|(key, one)| RecordHealth { record: RecordId::clone(key), view: one.view.clone() });
-    PolicyStatus { records: records.collect() }
 }
 
 /// The reason of the condition Conflict.

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
-    RecordId, Timestamp,
+    Timestamp,
     traffic::{AddressVerdict, Probe, ProbeResult},
 };
 
+use super::LayeredRecord;
 use crate::records::{Engine, Update};
 
 /// The probes of all records.
@@ -19,7 +20,7 @@ pub(super) struct Probes {
 
 #[derive(Debug, Default)]
 struct ProbeState {
-    users: BTreeSet<RecordId>,
+    users: BTreeSet<LayeredRecord>,
     result: Option<ProbeResult>,
     is_held_down: bool,
     is_announced: bool,
@@ -34,13 +35,13 @@ impl Probes {
         self.probes.get(key).is_some_and(|probe| probe.is_held_down)
     }
 
-    pub(super) fn add(&mut self, key: &Probe, user: &RecordId) {
+    pub(super) fn add(&mut self, key: &Probe, user: &LayeredRecord) {
         self.probes.entry(key.clone()).or_default().users.insert(user.clone());
         self.unsettled.insert(key.clone());
     }
 
     /// The probe keeps its result until [`Probes::settle`], because the user may return.
-    pub(super) fn remove(&mut self, key: &Probe, user: &RecordId) {
+    pub(super) fn remove(&mut self, key: &Probe, user: &LayeredRecord) {
         if let Some(probe) = self.probes.get_mut(key) {
             probe.users.remove(user);
             self.unsettled.insert(key.clone());
@@ -87,7 +88,7 @@ impl Engine {
                     .as_ref()
                     .is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason))
             {
-                records.extend(probe.users.iter().cloned());
+                records.extend(probe.users.iter().map(|(record, _)| record.clone()));
                 reasons.push((result.verdict != AddressVerdict::Failing, key.key.socket_address(), result.verdict));
             }
             probe.result = Some(result);

@@ -46,7 +46,9 @@ impl Engine {
         let listed: BTreeSet<_> = drains.iter().flat_map(|drain| self.records_in(&DrainScope::new(drain))).collect();
 
         let mut records = BTreeSet::new();
-        for (key, state) in &self.records {
+        // A record can supply a shared host in a view without doing so in the union.
+        let layers: Vec<_> = self.view_engines().chain(self.in_view(None)).collect();
+        for (key, state) in layers.iter().flat_map(|layer| layer.records.iter()) {
             // Only the simulation knows the region of an external target.
             let is_external = |pool| state.traffic.is_some() && !self.clusters.states.contains_key(pool);
             if state.usage.pools.iter().any(|pool| affected.contains(&*pool.name) || is_external(&pool.name))
@@ -57,8 +59,10 @@ impl Engine {
                 records.extend(backends.map(|name| RecordId::object(RecordKind::Service, name.clone())));
             }
         }
-        for name in self.claims.contested() {
-            records.extend(self.claimants(&name).into_iter().map(Claimant::key));
+        for layer in &layers {
+            for name in layer.claims.contested() {
+                records.extend(layer.claimants(&name).into_iter().map(Claimant::key));
+            }
         }
         self.simulator_with(self.model.subset(&records))
     }

@@ -24,6 +24,7 @@ use crate::{
     records::{
         Engine,
         compute::{Computed, LevelNames},
+        views::Presence,
     },
 };
 
@@ -194,6 +195,13 @@ impl Engine {
         let names: Vec<OwnerName> = state.claims.iter().map(|claim| &claim.name).filter(is_own).cloned().collect();
         let policy = self.governing_policy(key).cloned();
         (!names.is_empty()).then(|| RecordSummary { names, policy, usage: state.usage.clone() })
+    }
+
+    /// Whether a record has no address in one of this engine's views, but has one in another. That is no fault.
+    pub fn is_only_in_other_views(&self, key: &RecordId, view: &Self) -> bool {
+        let presence = view.records.get(key).map(|state| state.claimant.presence);
+        matches!(presence, Some(Presence::Empty | Presence::Elsewhere))
+            && self.view_engines().any(|other| other.is_present(key))
     }
 
     /// Returns the names of static records, of the DNSEndpoints of others and of ServiceImports.

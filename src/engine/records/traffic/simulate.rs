@@ -54,7 +54,7 @@ pub struct Simulation {
     /// The clusters and external targets that fail or are drained.
     #[schema(value_type = Vec<String>)]
     pub pools: BTreeSet<ClusterName>,
-    /// The affected names, by record.
+    /// The affected names, by view and record.
     pub names: Vec<SimulatedName>,
     /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
     #[schema(value_type = Vec<String>)]
@@ -110,6 +110,9 @@ pub struct SimulatedName {
     /// The name.
     #[schema(value_type = String)]
     pub name: OwnerName,
+    /// The view in which this happens. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
     /// `Kind namespace/name` of its record.
     pub record: String,
     /// The pools that answer now, after following CNAMEs.
@@ -169,12 +172,15 @@ pub struct UnknownLocation {
 
 /// The pools in the answers at a name for each family, each with whether it is healthy.
 type Answers = BTreeMap<(ClusterName, Family), bool>;
-type AllAnswers = BTreeMap<RecordId, RecordAnswers>;
+/// By record and the name of the view.
+type AllAnswers = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
 
 /// The answers at the names of one record.
 #[derive(Debug, Default)]
 struct RecordAnswers {
     names: BTreeMap<OwnerName, Answers>,
+    /// The members of the shared host that it leads.
+    members: Vec<RecordId>,
     ttl: Ttl,
     /// The pools whose addresses are all probed, each with the time that its check takes to fail.
     checked: BTreeMap<ClusterName, Duration>,
@@ -185,12 +191,14 @@ struct RecordAnswers {
 impl Engine {
     /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
     pub fn simulator(&self) -> Simulator {
-        self.simulator_with(self.model.clone())
+        self.simulator_with(Model::clone(&self.model))
     }
 
     pub(super) fn simulator_with(&self, model: Model) -> Simulator {
-        let mut copy = Self::new(self.options.clone()).with_traffic_options(self.traffic.options.clone());
-        copy.model = model;
+        let views: Vec<_> = self.configured_views.iter().map(|view| (**view).clone()).collect();
+        let mut copy =
+            Self::new(self.options().clone()).with_traffic_options(self.traffic_options().clone()).with_views(&views);
+        *copy.model = model;
         copy.traffic.is_simulated = true;
         // A simulation changes the entries of clusters, so they must not come from the report.
         let namespace = &self.options.system_namespace;
@@ -231,7 +239,10 @@ impl Simulator {
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         self.observe(&[]);
-        let pools: Vec<(Pool, bool)> = self.evaluations().flat_map(|(_, _, one)| self.with_health(one)).collect();
+        let mut pools = Vec::new();
+        for engine in self.0.served() {
+            pools.extend(evaluations(&engine).flat_map(|(_, _, one)| self.with_health(one)));
+        }
         let failed = self.select(&pools, clusters, regions)?;
         let addresses = |is_wanted: &dyn Fn(&Pool, bool) -> bool| -> BTreeSet<IpAddr> {
             pools
@@ -384,20 +395,15 @@ impl Simulator {
         Ok(selected)
     }
 
-    /// Computes every record.
-    fn evaluations(&self) -> impl Iterator<Item = (&RecordId, Computed, Evaluation)> {
-        self.0.records.keys().filter_map(|key| {
-            let mut computed = self.0.context().compute(key, false)?;
-            let evaluation = self.0.context().take_evaluation(&mut computed);
-            Some((key, computed, evaluation))
-        })
-    }
-
     /// Returns this server's answers at every name that a record holds and has a pool for.
     fn answers(&self) -> AllAnswers {
-        let (published, mut all) = (self.0.published(), BTreeMap::new());
-        for (key, computed, evaluation) in self.evaluations() {
-            let mut names = self.0.context().coverage(&evaluation, &computed);
+        self.0.served().flat_map(|engine| self.answers_in(&engine)).collect()
+    }
+
+    fn answers_in(&self, engine: &Engine) -> AllAnswers {
+        let (published, mut all) = (engine.published(), BTreeMap::new());
+        for (key, computed, evaluation) in evaluations(engine) {
+            let mut names = engine.context().coverage(&evaluation, &computed);
             let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Prefix(_)));
             names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
             let is_own = |name: &OwnerName| {
@@ -415,7 +421,9 @@ impl Simulator {
                     _ => None,
                 }));
             }
-            all.insert(key.clone(), record);
+            let shared = engine.model.shared_host_of(key).filter(|shared| shared.lead == *key);
+            record.members.extend(shared.into_iter().flat_map(|shared| shared.members.keys().cloned()));
+            all.insert((key.clone(), engine.view().map(|view| view.name.to_string())), record);
         }
         all
     }
@@ -478,17 +486,15 @@ impl Simulator {
         is_lost: impl Fn(&Answers) -> bool,
     ) -> Simulation {
         let scope = if let Cause::Drain(drain) = cause { Some(DrainScope::new(drain)) } else { None };
-        let is_covered = |record: &RecordId| {
-            let shared = self.0.model.shared_host_of(record).filter(|shared| shared.lead == *record);
-            let mut members = shared.into_iter().flat_map(|shared| shared.members.keys()).chain([record]);
-            scope.as_ref().is_none_or(|scope| members.any(|member| scope.covers(member)))
+        let is_covered = |key: &RecordId, members: &[RecordId]| {
+            scope.as_ref().is_none_or(|scope| members.iter().chain([key]).any(|member| scope.covers(member)))
         };
         let is_host = |pool: &&ClusterName| self.0.clusters.states.get(*pool).is_some_and(|state| state.fact().is_host);
         let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, Cause::Failure(_))).cloned();
         // Linked servers notice that a site is silent.
         let failed_host = failed_host.filter(|_| self.0.traffic.drains.shared.is_none());
         let (mut all, mut names) = (self.answers(), Vec::new());
-        let covered = || before.iter().filter(|(key, _)| is_covered(key));
+        let covered = || before.iter().filter(|((key, _), record)| is_covered(key, &record.members));
         let in_pools =
             covered().filter(|(_, record)| record.names.values().flat_map(pools_in).any(|pool| pools.contains(pool)));
         let longest_ttl = in_pools.map(|(_, record)| record.ttl).max().unwrap_or(0);
@@ -527,7 +533,8 @@ impl Simulator {
             let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
             names.push(SimulatedName {
                 name: name.clone(),
-                record: key.to_string(),
+                view: key.1.clone(),
+                record: key.0.to_string(),
                 before: pools_in(before).cloned().collect(),
                 after: pools_in(&after).cloned().collect(),
                 outcome,
@@ -537,10 +544,14 @@ impl Simulator {
                 move_seconds: time.and_then(|time| time.as_millis().div_ceil(1000).try_into().ok()),
             });
         }
-        names.sort_by_cached_key(|one| (one.record.clone(), one.name.label_count()));
-        let unresolved = all.into_iter().filter(|(key, _)| is_covered(key)).flat_map(|(_, record)| record.unresolved);
+        names.sort_by_cached_key(|one| (one.view.clone(), one.record.clone(), one.name.label_count()));
+        let unresolved = all
+            .into_iter()
+            .filter(|((key, _), record)| is_covered(key, &record.members))
+            .flat_map(|(_, record)| record.unresolved);
         let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
-        let unread = self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(workload, None)));
+        let unread =
+            self.0.unread_workloads().filter(|workload| is_covered(&RecordId::of_workload(workload, None), &[]));
         Simulation {
             pools: pools.clone(),
             names,
@@ -552,6 +563,15 @@ impl Simulator {
             estimates: Vec::new(),
         }
     }
+}
+
+/// Computes every record.
+fn evaluations(engine: &Engine) -> impl Iterator<Item = (&RecordId, Computed, Evaluation)> {
+    engine.records.keys().filter_map(|key| {
+        let mut computed = engine.context().compute(key, false)?;
+        let evaluation = engine.context().take_evaluation(&mut computed);
+        Some((key, computed, evaluation))
+    })
 }
 
 fn pools_in(answers: &Answers) -> impl Iterator<Item = &ClusterName> {
@@ -566,7 +586,7 @@ impl UnknownLocation {
 }
 
 impl Simulation {
-    /// Counts the names with an outcome.
+    /// Counts the names with an outcome, once for each view.
     pub fn count(&self, outcome: SimulatedOutcome) -> usize {
         self.names.iter().filter(|name| name.outcome == outcome).count()
     }

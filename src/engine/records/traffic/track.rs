@@ -19,7 +19,7 @@ use mcdns_model::{
 
 use super::{Evaluation, Traffic, drains::RecordEffect};
 use crate::{
-    records::{Engine, compute::Computed},
+    records::{Engine, compute::Computed, views::Presence},
     small::SmallMap,
 };
 
@@ -153,17 +153,18 @@ impl Evaluation {
 impl Traffic {
     /// Removes what a record had registered.
     pub(in crate::records) fn withdraw(&mut self, key: &RecordId, state: &RecordTraffic) {
-        state.probes.iter().for_each(|probe| self.probes.remove(probe, key));
-        state.effects.iter().for_each(|(drain, _)| self.drains.set_effect(drain, key, None));
+        let user = (key.clone(), self.layer.number);
+        state.probes.iter().for_each(|probe| self.probes.remove(probe, &user));
+        state.effects.iter().for_each(|(drain, _)| self.drains.set_effect(drain, &user, None));
         for service in &state.backends {
-            if self.backend_users.get_mut(service).is_some_and(|users| users.remove(key) && users.is_empty()) {
-                self.backend_users.remove(service);
+            if self.layer.backend_users.get_mut(service).is_some_and(|users| users.remove(key) && users.is_empty()) {
+                self.layer.backend_users.remove(service);
             }
         }
         if let Some(at) = state.deadline {
-            self.deadlines.remove(&(at, key.clone()));
+            self.layer.deadlines.remove(&(at, key.clone()));
         }
-        self.stale_names.extend(state.steered.keys().cloned());
+        self.layer.stale_names.extend(state.steered.keys().cloned());
         self.changes.policies.extend(state.policy.clone());
     }
 
@@ -171,19 +172,20 @@ impl Traffic {
     pub(in crate::records) fn enter(&mut self, key: &RecordId, state: Option<&mut RecordTraffic>) {
         let Some(state) = state else { return self.track(key, None) };
         self.track(key, state.policy.as_ref().zip(state.tracked.take().as_deref()));
-        state.probes.iter().for_each(|probe| self.probes.add(probe, key));
-        state.effects.iter().for_each(|(drain, effect)| self.drains.set_effect(drain, key, Some(effect.clone())));
+        let user = (key.clone(), self.layer.number);
+        state.probes.iter().for_each(|probe| self.probes.add(probe, &user));
+        state.effects.iter().for_each(|(drain, effect)| self.drains.set_effect(drain, &user, Some(effect.clone())));
         for service in &state.backends {
-            self.backend_users.entry(service.clone()).or_default().insert(key.clone());
+            self.layer.backend_users.entry(service.clone()).or_default().insert(key.clone());
         }
-        self.deadlines.extend(state.deadline.map(|at| (at, key.clone())));
-        self.stale_names.extend(state.steered.keys().cloned());
+        self.layer.deadlines.extend(state.deadline.map(|at| (at, key.clone())));
+        self.layer.stale_names.extend(state.steered.keys().cloned());
     }
 
     fn track(&mut self, key: &RecordId, now: Option<(&NamespacedName, &Tracked)>) {
         let before = match now {
-            Some((_, tracked)) => self.tracked.insert(key.clone(), tracked.clone()),
-            None => self.tracked.remove(key),
+            Some((_, tracked)) => self.layer.tracked.insert(key.clone(), tracked.clone()),
+            None => self.layer.tracked.remove(key),
         };
         let notable = |tracked: &Tracked| tracked.is_notable.then(|| tracked.view.clone());
         self.changes.memory |= before.as_ref().and_then(notable) != now.and_then(|(_, tracked)| notable(tracked));
@@ -197,14 +199,14 @@ impl Traffic {
 
     /// Forgets the views of records that are gone.
     pub(in crate::records) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
-        let before = self.tracked.len();
-        self.tracked.retain(|key, _| exists(key));
-        self.changes.memory |= self.tracked.len() < before;
+        let before = self.layer.tracked.len();
+        self.layer.tracked.retain(|key, _| exists(key));
+        self.changes.memory |= self.layer.tracked.len() < before;
     }
 
     /// The ready endpoints of a record as publishers and its status have them.
     pub(crate) fn damped(&self, key: &RecordId) -> Option<&BTreeMap<ClusterName, ReadyEndpoints>> {
-        self.tracked.get(key).map(|tracked| &tracked.damped)
+        self.layer.tracked.get(key).map(|tracked| &tracked.damped)
     }
 }
 
@@ -212,6 +214,18 @@ impl Engine {
     /// Returns what to keep of a computed record. One that is not in force probes nothing and blocks no drain.
     pub(in crate::records) fn record_traffic(&self, key: &RecordId, computed: &Computed) -> Option<RecordTraffic> {
         let evaluation = computed.traffic.as_deref().filter(|_| computed.in_force() && !computed.claims.is_empty())?;
+        if computed.presence == Presence::Elsewhere {
+            return None;
+        }
+        // The union of views answers nobody.
+        let is_served = self.layers.is_empty();
+        // Tiers that have no pool in a view have not failed there.
+        let lacks_first_tier = self.view().is_some()
+            && evaluation
+                .view
+                .all_tiers()
+                .filter_map(|tiers| tiers.active)
+                .all(|(_, last)| evaluation.pools.iter().all(|pool| pool.tier >= last));
         let (mut probes, mut refused) = (Vec::new(), Vec::new());
         for probe in evaluation.probes() {
             match self.traffic.options.limits.refusal(probe.key.socket_address()) {
@@ -226,15 +240,15 @@ impl Engine {
             kept_failing: evaluation.kept_failing.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
-            failed_over: evaluation.view.is_failed_over(&evaluation.pools),
+            failed_over: !lacks_first_tier && evaluation.view.is_failed_over(&evaluation.pools),
             is_notable: evaluation.is_notable(),
             damped: damped.unwrap_or(&evaluation.ready).clone(),
         };
         // Only the lead of a shared host has its policy, and so knows where the traffic can go.
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
-        let effects = evaluation.effects.iter().filter(|_| leads);
+        let effects = evaluation.effects.iter().filter(|_| leads && is_served);
         Some(RecordTraffic {
-            steered: self.steered_names(evaluation, computed).into(),
+            steered: if is_served { self.steered_names(evaluation, computed).into() } else { SmallMap::default() },
             proximity_regions: evaluation.proximity_regions(),
             refused,
             policy: evaluation.source.clone(),

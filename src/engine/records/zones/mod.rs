@@ -26,7 +26,7 @@ use mcdns_plan::Infrastructure;
 use super::wire::{NameMap, WireKey, address_rrsets};
 use crate::{
     options::{INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, ZoneOptions, default_soa},
-    store::{Model, SiteServers},
+    store::{Model, SiteServers, ViewedModel},
 };
 
 /// A Domain that counts.
@@ -88,7 +88,7 @@ pub(crate) struct Zones {
 impl Zones {
     /// Builds all zones. The zone `local` differs from site to site, so other sites are not its name servers.
     pub(crate) fn build(
-        model: &Model,
+        model: &ViewedModel,
         options: &Options,
         levels: &Levels,
         signed: BTreeSet<OwnerName>,
@@ -116,6 +116,9 @@ impl Zones {
                 None if local == Some(&apex) => list.push(zone(apex, here, set, options, &SiteServers::default())),
                 None => list.push(zone(apex, here, set, options, &model.reported.remote.servers)),
             }
+        }
+        for zone in list.iter_mut().filter(|zone| model.view.is_some() && !zone.is_presigned) {
+            zone.narrow_servers(|address| model.has_address(*address));
         }
         let by_apex = list.iter().enumerate().map(|(index, zone)| (zone.apex.clone(), index)).collect();
         let mut server_uses = NameMap::default();
@@ -317,6 +320,29 @@ impl ZoneInfo {
             self.server_names.insert(name.clone());
             self.generated.insert(name.clone(), rrsets);
         }
+    }
+
+    /// Keeps the generated addresses of name servers that are in a view, and the servers that have any. A view without
+    /// any keeps all, because its clients must reach the zone.
+    fn narrow_servers(&mut self, is_in_view: impl Fn(&IpAddr) -> bool) {
+        if !self.name_servers.iter().flat_map(|server| &server.addresses).any(&is_in_view) {
+            return;
+        }
+        let mut servers = std::mem::take(&mut self.name_servers);
+        servers.retain_mut(|server| {
+            let is_static =
+                self.static_zone.as_deref().is_some_and(|one| !static_addresses(one, &server.name).is_empty());
+            if is_static || server.addresses.is_empty() || !server.name.is_at_or_below(&self.apex) {
+                return true;
+            }
+            server.addresses.retain(&is_in_view);
+            self.generated.remove(&server.name);
+            self.apex_addresses.retain(|_| server.name != self.apex);
+            self.add_server(&server.name, &server.addresses);
+            !server.addresses.is_empty()
+        });
+        self.generated.insert(self.apex.clone(), vec![name_server_rrset(&servers)]);
+        self.name_servers = servers;
     }
 
     /// Addresses that the zone gives a name server, of its own or in static records; none if it has none.

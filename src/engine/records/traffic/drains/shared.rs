@@ -67,7 +67,7 @@ impl DrainCheckpoint {
 impl Engine {
     /// Sets the drains of linked sites for the next update; `None` without a link. Returns whether that changes any.
     pub fn set_shared_drains(&mut self, shared: Option<BTreeMap<Arc<str>, SharedDrain>>) -> bool {
-        let drains = &mut self.traffic.drains;
+        let drains = &mut *self.traffic.drains;
         let (old, new) = (drains.shared.as_ref(), shared.as_ref());
         let names = old.into_iter().chain(new).flat_map(BTreeMap::keys).chain(drains.states.keys());
         let changed = names.filter(|name| old.map(|all| all.get(*name)) != new.map(|all| all.get(*name)));

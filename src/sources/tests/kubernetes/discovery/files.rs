@@ -14,6 +14,7 @@ use mcdns_core::{
     model::Timestamp,
     records::{Engine, Options},
 };
+use mcdns_model::view::View;
 use mcdns_sources::directory::{self, Directory};
 use tempfile::TempDir;
 
@@ -27,14 +28,25 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn new(sources: &[SourceKind]) -> Self {
+        Self::with_views(sources, &[])
+    }
+
+    /// Like [`Self::new`], with views that have all addresses.
+    pub(super) fn with_views(sources: &[SourceKind], names: &[&str]) -> Self {
+        let views: Vec<_> =
+            names.iter().map(|&name| View { name: name.into(), clients: None, addresses: None }).collect();
         let sources = sources.iter().copied().collect();
-        Self::with(DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() })
+        Self::open(DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() }, &views)
     }
 
     pub(super) fn with(options: DiscoveryOptions) -> Self {
+        Self::open(options, &[])
+    }
+
+    fn open(options: DiscoveryOptions, views: &[View]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let directory = Directory::new(folder.path(), directory::Options::default()).with_discovery(&options);
-        let engine = Engine::new(Options::default()).with_discovery(options);
+        let engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
         let mut files = Self { folder, directory, engine, now: Timestamp(1_800_000_000_000) };
         files.put(
             "host/domain.yaml",
@@ -51,6 +63,14 @@ impl Files {
             files.put(&format!("host/{name}.yaml"), &cluster);
         }
         files
+    }
+
+    /// Reads everything into a new engine that has these views.
+    pub(super) fn restart(&mut self, views: &[mcdns_model::view::View]) {
+        let options = self.engine.discovery_options().clone();
+        self.directory = Directory::new(self.folder.path(), directory::Options::default()).with_discovery(&options);
+        self.engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
+        self.wait(0);
     }
 
     /// Writes a file and applies it.

@@ -1,0 +1,98 @@
+//! The model as one view sees it.
+
+use std::{
+    collections::BTreeMap,
+    net::IpAddr,
+    ops::{Deref, DerefMut},
+    sync::Arc,
+};
+
+use mcdns_dns::{RecordType, Rrset};
+use mcdns_model::{
+    ClusterName, LoadBalancerItem,
+    steering::Target,
+    view::{View, ViewNames},
+};
+
+use super::{Discovered, Exported, Model, SharedHost};
+use crate::shared::Shared;
+
+/// The model, with the view that its workloads are read in.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ViewedModel {
+    facts: Shared<Model>,
+    /// `None` has everything.
+    pub(crate) view: Option<Arc<View>>,
+    /// Derived from the exports in the view, by host.
+    pub(crate) shared_hosts: Shared<BTreeMap<Arc<str>, SharedHost>>,
+}
+
+impl ViewedModel {
+    /// Whether an object with this annotation is in the view.
+    pub(crate) fn admits(&self, views: Option<&ViewNames>) -> bool {
+        self.view.as_ref().is_none_or(|view| view.admits(views))
+    }
+
+    /// Whether the annotations of a workload put it in the view in any cluster.
+    pub(crate) fn admits_workload(&self, discovered: &Discovered) -> bool {
+        self.view.is_none() || discovered.clusters.values().any(|exports| self.admits_all(exports))
+    }
+
+    fn admits_all(&self, exports: &[Exported]) -> bool {
+        exports.iter().all(|one| self.admits(one.export.views.as_ref()))
+    }
+
+    pub(crate) fn has_address(&self, address: IpAddr) -> bool {
+        self.view.as_ref().is_none_or(|view| view.has_address(address))
+    }
+
+    /// Whether a load balancer has an address in the view; `None` if it or one of its host names has no address yet.
+    pub(crate) fn has_any(&self, items: &[LoadBalancerItem]) -> Option<bool> {
+        let targets = Target::all_in(items);
+        let mut answers = targets.iter().map(|target| {
+            target.addresses(&self.host_addresses).iter().map(|address| self.has_address(*address)).max()
+        });
+        let least = answers.clone().min()?;
+        answers.find(|answer| *answer == Some(true)).unwrap_or(least)
+    }
+
+    /// Whether all addresses of a load balancer are known to be outside the view.
+    pub(crate) fn excludes(&self, items: &[LoadBalancerItem]) -> bool {
+        self.view.is_some() && self.has_any(items) == Some(false)
+    }
+
+    /// Like [`Discovered::in_cluster`], among the exports in the view.
+    pub(crate) fn export_of<'d>(&self, discovered: &'d Discovered, cluster: &ClusterName) -> Option<&'d Exported> {
+        let exports = discovered.clusters.get(cluster).filter(|exports| self.admits_all(exports))?.iter();
+        Exported::first(exports.filter(|one| !one.export.is_placed || !self.excludes(&one.export.addresses)))
+    }
+
+    /// Removes the addresses outside the view from an RRset; `None` if no record is left.
+    pub(crate) fn narrow(&self, rrset: Rrset) -> Option<Rrset> {
+        if self.view.is_none() || !matches!(rrset.record_type, RecordType::A | RecordType::AAAA) {
+            return Some(rrset);
+        }
+        let data: Vec<_> = rrset.data().iter().filter(|data| self.has_encoded(data)).cloned().collect();
+        (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
+    }
+
+    /// Whether the data of an A or AAAA record is in the view.
+    pub(crate) fn has_encoded(&self, data: &[u8]) -> bool {
+        let ipv4 = <[u8; 4]>::try_from(data).map(IpAddr::from);
+        ipv4.or_else(|_| <[u8; 16]>::try_from(data).map(IpAddr::from)).is_ok_and(|address| self.has_address(address))
+    }
+}
+
+impl Deref for ViewedModel {
+    type Target = Model;
+
+    fn deref(&self) -> &Model {
+        &self.facts
+    }
+}
+
+impl DerefMut for ViewedModel {
+    fn deref_mut(&mut self) -> &mut Model {
+        &mut self.facts
+    }
+}

@@ -1,0 +1,164 @@
+//! Views: different addresses at one name for different clients (RFC 9499 section 6).
+
+use std::{collections::BTreeSet, net::IpAddr, str::FromStr, sync::Arc};
+
+use ipnet::IpNet;
+
+use crate::check::shorten;
+
+/// The annotation that confines an object to the views that it lists.
+pub const VIEW_ANNOTATION: &str = "mcdns.io/view";
+
+/// The views that an object is confined to. Never empty.
+pub type ViewNames = Arc<BTreeSet<Arc<str>>>;
+
+/// One entry of `serve.views`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct View {
+    /// Its name.
+    pub name: Arc<str>,
+    /// The source addresses that select it; `None` for all.
+    pub clients: Option<Vec<AddressRange>>,
+    /// The generated addresses that it has; `None` for all.
+    pub addresses: Option<Vec<AddressRange>>,
+}
+
+/// A set of addresses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AddressRange {
+    /// One network.
+    Network(IpNet),
+    /// The addresses that are not routed on the internet, except those for documentation.
+    Private,
+    /// All others.
+    Public,
+}
+
+/// Parses the value of [`VIEW_ANNOTATION`]. An invalid name is kept, so that a mistake exposes the object nowhere.
+pub fn parse_annotation(value: &str) -> Option<ViewNames> {
+    let names: BTreeSet<_> = value.split(',').map(str::trim).filter(|name| !name.is_empty()).map(Arc::from).collect();
+    (!names.is_empty()).then(|| Arc::new(names))
+}
+
+/// One line for each view, for digests. Releases compare them, so the text must not change.
+pub fn definitions<'a>(views: impl IntoIterator<Item = &'a View>) -> impl Iterator<Item = String> {
+    let show = |ranges: &Vec<AddressRange>| {
+        let sorted: BTreeSet<_> = ranges.iter().map(ToString::to_string).collect();
+        Vec::from_iter(sorted).join(",")
+    };
+    views.into_iter().enumerate().map(move |(index, View { name, clients, addresses })| {
+        let [clients, addresses] =
+            [clients, addresses].map(|ranges| ranges.as_ref().map_or_else(|| "all".into(), show));
+        format!("view {index} {name} {clients} {addresses}")
+    })
+}
+
+impl View {
+    /// Whether a query from this source address may get the view.
+    #[inline]
+    pub fn has_client(&self, address: IpAddr) -> bool {
+        contains(self.clients.as_deref(), address)
+    }
+
+    /// Whether a generated address belongs in the view.
+    pub fn has_address(&self, address: IpAddr) -> bool {
+        contains(self.addresses.as_deref(), address)
+    }
+
+    /// Whether an object with this annotation belongs in the view.
+    pub fn admits(&self, names: Option<&ViewNames>) -> bool {
+        names.is_none_or(|names| names.contains(&self.name))
+    }
+}
+
+#[inline]
+fn contains(ranges: Option<&[AddressRange]>, address: IpAddr) -> bool {
+    let address = address.to_canonical();
+    ranges.is_none_or(|ranges| {
+        ranges.iter().any(|range| match range {
+            AddressRange::Network(network) => network.contains(&address),
+            AddressRange::Private => is_private(address),
+            AddressRange::Public => !is_private(address),
+        })
+    })
+}
+
+fn is_private(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => {
+            // Clusters also use the shared (RFC 6598), the benchmarking (RFC 2544) and the reserved range.
+            matches!(address.octets(), [0 | 240.., ..] | [100, 64..128, ..] | [198, 18 | 19, ..])
+                || address.is_private()
+                || address.is_loopback()
+                || address.is_link_local()
+        }
+        // Only 2000::/3 is allocated for global unicast (RFC 4291 section 2.4).
+        IpAddr::V6(address) => address.segments()[0] >> 13 != 1,
+    }
+}
+
+impl FromStr for AddressRange {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let network = match text {
+            "private" => return Ok(Self::Private),
+            "public" => return Ok(Self::Public),
+            _ => text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)),
+        };
+        match network {
+            Ok(network) if network.addr() != network.addr().to_canonical() => {
+                Err(format!("`{text}` is an IPv4-mapped network; write it as an IPv4 network"))
+            }
+            Ok(network) if network != network.trunc() => {
+                Err(format!("`{text}` has host bits; write {} or {}", network.trunc(), network.addr()))
+            }
+            Ok(network) => Ok(Self::Network(network)),
+            Err(_) => Err(format!("`{}` is not `public`, `private` or a network such as 10.0.0.0/8", shorten(text))),
+        }
+    }
+}
+
+impl std::fmt::Display for AddressRange {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Network(network) => network.fmt(f),
+            Self::Private => f.write_str("private"),
+            Self::Public => f.write_str("public"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn has(range: &str, address: &str) -> bool {
+        contains(Some(&[range.parse().expect("a range")]), address.parse().expect("an address"))
+    }
+
+    #[test]
+    fn every_address_is_either_private_or_public() {
+        for address in ["10.1.2.3", "172.31.0.1", "100.127.0.1", "243.0.0.1", "fd00::1", "::1", "::ffff:192.168.0.1"] {
+            assert!(has("private", address) && !has("public", address), "{address}");
+        }
+        for address in ["172.32.0.1", "100.128.0.1", "192.0.2.1", "2001:db8::1", "::ffff:203.0.113.1"] {
+            assert!(has("public", address) && !has("private", address), "{address}");
+        }
+    }
+
+    #[test]
+    fn a_network_matches_mapped_addresses_and_must_be_exact() {
+        assert!(has("10.0.0.0/8", "::ffff:10.0.0.1") && has("10.0.0.1", "10.0.0.1") && !has("::/0", "10.0.0.1"));
+        for text in ["10.0.0.1/8", "::ffff:10.0.0.0/104", "Public", ""] {
+            assert!(text.parse::<AddressRange>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_misspelt_annotation_matches_no_view() {
+        let view = View { name: "internal".into(), clients: None, addresses: None };
+        let admits = |value| view.admits(parse_annotation(value).as_ref());
+        assert!(admits("") && admits("public, internal") && !admits("Internal") && !admits("public internal"));
+    }
+}
