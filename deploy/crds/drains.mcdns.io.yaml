@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "7"
+    mcdns.io/crd-version: "8"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -96,7 +96,7 @@ spec:
                   optionally after a kind, as in `HTTPRoute/shop/web`.
                 items:
                   pattern: >-
-                    ^((Service|Ingress|HTTPRoute|GRPCRoute|TLSRoute)/)?([a-z0-9]([-a-z0-9]*[a-z0-9])?/)?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    ^((Service|Ingress|HTTPRoute|GRPCRoute|TLSRoute|VirtualService|Route|IngressRoute)/)?([a-z0-9]([-a-z0-9]*[a-z0-9])?/)?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                   type: string
                 maxItems: 1000
                 type: array

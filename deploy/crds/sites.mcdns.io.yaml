@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "7"
+    mcdns.io/crd-version: "8"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns

@@ -46,7 +46,7 @@ mod verify;
 mod wire;
 mod zones;
 
-pub use settings::{HELP as SETTINGS_HELP, help as settings_help, overlap};
+pub use settings::{HELP as SETTINGS_HELP, help as settings_help, may_share_zone, overlap};
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -316,6 +316,10 @@ impl Publisher for Route53 {
 
     fn monitors(&self, set: &RecordSet) -> bool {
         policy::is_monitored(set)
+    }
+
+    fn registry(&self) -> Option<&TxtRegistry> {
+        Some(&self.registry)
     }
 
     fn lease_store(&self) -> Option<&dyn LeaseStore> {

@@ -170,6 +170,16 @@ pub fn overlap(one: &Value, other: &Value) -> Overlap {
     }
 }
 
+/// Whether two valid sections may choose the same hosted zone for an apex.
+#[doc(hidden)]
+pub fn may_share_zone(one: &Value, other: &Value) -> bool {
+    let (Ok(one), Ok(other)) = (Settings::read(one), Settings::read(other)) else { return false };
+    let (ids, other_ids) = (&one.zone_ids, &other.zone_ids);
+    one.overlap(&other) != Overlap::Nothing
+        && [false, true].into_iter().any(|private| one.zone_type.takes(private) && other.zone_type.takes(private))
+        && (ids.is_empty() || other_ids.is_empty() || ids.iter().any(|id| other_ids.contains(id)))
+}
+
 impl Settings {
     /// Reads the section.
     ///

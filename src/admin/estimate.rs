@@ -16,7 +16,7 @@ use mcdns_plan::{
     Content, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Standing, Urgency, active_targets,
     level, plan, type_family, urgencies,
 };
-use mcdns_publish::{Budget, Destination, EngineView, Publisher, RoutedName};
+use mcdns_publish::{Budget, Destination, EngineView, Publisher, PublisherViews, RoutedName};
 use mcdns_runtime::plural;
 
 /// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
@@ -45,20 +45,21 @@ pub(crate) fn simulate(
     scenario: &Scenario,
     until_unready: Duration,
     destinations: &[Destination],
+    views: &PublisherViews,
 ) -> Result<Simulation, UnknownLocation> {
     let limited = destinations.iter().filter(|one| one.publisher.budget().is_some());
     let zones: Vec<_> = limited.flat_map(|one| one.zones.iter().map(move |apex| (one, apex))).collect();
     let mut before = Vec::new();
     let simulation = simulator.apply(scenario, until_unready, &mut |engine| {
-        before.extend(zones.iter().map(|(destination, apex)| wanted_names(engine, destination, apex)));
+        before.extend(zones.iter().map(|(destination, apex)| wanted_names(engine, views, destination, apex)));
     })?;
     let is_failure = matches!(scenario, Scenario::Fail { .. });
     let failed_over = simulation.names.iter().filter(|one| is_failure && one.outcome == SimulatedOutcome::Moved);
-    let failed_over: BTreeSet<_> = failed_over.map(|one| &one.name).collect();
+    let failed_over: BTreeSet<_> = failed_over.map(|one| (one.view.as_deref(), &one.name)).collect();
 
     let mut planned = Vec::new();
     for ((destination, apex), before) in zones.into_iter().zip(before) {
-        let (publisher, after) = (&*destination.publisher, wanted_names(simulator.engine(), destination, apex));
+        let (publisher, after) = (&*destination.publisher, wanted_names(simulator.engine(), views, destination, apex));
         let translate = |name: &RoutedName| Some(publisher.translate_routed(name).ok()?.group);
         let (mut current, mut desired, mut automatic) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
         for owner in before.keys().chain(after.keys().filter(|owner| !before.contains_key(owner))) {
@@ -67,7 +68,7 @@ pub(crate) fn simulate(
                 continue;
             }
             let (old, new) = (old.and_then(translate), new.and_then(translate));
-            if failed_over.contains(owner)
+            if failed_over.contains(&(views.of(publisher.name()), owner))
                 && level(apex, owner).is_none()
                 && fails_over(publisher, apex, old.as_ref(), new.as_ref())
             {
@@ -92,9 +93,15 @@ pub(crate) fn simulate(
 }
 
 /// The names of a zone that depend on clusters, with the types that the publisher supports.
-fn wanted_names(engine: &Engine, destination: &Destination, apex: &OwnerName) -> BTreeMap<OwnerName, RoutedName> {
+fn wanted_names(
+    engine: &Engine,
+    views: &PublisherViews,
+    destination: &Destination,
+    apex: &OwnerName,
+) -> BTreeMap<OwnerName, RoutedName> {
     let capabilities = destination.publisher.capabilities();
-    let names = EngineView(engine, destination.empty_levels).routed(apex, None).into_iter().flatten();
+    let Some(engine) = views.engine(engine, destination.publisher.name()) else { return BTreeMap::new() };
+    let names = EngineView(&engine, destination.empty_levels).routed(apex, None).into_iter().flatten();
     let names = names.filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
         name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
         let wanted = capabilities.fit(name.wanted).ok()??;

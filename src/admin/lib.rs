@@ -47,6 +47,7 @@ mod site_metrics;
 mod sites;
 pub mod traffic;
 mod traffic_metrics;
+mod views;
 mod vitals;
 pub mod webhook_metrics;
 
@@ -61,7 +62,7 @@ use std::{
 use axum::http::StatusCode;
 use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
-use mcdns_publish::Destination;
+use mcdns_publish::{Destination, PublisherViews};
 use mcdns_runtime::{
     RuntimeHandle, State, faults,
     internal::{Commit, Subscriber},
@@ -86,6 +87,7 @@ pub mod internal {
         findings::ReportedFinding,
         site_metrics::collect_sites,
         sites::{SiteContact, SitePublisher, SiteSummary, Topology},
+        views::{ViewSummary, select_view},
     };
 }
 
@@ -108,6 +110,9 @@ pub struct Admin {
     pub until_unready: Duration,
     /// The entries of `publish.to`, for the estimates of simulations.
     pub destinations: Vec<Destination>,
+    /// Their views.
+    #[doc(hidden)]
+    pub publisher_views: PublisherViews,
     shared_index: index::SharedIndex,
     events: events::Events,
     /// Lets one simulation run at a time.
@@ -136,6 +141,7 @@ impl Admin {
             authority: Arc::default(),
             until_unready: Duration::ZERO,
             destinations: Vec::new(),
+            publisher_views: PublisherViews::default(),
             shared_index: index::SharedIndex::default(),
             events: events::Events::default(),
             simulations: Arc::new(Semaphore::new(1)),
@@ -204,7 +210,7 @@ impl Subscriber for AdminServer {
         self.admin.shared_index.note(commit, state);
         self.admin.events.note(commit);
         for update in commit.updates.iter().filter(|_| !commit.initial) {
-            self.admin.metrics.updated(commit.latency.as_secs_f64(), update.changes.len());
+            self.admin.metrics.updated(commit.latency.as_secs_f64(), views::changed_names(update).len());
         }
     }
 }

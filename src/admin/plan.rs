@@ -1,13 +1,13 @@
 //! The request and the response of `/plan`.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::PublishingEstimate;
 use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
 use mcdns_plan::{Plan, PlanReport, SkipReason};
-use mcdns_publish::{PublishError, Publisher, Publishing, Reviewed};
+use mcdns_publish::{PublishError, Publisher, PublisherViews, Publishing, Reviewed};
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -75,6 +75,8 @@ struct JsonReport<'a> {
     findings: &'a [Diagnostic],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     estimates: &'a [PublishingEstimate],
+    #[serde(skip_serializing_if = "PublisherViews::is_empty")]
+    views: &'a PublisherViews,
 }
 
 /// [`respond`], if anything is published.
@@ -121,9 +123,9 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
     }
     let findings = runtime.view(input_findings).await.unwrap_or_default();
     let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
-    let output = query.output;
+    let (output, views) = (query.output, publishing.views().clone());
     // A large plan must not delay the probes of the admin port.
-    let answer = tokio::task::spawn_blocking(move || render(&plans, &publishers, failed, findings, output));
+    let answer = tokio::task::spawn_blocking(move || render(&plans, &publishers, &views, failed, findings, output));
     answer.await.unwrap_or_else(|error| PlanAnswer {
         text: String::new(),
         failed: vec![error.to_string()],
@@ -144,6 +146,7 @@ fn input_findings(state: &State) -> Vec<Diagnostic> {
 pub fn render(
     plans: &[Plan],
     publishers: &[Arc<dyn Publisher>],
+    views: &PublisherViews,
     failed: Vec<(String, OwnerName, PublishError)>,
     mut findings: Vec<Diagnostic>,
     output: PlanFormat,
@@ -152,7 +155,13 @@ pub fn render(
     let line = |(publisher, apex, error)| OneLine(&format!("{publisher} {apex}: {error}")).to_string();
     let failed: Vec<String> = failed.into_iter().map(line).collect();
     let plain: Vec<Finding> = findings.iter().map(|one| one.finding.clone()).collect();
-    let report = PlanReport { plans, failed: &failed, findings: &plain };
+    let mut titled = Cow::Borrowed(plans);
+    for (index, Plan { publisher, .. }) in plans.iter().enumerate() {
+        if let Some(view) = views.of(publisher) {
+            titled.to_mut()[index].publisher = format!("{publisher} (view {view})");
+        }
+    }
+    let report = PlanReport { plans: &titled, failed: &failed, findings: &plain };
     let estimates = &estimate_plans(plans, publishers);
     let messages = describe_estimates(estimates);
     let text = match output {
@@ -163,7 +172,8 @@ pub fn render(
         }
         // Plans are plain data, which always has a JSON form.
         PlanFormat::Json => {
-            let report = JsonReport { report: PlanReport { findings: &[], ..report }, findings: &findings, estimates };
+            let report = PlanReport { plans, findings: &[], ..report };
+            let report = JsonReport { report, findings: &findings, estimates, views };
             serde_json::to_string_pretty(&report).unwrap_or_default() + "\n"
         }
     };

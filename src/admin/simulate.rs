@@ -104,9 +104,10 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
     });
     let (simulator, scenario, topology) = prepared.await??;
     let (until_unready, destinations) = (admin.until_unready, admin.destinations.clone());
+    let views = admin.publisher_views.clone();
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        topology.simulate(simulator, &scenario, until_unready, &destinations)
+        topology.simulate(simulator, &scenario, until_unready, &destinations, &views)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

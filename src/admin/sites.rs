@@ -8,7 +8,7 @@ use mcdns_model::{
     report::SiteReport,
     site::{Contact, Link, SiteName, SiteRole, operations::Publication},
 };
-use mcdns_publish::Destination;
+use mcdns_publish::{Destination, PublisherViews};
 use mcdns_sites::{Sites, transport::SILENCE};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -227,6 +227,7 @@ impl Topology {
         scenario: &Scenario,
         until_unready: Duration,
         destinations: &[Destination],
+        views: &PublisherViews,
     ) -> Result<Simulation, UnknownLocation> {
         let sites = match scenario {
             Scenario::Fail { clusters, regions } if !self.0.is_empty() => Some(self.survival(clusters, regions)),
@@ -234,7 +235,7 @@ impl Topology {
         };
         let loses_site = sites.as_ref().is_some_and(|sites| !sites.lost.is_empty());
         let until_unready = if loses_site { until_unready.max(SILENCE) } else { until_unready };
-        Ok(Simulation { sites, ..estimate::simulate(simulator, scenario, until_unready, destinations)? })
+        Ok(Simulation { sites, ..estimate::simulate(simulator, scenario, until_unready, destinations, views)? })
     }
 
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {

@@ -155,6 +155,6 @@ pub struct TrafficPolicyStatus {
 impl From<TrafficPolicyStatus> for PolicyStatus {
     fn from(TrafficPolicyStatus { conditions, observed_generation, records }: TrafficPolicyStatus) -> Self {
         let records = records.into_iter().map(|health| RecordStatus { health, ipv6: None }).collect();
-        Self { conditions, observed_generation, records }
+        Self { conditions, observed_generation, records, views: Vec::new() }
     }
 }

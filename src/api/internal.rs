@@ -105,6 +105,20 @@ pub struct PolicyStatus {
     /// The leader's view of each record that the policy governs. Zone transfers and publishers follow it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<RecordStatus>,
+    /// The same within each of the leader's `serve.views`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<ViewStatus>,
+}
+
+/// The verdicts and tiers within one of `serve.views`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ViewStatus {
+    /// The name of the view.
+    pub name: String,
+    /// Each record that the policy governs there.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub records: Vec<RecordStatus>,
 }
 
 /// The leader's view of one record.

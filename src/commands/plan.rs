@@ -7,14 +7,14 @@ use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, render};
 use mcdns_model::Timestamp;
 use mcdns_plan::GuardOptions;
-use mcdns_publish::{EngineSource, Limitation, PublishedZone, WithEngine};
+use mcdns_publish::{EngineSource, Limitation, PublishedZone, WithEngine, delegation::written_zones};
 use tokio::sync::watch;
 
 use super::{
     Outcome,
     admin_port::{AdminPort, SLOW},
     load,
-    publishers::destinations,
+    publishers::{destinations, publisher_views},
     small_runtime,
 };
 use crate::{
@@ -38,7 +38,7 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
 
 /// Plans from a directory against what is published now.
 fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
-    let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
+    let (destinations, _) = destinations(settings);
     let Some(manager) = &settings.publish.value.manager else {
         bail!("nothing is published\n  help: set publish.manager and publish.to in the settings");
     };
@@ -46,20 +46,26 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
     if let Some(to) = arguments.to.as_deref().filter(|to| !names.contains(to)) {
         bail!("there is no publisher {to}\n  help: the publishers are {}", names.join(", "));
     }
-    let engine = Arc::new(loaded.engine);
-    let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
+    let (engine, views) = (Arc::new(loaded.engine), publisher_views(settings));
     let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.diagnostics);
     let mut limitations = BTreeSet::new();
     small_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
         {
+            let (engine, views, name) = (engine.clone(), views.clone(), one.publisher.name().to_owned());
+            let with_engine: WithEngine = Arc::new(move |ask| {
+                if let Some(view) = views.engine(&engine, &name) {
+                    ask(&view);
+                }
+            });
             let source = EngineSource::new(with_engine.clone(), one.empty_levels);
-            for apex in &one.zones {
+            for apex in &written_zones(one) {
                 let (_, leadership) = watch::channel(false);
                 let (publisher, manager, guard) = (one.publisher.clone(), manager.clone(), GuardOptions::default());
                 let leadership = Arc::new(leadership);
                 let zone = PublishedZone::new(publisher, manager, apex.clone(), one.options, guard, leadership)
-                    .beside(one.neighbours());
+                    .beside(one.neighbours())
+                    .delegating(one);
                 match zone.preview(&source, Timestamp(0)).await {
                     Ok(plan) => plans.push(plan),
                     Err(error) => failed.push((one.publisher.name().to_owned(), apex.clone(), error)),
@@ -75,7 +81,7 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
     let publishers: Vec<_> = destinations.into_iter().map(|one| one.publisher).collect();
-    Ok(render(&plans, &publishers, failed, findings, format))
+    Ok(render(&plans, &publishers, &views, failed, findings, format))
 }
 
 fn ask(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {

@@ -3,31 +3,48 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::EmptyLevels;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::check::{Finding, FindingCode};
 use mcdns_plan::ManagerId;
-use mcdns_publish::{Destination, Neighbour, Overlap, Publisher};
+use mcdns_publish::{Destination, Neighbour, Overlap, Publisher, PublisherViews, delegation::parent};
 
-use crate::settings::{DestinationSettings, ProviderSection, PublishSettings, Settings};
+use super::publisher_keys::PublisherKeys;
+use crate::settings::{DestinationSettings, ProviderSection, Settings};
 
 /// Validates the provider sections, for [`Settings::resolve_with`].
 pub fn check_providers(settings: &Settings) -> Vec<Finding> {
-    destinations(&settings.publish.value, settings.empty_levels.value).1
+    destinations(settings).1
 }
 
-/// The destinations of the settings, in order; `empty_levels` is the default for entries that do not set it. Entries
-/// that their provider refuses are left out and reported as findings.
-pub(crate) fn destinations(settings: &PublishSettings, empty_levels: EmptyLevels) -> (Vec<Destination>, Vec<Finding>) {
+/// The destinations of the settings, in order. Entries that their provider refuses are reported as findings instead.
+pub(crate) fn destinations(settings: &Settings) -> (Vec<Destination>, Vec<Finding>) {
+    destinations_with(settings, &PublisherKeys::new(settings))
+}
+
+/// Like [`destinations`], with keys that may change later.
+pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (Vec<Destination>, Vec<Finding>) {
+    let (publish, empty_levels) = (&settings.publish.value, settings.empty_levels.value);
     let (mut accepted, mut findings) = (Vec::new(), Vec::new());
-    let Some(manager) = &settings.manager else { return (Vec::new(), findings) };
-    for (index, one) in settings.to.iter().enumerate() {
-        if let Some(why) = settings.to[..index].iter().find_map(|before| exclusion(before, one)) {
+    let Some(manager) = &publish.manager else { return (Vec::new(), findings) };
+    for (index, one) in publish.to.iter().enumerate() {
+        if let Some(why) = publish.to[..index]
+            .iter()
+            .find_map(|before| mixed_views(settings, before, one).or_else(|| exclusion(before, one)))
+        {
             findings.push(refusal(&one.provider, &why));
             continue;
         }
-        match publisher(one, manager) {
-            Ok(publisher) => accepted.push((one, publisher)),
+        if let Some(why) = delegation_fault(settings, one) {
+            findings.push(refusal(&one.provider, &why).field(format!("publish.to[{index}].delegate")));
+            continue;
+        }
+        match publisher(one, manager, keys) {
+            Ok(publisher) => {
+                if let Some(registry) = publisher.registry() {
+                    registry.delegate(settings.delegated_zones(&one.name));
+                }
+                accepted.push((one, publisher));
+            }
             Err(faults) => {
                 let mut faults: Vec<Finding> = faults.iter().map(|why| refusal(&one.provider, why)).collect();
                 // A key that cannot be read is missing too, which is said after that.
@@ -47,8 +64,18 @@ pub(crate) fn destinations(settings: &PublishSettings, empty_levels: EmptyLevels
     (accepted.iter().map(destination).collect(), findings)
 }
 
+/// The view of each publisher that has one.
+pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
+    let entries = settings.publish.value.to.iter();
+    entries.filter_map(|one| Some((one.name.clone(), settings.publisher_view(&one.name)?.to_owned()))).collect()
+}
+
 /// Makes one publisher. Each provider has a match arm here and reads its own section; it connects later.
-fn publisher(settings: &DestinationSettings, manager: &ManagerId) -> Result<Arc<dyn Publisher>, Vec<String>> {
+fn publisher(
+    settings: &DestinationSettings,
+    manager: &ManagerId,
+    keys: &PublisherKeys,
+) -> Result<Arc<dyn Publisher>, Vec<String>> {
     match settings.provider.word {
         "memory" => {
             let store = Store::new(settings.zones.iter().cloned());
@@ -56,6 +83,9 @@ fn publisher(settings: &DestinationSettings, manager: &ManagerId) -> Result<Arc<
         }
         "etcd" => mcdns_etcd::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
         "route53" => mcdns_route53::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
+        "rfc2136" => {
+            mcdns_rfc2136::publisher(&settings.name, &settings.zones, manager, &settings.provider.value, keys.lookup())
+        }
         "webhook" => mcdns_webhook::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
         word => Err(vec![format!("the provider {word} is not available in this version")]),
     }
@@ -75,6 +105,7 @@ fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
     match (one.word, other.word) {
         ("etcd", "etcd") => mcdns_etcd::overlap(&one.value, &other.value),
         ("route53", "route53") => mcdns_route53::overlap(&one.value, &other.value),
+        ("rfc2136", "rfc2136") => mcdns_rfc2136::overlap(&one.value, &other.value),
         ("webhook", "webhook") => mcdns_webhook::overlap(&one.value, &other.value),
         // Each entry in memory has a store to itself.
         _ => Overlap::Nothing,
@@ -88,6 +119,46 @@ fn exclusion(before: &DestinationSettings, one: &DestinationSettings) -> Option<
     let mut pairs = before.zones.iter().flat_map(|theirs| one.zones.iter().map(move |ours| (theirs, ours)));
     let (a, b) = pairs.find(|(a, b)| same_place && (within(a, b) || within(b, a)))?;
     Some(format!("{b} goes to the same place as {a} of `{}`; put both into one entry", before.name))
+}
+
+/// Why two entries with different views may write to one zone, which would expose one view to the clients of the other.
+fn mixed_views(settings: &Settings, before: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
+    let zone = one.zones.iter().find(|zone| before.zones.contains(zone))?;
+    let (is_shared, help) = match (before.provider.word, one.provider.word) {
+        ("route53", "route53") => (
+            mcdns_route53::may_share_zone(&before.provider.value, &one.provider.value),
+            "set zoneType or zoneIds in both entries, to different values",
+        ),
+        _ => (overlap(before, one) == Overlap::All, "give each view its own destination"),
+    };
+    (is_shared && settings.publisher_view(&before.name) != settings.publisher_view(&one.name))
+        .then(|| format!("`{}` has another view, and may publish {zone} to the same place; help: {help}", before.name))
+}
+
+/// Why an entry cannot keep the delegations that it names.
+fn delegation_fault(settings: &Settings, one: &DestinationSettings) -> Option<String> {
+    let delegated = settings.delegated_zones(&one.name);
+    delegated.iter().enumerate().find_map(|(index, zone)| {
+        if let Some(hidden) = one.zones.iter().find(|published| published.is_at_or_below(zone)) {
+            return Some(format!(
+                "the delegation of {zone} would hide the records of {hidden}; help: remove it from `zones`"
+            ));
+        }
+        if let Some(other) = delegated[..index].iter().find(|other| other.is_at_or_below(zone) || zone.is_below(other))
+        {
+            return Some(format!("{zone} overlaps {other}; help: list only the upper zone, and only once"));
+        }
+        let apex = parent(zone, &one.zones);
+        // Two entries would compete for one lease, or for the delegation.
+        let competes = |other: &&DestinationSettings| {
+            let mut theirs = settings.delegated_zones(&other.name).iter();
+            other.name != one.name
+                && overlap(other, one) == Overlap::All
+                && (other.zones.contains(&apex) || theirs.any(|cut| cut == zone || parent(cut, &other.zones) == apex))
+        };
+        let other = &settings.publish.value.to.iter().find(competes)?.name;
+        Some(format!("`{other}` also writes to {apex} in the same place; help: put both into one entry"))
+    })
 }
 
 /// What a provider says, `KEY: what is wrong; help: what would be right`, at the place of the key.
@@ -211,6 +282,16 @@ mod tests {
         assert!(error.contains("did you mean `lease`?"), "{error}");
     }
 
+    #[rstest]
+    #[case("zones: [a.test], delegate: [a.test]", "would hide the records of a.test")]
+    #[case("delegate: [b.a.test, a.test]", "a.test overlaps b.a.test")]
+    #[case("delegate: [a.example.com]", "`b` also writes to example.com")]
+    fn contradictory_delegations_are_refused(#[case] entry: &str, #[case] message: &str) {
+        let error =
+            resolved(&format!("{entry}, route53: {{}}"), "zones: [example.com], route53: {}").expect_err("refused");
+        assert!(error.to_string().contains(message) && error.to_string().contains("to[0].delegate"), "{error}");
+    }
+
     fn refused(text: &str) -> String {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, text).expect("written");
@@ -227,6 +308,6 @@ mod tests {
         );
         std::fs::write(&file, text).expect("written");
         let settings = Settings::resolve_with(Some(&file), std::iter::empty(), &Flags::default(), check_providers)?;
-        Ok(destinations(&settings.publish.value, settings.empty_levels.value).0)
+        Ok(destinations(&settings).0)
     }
 }

@@ -7,7 +7,7 @@ use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhoo
 use mcdns_engine::DeletionGuard;
 use mcdns_model::ResourceKind;
 use mcdns_probe::Prober;
-use mcdns_publish::{Destination, Leadership};
+use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
 use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
 use mcdns_sources::{
     inputs::{
@@ -21,7 +21,8 @@ use super::{
     Outcome,
     daemon::{Builder, initial_findings},
     host, kube_clients,
-    publishers::destinations,
+    publisher_keys::PublisherKeys,
+    publishers::{destinations_with, publisher_views},
     say_ignored,
 };
 use crate::{
@@ -40,13 +41,16 @@ pub(super) fn run(
         let progress = output.progress("reading the sources");
         let (leadership, ignored) = add_sources(&mut builder, settings).await?;
         add_prober(&mut builder, settings)?;
+        let keys = PublisherKeys::new(settings);
         // Settings with a refused entry do not get here.
-        let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
+        let (destinations, _) = destinations_with(settings, &keys);
+        builder.components.sources.push(Box::new(keys));
         let to: Vec<String> = destinations.iter().map(describe).collect();
         builder.admin.destinations.clone_from(&destinations);
+        builder.admin.publisher_views = publisher_views(settings);
         if let Some(manager) = settings.publish.value.manager.clone() {
             let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership);
-            builder.components.subscribers.push(Box::new(publishers));
+            builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }
         builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
         progress.set_message("computing names");
@@ -188,7 +192,8 @@ fn has_host(builder: &Builder) -> bool {
 }
 
 fn describe(destination: &Destination) -> String {
-    let zones: Vec<String> = destination.zones.iter().map(ToString::to_string).collect();
+    let mut zones: Vec<String> = destination.zones.iter().map(ToString::to_string).collect();
+    zones.extend(delegated_by(&*destination.publisher).iter().map(|zone| format!("delegation of {zone}")));
     format!("{} ({})", destination.publisher.name(), zones.join(", "))
 }
 

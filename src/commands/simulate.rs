@@ -13,7 +13,7 @@ use super::{
     Outcome,
     admin_port::{AdminPort, SLOW},
     live, load,
-    publishers::destinations,
+    publishers::{destinations, publisher_views},
 };
 use crate::{
     args::{self, Simulate},
@@ -54,12 +54,13 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
 
 /// Simulates without a server, with the publishers of the settings.
 pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, settings: &Settings) -> Result<Simulation> {
-    let (destinations, _) = destinations(&settings.publish.value, settings.empty_levels.value);
+    let (destinations, _) = destinations(settings);
     Ok(Topology::of(sites).simulate(
         engine.simulator(),
         scenario,
         settings.kubernetes.until_unready(),
         &destinations,
+        &publisher_views(settings),
     )?)
 }
 
@@ -77,24 +78,22 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             _ => output.paint(Paint::Bad, "no healthy target"),
         };
         let ttl = one.ttl.map_or_else(|| "-".to_owned(), |ttl| ttl.to_string());
-        vec![one.name.to_string(), list(&one.before), list(&one.after), result, ttl, one.timing()]
+        let cells = [one.name.to_string(), list(&one.before), list(&one.after), result, ttl, one.timing()];
+        one.view.iter().cloned().chain(cells).collect::<Vec<_>>()
     };
     let rows: Vec<_> = simulation.names.iter().map(row).collect();
     match format {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(simulation)? + "\n"))?,
         args::Output::Text if rows.is_empty() => {}
         args::Output::Text => {
-            output.print(&output.table(&["NAME", "BEFORE", "AFTER", "RESULT", "TTL", "WITHIN"], &rows))?;
+            let heads = ["VIEW", "NAME", "BEFORE", "AFTER", "RESULT", "TTL", "WITHIN"];
+            output.print(&output.table(&heads[usize::from(simulation.names[0].view.is_none())..], &rows))?;
         }
     }
-    let mut summary = vec![format!("{} would move", plural(simulation.count(SimulatedOutcome::Moved), "name"))];
-    for (outcome, what) in
-        [(SimulatedOutcome::Kept, "would not"), (SimulatedOutcome::NoHealthyTarget, "would have no healthy target")]
-    {
-        summary
-            .extend(Some(simulation.count(outcome)).filter(|count| *count > 0).map(|count| format!("{count} {what}")));
+    let views = simulation.names.chunk_by(|one, other| one.view == other.view);
+    for names in views.chain(rows.is_empty().then_some(&[][..])) {
+        output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary(names)));
     }
-    output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary.join(", ")));
     for (text, is_warning) in simulation.sites.iter().flat_map(Survival::sentences) {
         output.say(&format!("{}{}", if is_warning { "warning: " } else { "" }, OneLine(&text)));
     }
@@ -129,6 +128,19 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
         ));
     }
     Ok(())
+}
+
+/// Counts the outcomes of the names of one view.
+fn summary(names: &[SimulatedName]) -> String {
+    let count = |outcome| names.iter().filter(|name| name.outcome == outcome).count();
+    let mut parts = vec![format!("{} would move", plural(count(SimulatedOutcome::Moved), "name"))];
+    for (outcome, what) in
+        [(SimulatedOutcome::Kept, "would not"), (SimulatedOutcome::NoHealthyTarget, "would have no healthy target")]
+    {
+        parts.extend(Some(count(outcome)).filter(|count| *count > 0).map(|count| format!("{count} {what}")));
+    }
+    let view = names.first().and_then(|name| name.view.as_ref());
+    parts.join(", ") + &view.map(|view| format!(" (view {})", OneLine(view))).unwrap_or_default()
 }
 
 fn list(names: &BTreeSet<ClusterName>) -> String {

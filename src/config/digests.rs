@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_answer::clients::stable_hash;
 use mcdns_engine::EmptyLevels;
-use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector};
+use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector, view::definitions};
 
 use super::{Grant, Settings, ZoneSettings};
 
@@ -15,7 +15,12 @@ type Lines = BTreeSet<String>;
 
 /// Returns the digest of each topic.
 pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
-    topics(settings).iter().map(|(topic, lines)| ((*topic).to_owned(), digest(lines))).collect()
+    // Sites compare only the topics that both have, and may have different publishers.
+    let publishers = settings.publish.value.to.iter().filter_map(|one| {
+        Some((format!("view of publisher {}", one.name), [settings.publisher_view(&one.name)?.to_owned()].into()))
+    });
+    let topics = topics(settings).into_iter().map(|(topic, lines)| (topic.to_owned(), lines));
+    topics.chain(publishers).map(|(topic, lines)| (topic, digest(&lines))).collect()
 }
 
 fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
@@ -37,7 +42,9 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
         ("zones", settings.zones.iter().flat_map(zone).collect()),
         ("signing", signing.collect()),
         ("updates", updates.collect()),
-        ("answers", answers.into()),
+        // A release without views lacks their topic.
+        ("answers", answers.into_iter().chain(settings.views().first().map(|_| "views".to_owned())).collect()),
+        ("views", definitions(settings.views()).collect()),
     ]
 }
 
@@ -106,6 +113,25 @@ mod tests {
         let (default, changed) = (settings("").site_options().settings, settings(text).site_options().settings);
         let topics: Vec<_> = default.keys().filter(|topic| default[*topic] != changed[*topic]).collect();
         assert_eq!(topics, expected.as_slice());
+    }
+
+    #[rstest]
+    #[case("[private, 192.0.2.0/24]", "[192.0.2.0/24, private]", &[])]
+    #[case("name: vpc, view: a", "name: other, view: b", &[])]
+    #[case("view: a", "view: b", &["view of publisher vpc"])]
+    #[case("[public]", "[private]", &["views"])]
+    #[case("192.0.2.0/24", "192.0.2.0/25", &["views"])]
+    fn views_and_those_of_common_publishers_are_compared(
+        #[case] from: &str,
+        #[case] to: &str,
+        #[case] expected: &[&str],
+    ) {
+        let text = "serve: {views: [{name: a, clients: [private, 192.0.2.0/24]}, {name: b, addresses: [public]}]}
+publish: {manager: prod, to: [{name: vpc, view: a, zones: [example.com], memory: {}}]}";
+        let (own, other) = (of(&settings(text)), of(&settings(&text.replace(from, to))));
+        let topics: Vec<_> = own.keys().filter(|key| other.get(*key).is_some_and(|one| *one != own[*key])).collect();
+        assert_eq!(topics, expected);
+        assert_ne!(own["answers"], of(&settings(""))["answers"]);
     }
 
     #[test]

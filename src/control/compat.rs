@@ -173,7 +173,7 @@ pub fn record_objects(
     endpoint_groups: &[String],
     further: Vec<Condition>,
 ) -> Option<RecordObjects> {
-    desired::objects_of(engine, &key.into(), endpoint_groups, further)
+    desired::objects_of(engine, None, &key.into(), endpoint_groups, further)
 }
 
 /// The objects to write for an invalid record: those of its last valid state, if one is known, with the condition

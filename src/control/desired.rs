@@ -14,7 +14,7 @@ use mcdns_api::{
     List, LoadBalancerIngress, LoadBalancerStatus, Metadata, OwnerReference, ServiceDnsRecord, ServiceDnsRecordSpec,
     ServiceDnsRecordStatus,
 };
-use mcdns_engine::{ClusterEntry, EndpointRrset, Engine, RecordCondition};
+use mcdns_engine::{ClusterEntry, EndpointRrset, Engine, RecordCondition, ViewEngine};
 use mcdns_model::{ClusterName, NamespacedName, Object, RecordId, RecordKind, Requester, Resource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -123,10 +123,16 @@ pub struct Warning {
     pub message: String,
 }
 
+/// Returns the view that DNSEndpoints hold: the one with this name, by default the last. It is never the union of views.
+pub(crate) fn endpoint_view<'e>(engine: &'e Engine, name: Option<&str>) -> Option<ViewEngine<'e>> {
+    engine.in_view(engine.views().last().map(|last| name.unwrap_or(&last.name)))
+}
+
 /// The objects to write for one record; none if there is no such record object. This is the usual implementation of
 /// [`DesiredState::objects`]. `further` are conditions that do not come from the engine, without times.
 pub(crate) fn objects_of(
     engine: &Engine,
+    view: Option<&str>,
     key: &RecordId,
     endpoint_groups: &[String],
     further: Vec<Condition>,
@@ -163,8 +169,10 @@ pub(crate) fn objects_of(
         status["pools"] = traffic::wire::pools(&pools);
     }
     let record = with_status(key, &status);
-    let endpoints = endpoint_of(engine, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
-    let unsettled = engine.awaits_resolver(key);
+    // Other servers compute every view from the status, so only the DNSEndpoints are confined to one.
+    let view = endpoint_view(engine, view)?;
+    let endpoints = endpoint_of(&view, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
+    let unsettled = view.awaits_resolver(key);
     Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings })
 }
 
@@ -307,10 +315,17 @@ fn is_warning(condition: &RecordCondition) -> bool {
 /// Every object that the host should contain: DNSEndpoints in each of these API groups, then records with status, each
 /// kind sorted by namespace and name.
 pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObject> {
+    host_objects_in(engine, None, endpoint_groups)
+}
+
+/// Like [`host_objects`], with the DNSEndpoints of this view.
+#[doc(hidden)]
+pub fn host_objects_in(engine: &Engine, view: Option<&str>, endpoint_groups: &[String]) -> List<HostObject> {
+    let view = endpoint_view(engine, view);
     let keys: Vec<&RecordId> = engine.record_ids().collect();
     let mut workloads = BTreeSet::new();
     let once = keys.iter().filter(|key| key.workload().is_none_or(|workload| workloads.insert(workload)));
-    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(engine, key)).collect();
+    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(view.as_deref()?, key)).collect();
     endpoints.sort_by(|a, b| (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name)));
     let in_groups = endpoints.iter().flat_map(|endpoint| in_groups(endpoint, endpoint_groups));
     // Keys sort ingress records before service records, as their kinds do.
@@ -328,7 +343,8 @@ pub(crate) fn endpoint_of(engine: &Engine, key: &RecordId) -> Option<DnsEndpoint
     if let Some(workload) = key.workload() {
         return workload_endpoint(engine, &workload.endpoint_name());
     }
-    let rrsets = engine.endpoints_of(key)?;
+    // The DNSEndpoint of a record outside the view is emptied.
+    let rrsets = engine.endpoints_of(key).unwrap_or_default();
     let object = engine.record_object(key)?;
     if object.is_remote() {
         return workload_endpoint(engine, &key.system_endpoint_name());
@@ -487,7 +503,7 @@ mod tests {
         let mut engine = Engine::new(Options::default());
         let record = Arc::new(Object::new(Resource::IngressRecord(IngressRecordFact::default())));
         engine.load(&[Observation { key: key.object_key().expect("a record object"), object: Some(record) }], None);
-        let known = objects_of(&engine, &key, &["multiclusterdns.kubefed.io".to_owned()], Vec::new());
+        let known = objects_of(&engine, None, &key, &["multiclusterdns.kubefed.io".to_owned()], Vec::new());
         let known = with_refusal(known, &key, "WrongObject", "spec.hosts: must be a list");
         assert_eq!((known.endpoints.len(), known.unsettled), (1, false));
         let message = "spec.hosts: must be a list; its last valid state stays in force";

@@ -20,7 +20,8 @@ use crate::{
     compat,
     discovery::{GatewayDetails, HostBackends},
     resource::{Content, Sharing},
-    traffic::TierState,
+    traffic::{RecordHealth, TierState},
+    view::ViewNames,
 };
 
 macro_rules! stored_as {
@@ -74,8 +75,12 @@ pub struct StoredObject {
     /// For the records of a policy's status, by index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ipv6_tiers: Vec<(usize, Box<TierState>)>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    status_views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sharing: Option<Arc<Sharing>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    views: Option<ViewNames>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -128,6 +133,7 @@ impl StoredObject {
                 Arc::make_mut(object).details = self.gateway_details.as_deref().cloned().unwrap_or_default();
             }
             Resource::PolicyStatus(status) => {
+                status.views.clone_from(&self.status_views);
                 for (index, tiers) in &self.ipv6_tiers {
                     if let Some(record) = status.records.get_mut(*index) {
                         record.view.ipv6 = Some(tiers.clone());
@@ -137,13 +143,14 @@ impl StoredObject {
             _ => {}
         }
         let (uid, origin, sharing) = (uid.clone(), origin.clone(), self.sharing.clone());
-        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, sharing })
+        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, views: self.views.clone(), sharing })
     }
 }
 
 impl From<&Object> for StoredObject {
     fn from(object: &Object) -> Self {
-        let Object { ref resource, created, object_generation, ref uid, ref origin, ttl, ref sharing } = *object;
+        let Object { ref resource, created, object_generation, ref uid, ref origin, ttl, ref views, ref sharing } =
+            *object;
         Self {
             fact: resource.into(),
             created,
@@ -151,6 +158,7 @@ impl From<&Object> for StoredObject {
             uid: uid.clone(),
             origin: origin.clone(),
             ttl,
+            views: views.clone(),
             sharing: sharing.clone(),
             policy_ttl: if let Resource::TrafficPolicy(policy) = resource { policy.ttl } else { None },
             retry_interval: if let Resource::TrafficPolicy(policy) = resource { policy.retry_interval } else { None },
@@ -160,6 +168,7 @@ impl From<&Object> for StoredObject {
                 Resource::Gateway(one) if one.details != GatewayDetails::default() => Some(one.details.clone().into()),
                 _ => None,
             },
+            status_views: if let Resource::PolicyStatus(status) = resource { status.views.clone() } else { [].into() },
             ipv6_tiers: if let Resource::PolicyStatus(status) = resource {
                 let records = status.records.iter().enumerate();
                 records.filter_map(|(index, record)| Some((index, record.view.ipv6.clone()?))).collect()

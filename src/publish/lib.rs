@@ -16,6 +16,8 @@ pub mod battery;
 mod budget;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
+#[doc(hidden)]
+pub mod delegation;
 mod driver;
 mod error;
 mod inbox;
@@ -29,6 +31,7 @@ mod review;
 mod routed;
 mod section;
 mod together;
+mod views;
 mod zone;
 
 pub use apply::{Applied, apply_changes};
@@ -45,4 +48,6 @@ pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
 pub use section::{Overlap, read_section};
 pub use together::{Destination, EngineSource, EngineView, Publishing, ReportChanges, WithEngine};
+#[doc(hidden)]
+pub use views::PublisherViews;
 pub use zone::{Neighbour, PublishedZone, Quarantined, Scope, Step, WantedSource};

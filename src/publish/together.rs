@@ -11,13 +11,14 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, Update};
-use mcdns_model::{check::shorten, site::SiteName, steering::Target};
+use mcdns_model::{RecordId, check::shorten, site::SiteName, steering::Target};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Leadership, Limitation, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, Reviewed,
-    RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    Leadership, Limitation, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, PublisherViews,
+    Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView, ZoneLease},
     start,
 };
@@ -72,6 +73,7 @@ pub struct Publishing {
     zones: Vec<(String, OwnerName, ZoneHandle)>,
     /// The publishers that can publish host names as aliases.
     with_aliases: BTreeSet<String>,
+    views: PublisherViews,
 }
 
 /// Reports when the state of some zone of a [`Publishing`] changes.
@@ -139,7 +141,8 @@ impl EngineView<'_> {
     }
 
     fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
-        let mut names = self.0.apexes().any(|known| known == apex).then(names)?;
+        // The union of views is never published.
+        let mut names = (self.0.views().is_empty() && self.0.apexes().any(|known| known == apex)).then(names)?;
         names.retain(|wanted| self.1 == EmptyLevels::Climb || !self.0.is_empty_level(wanted));
         Some(names)
     }
@@ -160,6 +163,10 @@ impl WantedSource for EngineSource {
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         self.ask(|engine| EngineView(engine, self.empty_levels).routed(apex, owners))?
+    }
+
+    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
+        self.ask(|engine| Delegation::of(engine, zone, None))?
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
@@ -195,7 +202,7 @@ impl Publishing {
         guard: GuardOptions,
         timing: Timing,
     ) -> Self {
-        Self::start_at_site(destinations, manager, source, leadership, guard, timing, None)
+        Self::start_at_site(destinations, manager, |one| source(one.empty_levels), leadership, guard, timing, None)
     }
 
     /// Like [`Publishing::start_with`]. With a view of the sites, each zone is subject to its lease.
@@ -203,7 +210,7 @@ impl Publishing {
     pub fn start_at_site(
         destinations: Vec<Destination>,
         manager: &ManagerId,
-        source: impl Fn(EmptyLevels) -> Arc<dyn WantedSource>,
+        source: impl Fn(&Destination) -> Arc<dyn WantedSource>,
         leadership: &Arc<dyn Leadership>,
         guard: GuardOptions,
         timing: Timing,
@@ -213,13 +220,14 @@ impl Publishing {
         let with_aliases = with_aliases.map(|publisher| publisher.name().to_owned()).collect();
         let mut started = Vec::new();
         for destination in &destinations {
-            let Destination { ref publisher, ref zones, options, empty_levels, .. } = *destination;
+            let Destination { ref publisher, options, .. } = *destination;
             let comparing = Arc::new(Semaphore::new(1));
-            let source = source(empty_levels);
-            for apex in zones {
+            let source = source(destination);
+            for apex in &written_zones(destination) {
                 let (manager, leadership) = (manager.clone(), leadership.clone());
                 let mut zone = PublishedZone::new(publisher.clone(), manager, apex.clone(), options, guard, leadership)
-                    .beside(destination.neighbours());
+                    .beside(destination.neighbours())
+                    .delegating(destination);
                 if let Some(view) = view {
                     let lease = ZoneLease::new(publisher.clone(), apex.clone(), zone.leadership().clone());
                     lease.set_view(view.clone());
@@ -229,7 +237,20 @@ impl Publishing {
                 started.push((publisher.name().to_owned(), apex.clone(), handle));
             }
         }
-        Self { destinations, zones: started, with_aliases }
+        Self { destinations, zones: started, with_aliases, views: PublisherViews::default() }
+    }
+
+    /// Sets the views that the sources of names read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_views(self, views: PublisherViews) -> Self {
+        Self { views, ..self }
+    }
+
+    /// The view of each publisher.
+    #[doc(hidden)]
+    pub fn views(&self) -> &PublisherViews {
+        &self.views
     }
 
     /// Reports the result of observations. `engine` must have processed them already; call this before it is read again.
@@ -237,10 +258,12 @@ impl Publishing {
         if self.zones.is_empty() {
             return;
         }
-        let changed = engine.names_changed_by(update);
-        for (_, apex, handle) in &self.zones {
-            if let Some(changed) = changed.get(apex) {
-                handle.changed(changed);
+        for engine in engine.served() {
+            let changed = engine.names_changed_by(update);
+            for (publisher, apex, handle) in self.published() {
+                if let Some(changed) = changed.get(apex).filter(|_| self.views.reads(&engine, publisher)) {
+                    handle.changed(changed);
+                }
             }
         }
     }
@@ -310,7 +333,11 @@ impl Publishing {
     /// apex: held changes with such a checksum are released, once. See [`ZoneHandle::offer`].
     pub fn offer(&self, checksums: &BTreeMap<OwnerName, &str>) {
         for (_, apex, handle) in &self.zones {
-            handle.offer(checksums.get(apex).copied());
+            // The Domain of a delegated zone can release changes in its parent.
+            let mut offers =
+                [apex].into_iter().chain(&handle.cuts.zones).filter_map(|zone| checksums.get(zone).copied());
+            let is_held = |offer: &&str| handle.report.borrow().held.iter().any(|held| held.checksum == *offer);
+            handle.offer(offers.clone().find(is_held).or_else(|| offers.next()));
         }
     }
 
@@ -324,7 +351,7 @@ impl Publishing {
     /// Like [`Publishing::in_force`], for each publisher and zone. A wait ends only at the site that publishes there.
     #[doc(hidden)]
     pub fn in_force_each(&self, drained: &DrainedNames) -> Vec<(String, OwnerName, BoxFuture<'static, Ttl>)> {
-        let waits = self.zones.iter().filter_map(|(publisher, apex, handle)| {
+        let waits = self.published().filter_map(|(publisher, apex, handle)| {
             let (handle, names) = (handle.clone(), drained.names.get(apex)?.clone());
             let has_aliases = drained.has_host_names && self.with_aliases.contains(publisher);
             let wait = async move {
@@ -363,8 +390,24 @@ impl Publishing {
     /// The conditions of a record with these names, as `Published.<publisher>`: for each publisher of one of the names'
     /// zones, the worst condition.
     pub fn conditions(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeMap<String, PublishedCondition> {
+        self.conditions_at(names, |_| true)
+    }
+
+    /// Like [`Publishing::conditions`], with the names that the record has in each publisher's view.
+    #[doc(hidden)]
+    pub fn record_conditions(&self, engine: &Engine, record: &RecordId) -> BTreeMap<String, PublishedCondition> {
+        let in_view =
+            |view: &Engine| self.conditions_at(&view.names_by_zone(record), |one| self.views.reads(view, one));
+        engine.served().flat_map(|view| in_view(&view)).collect()
+    }
+
+    fn conditions_at(
+        &self,
+        names: &BTreeMap<OwnerName, Vec<OwnerName>>,
+        includes: impl Fn(&str) -> bool,
+    ) -> BTreeMap<String, PublishedCondition> {
         let mut conditions: BTreeMap<String, PublishedCondition> = BTreeMap::new();
-        for (publisher, apex, handle) in &self.zones {
+        for (publisher, apex, handle) in self.published().filter(|(publisher, ..)| includes(publisher)) {
             let Some(names) = names.get(apex) else { continue };
             let condition = handle.report().borrow().condition(names);
             let rank =
@@ -379,9 +422,13 @@ impl Publishing {
 
     /// The conditions of the Domain of a zone, as `Published.<publisher>`.
     pub fn zone_conditions(&self, apex: &OwnerName) -> BTreeMap<String, PublishedCondition> {
-        let zones = self.zones.iter().filter(|(_, zone, _)| zone == apex);
+        let zones = self.published().filter(|(_, zone, _)| zone == apex);
+        let zones = zones.chain(self.zones.iter().filter(|(_, _, handle)| handle.cuts.zones.contains(apex)));
         let condition = |handle: &ZoneHandle| {
-            let own = handle.report().borrow().zone_condition();
+            let own = match &*handle.report.borrow() {
+                report if report.zone == *apex => report.zone_condition(),
+                parent => parent.delegation_condition(apex),
+            };
             match handle.lease.as_ref().map(ZoneLease::status) {
                 Some(LeaseStatus { holder: Some(holder), is_held: false, error: None, .. }) => PublishedCondition {
                     status: "Unknown",
@@ -392,6 +439,27 @@ impl Publishing {
             }
         };
         zones.map(|(publisher, _, handle)| (format!("Published.{publisher}"), condition(handle))).collect()
+    }
+
+    /// Each managed delegation: its publisher, the zone, and the task of the parent.
+    #[doc(hidden)]
+    pub fn delegations(&self) -> impl Iterator<Item = (&str, &OwnerName, &ZoneHandle)> {
+        let zones = self.zones.iter();
+        zones.flat_map(|(name, _, handle)| handle.cuts.zones.iter().map(move |zone| (name.as_str(), zone, handle)))
+    }
+
+    /// The reports of the publishers that have this zone in `zones`.
+    #[doc(hidden)]
+    pub fn reports_of(&self, apex: &OwnerName) -> Vec<ZoneReport> {
+        self.published()
+            .filter(|(_, zone, _)| zone == apex)
+            .map(|(_, _, handle)| handle.report.borrow().clone())
+            .collect()
+    }
+
+    /// The zones, without the parents that hold only delegations.
+    fn published(&self) -> impl Iterator<Item = &(String, OwnerName, ZoneHandle)> {
+        self.zones.iter().filter(|(_, _, handle)| !handle.cuts.is_exclusive)
     }
 
     fn of<'a>(&'a self, only: Option<&'a str>) -> impl Iterator<Item = &'a (String, OwnerName, ZoneHandle)> {

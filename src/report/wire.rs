@@ -16,8 +16,10 @@ use mcdns_model::{
     discovery::SourceKind,
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
-    site::{SiteHeader, Statement, StatementKey, Statements, facts::Losses},
+    site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
+    traffic::RecordHealth,
     traffic::TrafficPolicy,
+    view::ViewNames,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -31,17 +33,20 @@ pub(crate) const MAX_DATA: usize = 768 << 10;
 /// The most shards in a report.
 pub(crate) const MAX_SHARDS: usize = 1024;
 
-const SOURCES: [SourceKind; 7] = [
-    SourceKind::Labels,
-    SourceKind::Annotations,
-    SourceKind::GatewayRoutes,
-    SourceKind::ServiceExports,
-    SourceKind::Flomesh,
-    SourceKind::Karmada,
-    SourceKind::Nacos,
-];
+/// These kinds have a field of their own. A release that finds an unknown kind in `objects` refuses the whole report, and
+/// would withdraw all clusters of its site.
+const ROUTER_KINDS: [ResourceKind; 3] =
+    [ResourceKind::VirtualService, ResourceKind::OpenShiftRoute, ResourceKind::IngressRoute];
 /// The values of [`Export::field`]. The first is the default.
-const FIELDS: [&str; 4] = ["metadata.name", "metadata.annotations", "spec.hostnames", "spec.rules[].host"];
+const FIELDS: [&str; 7] = [
+    "metadata.name",
+    "metadata.annotations",
+    "spec.hostnames",
+    "spec.rules[].host",
+    "spec.hosts",
+    "spec.host",
+    "spec.routes[].match",
+];
 const STATES: [(ListState, &str); 3] =
     [(ListState::Current, "current"), (ListState::Stale, "stale"), (ListState::Unread, "unread")];
 
@@ -94,12 +99,18 @@ struct WireScope {
 struct WireShard {
     clusters: Vec<WireCluster>,
     objects: Vec<WireObject>,
+    /// The objects of [`ROUTER_KINDS`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    routes: Vec<WireObject>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     members: BTreeMap<ClusterName, Networks>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     backends: Vec<WireBackend>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     statements: Vec<(StatementKey, Arc<Statement>)>,
+    /// [`config::Verdicts::views`], by the index of the statement.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    views: BTreeMap<usize, BTreeMap<Arc<str>, Vec<RecordHealth>>>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -182,6 +193,8 @@ struct WireExport {
     target_annotation: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     forwarding: Option<WireForwarding>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    views: Option<ViewNames>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -290,13 +303,24 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 /// Returns the object of a shard; `None` if it is too large.
 pub(crate) fn encode_shard(shard: &Contents, sequence: u64) -> Option<SiteReportSpec> {
     let mut wire = WireShard { statements: shard.statements.clone().into_iter().collect(), ..WireShard::default() };
+    for (index, (_, statement)) in wire.statements.iter().enumerate() {
+        if let Statement::Config(config::Statement::Verdicts(verdicts)) = &**statement
+            && !verdicts.views.is_empty()
+        {
+            wire.views.insert(index, verdicts.views.clone());
+        }
+    }
     for (key, entry) in &shard.entries {
         wire.push(key, entry);
     }
     encode(
         &wire,
         sequence,
-        format!("{} clusters, {} objects", wire.clusters.len(), wire.objects.len() + wire.backends.len()),
+        format!(
+            "{} clusters, {} objects",
+            wire.clusters.len(),
+            wire.objects.len() + wire.routes.len() + wire.backends.len()
+        ),
     )
 }
 
@@ -306,6 +330,12 @@ pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Resu
     let (found, mut wire): (_, WireShard) = decode(objects, name)?;
     if found != sequence {
         return Err(damaged("it belongs to another version of the report"));
+    }
+    for (index, views) in std::mem::take(&mut wire.views) {
+        let statement = wire.statements.get_mut(index).map(|(_, statement)| Arc::make_mut(statement));
+        if let Some(Statement::Config(config::Statement::Verdicts(verdicts))) = statement {
+            Arc::make_mut(verdicts).views = views;
+        }
     }
     let statements = wire.statements.drain(..).collect();
     let contents = wire.open().map(|entries| Contents { entries, statements });
@@ -328,6 +358,9 @@ impl WireShard {
     fn push(&mut self, key: &ObjectKey, entry: &Entry) {
         match entry {
             Entry::Cluster(object) => self.clusters.extend(WireCluster::new(key, object)),
+            Entry::Exporter(exporter) if ROUTER_KINDS.contains(&key.kind) => {
+                self.routes.extend(WireObject::new(key, exporter));
+            }
             Entry::Exporter(exporter) => self.objects.extend(WireObject::new(key, exporter)),
             Entry::Member(networks) => self.members.extend(member(&key.scope).map(|name| (name, networks.clone()))),
             Entry::Backend(backend) => self.backends.extend(WireBackend::new(key, backend)),
@@ -340,7 +373,7 @@ impl WireShard {
         let entries = members
             .map(|(name, networks)| Some((ObjectKey::observed_member(&name), Entry::Member(networks))))
             .chain(self.clusters.into_iter().map(WireCluster::open))
-            .chain(self.objects.into_iter().map(WireObject::open))
+            .chain(self.objects.into_iter().chain(self.routes).map(WireObject::open))
             .chain(self.backends.into_iter().map(WireBackend::open));
         entries.map(|entry| entry.map(|(key, entry)| (key, Arc::new(entry)))).collect()
     }
@@ -460,6 +493,7 @@ impl WireExport {
             ttl: export.ttl,
             field: export.field.to_owned(),
             weight: export.weight,
+            views: export.views.clone(),
             outside: outside.map(|Outside { region, availability_zone }| WireOutside { region, availability_zone }),
             target_annotation: export.target_annotation.clone(),
             forwarding: export.forwarding.as_ref().map(|one| WireForwarding {
@@ -473,7 +507,7 @@ impl WireExport {
     fn open(self) -> Option<(RecordId, Export)> {
         let outside = |WireOutside { region, availability_zone }| Box::new(Outside { region, availability_zone });
         let export = Export {
-            source: SOURCES.into_iter().find(|source| source.as_str() == self.source)?,
+            source: SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?,
             cluster: self.cluster,
             addresses: self.addresses,
             endpoints: self.endpoints.map(|(ready, total)| EndpointCount { ready, total }),
@@ -482,6 +516,7 @@ impl WireExport {
             ttl: self.ttl,
             field: FIELDS.into_iter().find(|field| *field == self.field).unwrap_or(FIELDS[0]),
             weight: self.weight,
+            views: self.views,
             outside: self.outside.map(outside),
             target_annotation: self.target_annotation,
             forwarding: self.forwarding.map(|WireForwarding { gateways, load_balancers, services }| {

@@ -1,5 +1,6 @@
 //! Starts the publishers once the sources are read, passes commits on to them, and reports their problems.
 
+mod delegations;
 mod drains;
 mod lease;
 mod limitations;
@@ -20,8 +21,8 @@ use mcdns_model::{
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
-    Destination, EngineView, Leadership, Publishing, ReportChanges, RoutedName, Timing, WantedSource, ZoneReport,
-    lease::SiteView,
+    Destination, EngineView, Leadership, PublisherViews, Publishing, ReportChanges, RoutedName, Timing, WantedSource,
+    ZoneReport, delegation::Delegation, lease::SiteView,
 };
 use tokio::sync::watch;
 
@@ -45,6 +46,7 @@ pub struct Publishers {
     runtime: RuntimeHandle,
     /// Empty once they have started.
     destinations: Vec<Destination>,
+    views: PublisherViews,
     manager: ManagerId,
     leadership: Arc<dyn Leadership>,
     /// The leadership without an election: true unless a successor is taking over.
@@ -59,6 +61,8 @@ pub struct Publishers {
     /// The release annotation of each Domain. It may be older than the publishers, or than this replica's leadership.
     releases: BTreeMap<Arc<str>, String>,
     confirmations: Confirmations,
+    /// As last passed on.
+    delegations: Vec<Option<Delegation>>,
     /// What the leases know of the sites.
     view: Arc<SiteView>,
     /// As last reported. They also depend on the reports of other sites.
@@ -79,6 +83,7 @@ impl Publishers {
         Self {
             runtime,
             destinations,
+            views: PublisherViews::default(),
             manager,
             leadership,
             active,
@@ -88,9 +93,17 @@ impl Publishers {
             skipped: BTreeMap::new(),
             releases: BTreeMap::new(),
             confirmations: Confirmations::default(),
+            delegations: Vec::new(),
             view: Arc::default(),
             lease_findings: Vec::new(),
         }
+    }
+
+    /// Gives each publisher its view.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_views(self, views: PublisherViews) -> Self {
+        Self { views, ..self }
     }
 
     /// Starts the publishers if it is time to, and returns whether it did.
@@ -104,14 +117,21 @@ impl Publishers {
         if !state.engine().knows_host_names() && Instant::now() < deadline {
             return false;
         }
-        let source = |levels| -> Arc<dyn WantedSource> {
-            Arc::new(DesiredNames(self.runtime.clone(), levels, self.incomplete.subscribe()))
+        let source = |destination: &Destination| -> Arc<dyn WantedSource> {
+            Arc::new(DesiredNames {
+                runtime: self.runtime.clone(),
+                publisher: destination.publisher.name().into(),
+                views: self.views.clone(),
+                empty_levels: destination.empty_levels,
+                incomplete: self.incomplete.subscribe(),
+            })
         };
         let (destinations, guard) = (std::mem::take(&mut self.destinations), GuardOptions::default());
         self.view = Arc::new(site_view(state));
         let (timing, view) = (Timing::default(), Some(&self.view));
         let publishing =
-            Publishing::start_at_site(destinations, &self.manager, source, &self.leadership, guard, timing, view);
+            Publishing::start_at_site(destinations, &self.manager, source, &self.leadership, guard, timing, view)
+                .with_views(self.views.clone());
         self.changes = Some(self.runtime.publishing.get_or_init(|| publishing).changes());
         self.deadline = None;
         tracing::info!("publishers started");
@@ -149,17 +169,20 @@ impl Publishers {
         }
     }
 
-    fn report(&mut self, reports: &[ZoneReport], state: &State) {
+    fn report(&mut self, mut reports: Vec<ZoneReport>, state: &State) {
         let engine = state.engine();
         let mut records = BTreeSet::new();
-        for report in reports {
+        for report in &reports {
             let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect();
             let before = self.skipped.entry((report.publisher.clone(), report.zone.clone())).or_default();
+            let view = self.views.engine(engine, &report.publisher);
             // A name that is still skipped may have a new reason.
-            records.extend(before.union(&now).filter_map(|name| engine.owner_of(name)));
+            records.extend(before.union(&now).filter_map(|name| view.as_ref()?.owner_of(name)));
             *before = now;
         }
-        let mut findings = findings(reports, engine);
+        let blocked = self.runtime.publishing().map(|all| delegations::take_findings(&mut reports, all, engine));
+        let mut findings = findings(&reports, engine);
+        findings.extend(blocked.into_iter().flatten());
         self.lease_findings = self.lease_findings(state);
         findings.extend(self.lease_findings.iter().cloned());
         self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(findings));
@@ -191,6 +214,7 @@ impl Subscriber for Publishers {
         if was_incomplete && unread.is_empty() {
             publishing.compare();
         }
+        delegations::update(&mut self.delegations, state, publishing);
         self.confirmations.update(state, publishing, &self.leadership, &self.runtime);
         if domains_changed || started {
             let offers = self
@@ -202,7 +226,7 @@ impl Subscriber for Publishers {
         if self.deadline.take_if(|at| *at <= Instant::now()).is_some()
             || commit.sites && self.lease_findings(state) != self.lease_findings
         {
-            self.report(&publishing.reports(), state);
+            self.report(publishing.reports(), state);
         }
     }
 
@@ -222,13 +246,27 @@ impl Subscriber for Publishers {
     }
 }
 
-/// The engine's names, read through views.
-struct DesiredNames(RuntimeHandle, EmptyLevels, watch::Receiver<Option<String>>);
+/// The names that one publisher should hold, read from the runtime.
+struct DesiredNames {
+    runtime: RuntimeHandle,
+    publisher: Arc<str>,
+    views: PublisherViews,
+    empty_levels: EmptyLevels,
+    incomplete: watch::Receiver<Option<String>>,
+}
+
+impl DesiredNames {
+    /// Reads the engine of the publisher's view.
+    fn read<T: Send + 'static>(&self, read: impl FnOnce(&Engine) -> T + Send + 'static) -> Option<T> {
+        let (views, publisher) = (self.views.clone(), self.publisher.clone());
+        self.runtime.blocking_view(move |state| views.engine(state.engine(), &publisher).map(|engine| read(&engine)))?
+    }
+}
 
 impl WantedSource for DesiredNames {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        let (apex, levels) = (apex.clone(), self.1);
-        self.0.blocking_view(move |state| EngineView(state.engine(), levels).all(&apex))?
+        let (apex, levels) = (apex.clone(), self.empty_levels);
+        self.read(move |engine| EngineView(engine, levels).all(&apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
@@ -236,40 +274,45 @@ impl WantedSource for DesiredNames {
     }
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        let (apex, owners, levels) = (apex.clone(), owners.clone(), self.1);
-        self.0.blocking_view(move |state| EngineView(state.engine(), levels).some(&apex, &owners))?
+        let (apex, owners, levels) = (apex.clone(), owners.clone(), self.empty_levels);
+        self.read(move |engine| EngineView(engine, levels).some(&apex, &owners))?
     }
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        let (apex, owners, levels) = (apex.clone(), owners.cloned(), self.1);
-        self.0.blocking_view(move |state| EngineView(state.engine(), levels).routed(&apex, owners.as_ref()))?
+        let (apex, owners, levels) = (apex.clone(), owners.cloned(), self.empty_levels);
+        self.read(move |engine| EngineView(engine, levels).routed(&apex, owners.as_ref()))?
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
-        self.0.blocking_view(move |state| state.engine().withdrawn_levels(&owners)).unwrap_or_default()
+        self.read(move |engine| engine.withdrawn_levels(&owners)).unwrap_or_default()
     }
 
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let owners = owners.cloned();
-        self.0.blocking_view(move |state| state.engine().known_targets(owners.as_ref())).unwrap_or_default()
+        self.read(move |engine| engine.known_targets(owners.as_ref())).unwrap_or_default()
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         let owner = owner.clone();
-        self.0.blocking_view(move |state| state.engine().failed_targets(&owner)).unwrap_or_default()
+        self.read(move |engine| engine.failed_targets(&owner)).unwrap_or_default()
     }
 
     fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
-        let newer = self.0.blocking_view(move |state| {
+        let newer = self.runtime.blocking_view(move |state| {
             policies.retain(|policy| state.sites().digests.policy_version(policy) > Some(version));
             policies
         });
         newer.unwrap_or_default()
     }
 
+    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
+        let (views, publisher, zone) = (self.views.clone(), self.publisher.clone(), zone.clone());
+        self.runtime.blocking_view(move |state| delegations::desired(state, &views, &publisher, &zone))?
+    }
+
     fn incomplete(&self) -> Option<String> {
-        self.2.borrow().clone()
+        self.incomplete.borrow().clone()
     }
 }
 

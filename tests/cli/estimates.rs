@@ -18,22 +18,22 @@ const ADVICE: &str = "managedHealthChecks";
 
 /// The load balancers of the Services.
 #[derive(Clone, Copy)]
-enum Targets {
+pub(crate) enum Targets {
     Ipv4,
     DualStack,
     Aliases,
 }
 
 /// Services in `ohio-1` and `tokyo-1` of the demo, and an empty hosted zone.
-struct Fixture {
+pub(crate) struct Fixture {
     scratch: Scratch,
-    federation: PathBuf,
-    service: Route53,
-    zone: String,
+    pub(crate) federation: PathBuf,
+    pub(crate) service: Route53,
+    pub(crate) zone: String,
 }
 
 impl Fixture {
-    fn new(services: u8, targets: Targets, policy: Option<&Value>) -> Self {
+    pub(crate) fn new(services: u8, targets: Targets, policy: Option<&Value>) -> Self {
         let (scratch, service) = (Scratch::new(), Route53::start());
         let federation = scratch.copy_of("deploy/demo/two-regions");
         let write = |file: &str, items: &[Value]| {
@@ -73,28 +73,32 @@ impl Fixture {
         Self { zone: service.create_zone("example.com", false, &[]), scratch, federation, service }
     }
 
-    fn route53(&self, name: &str, mut section: Value) -> Value {
+    pub(crate) fn route53(&self, name: &str, mut section: Value) -> Value {
         section["endpoint"] = self.service.endpoint().into();
         json!({"name": name, "zones": ["example.com"], "route53": section})
     }
 
     fn publish(&self, to: &[Value]) {
-        let settings = json!({"version": 1, "publish": {"manager": "prod", "to": to}});
+        self.publish_with(&json!({}), to);
+    }
+
+    pub(crate) fn publish_with(&self, serve: &Value, to: &[Value]) {
+        let settings = json!({"version": 1, "serve": serve, "publish": {"manager": "prod", "to": to}});
         fs::write(self.scratch.path("settings.yaml"), settings.to_string()).expect("written");
     }
 
-    fn command(&self, arguments: &[&str]) -> Command {
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let settings = self.scratch.path("settings.yaml");
         let mut command = mcdns(&[arguments, &[text(&self.federation), "--settings", text(&settings)]].concat());
         command.envs([("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
         command
     }
 
-    fn finish(&self, arguments: &[&str]) -> Finished {
+    pub(crate) fn finish(&self, arguments: &[&str]) -> Finished {
         finish(&mut self.command(arguments)).expect_code(0)
     }
 
-    fn estimate(&self, arguments: &[&str]) -> Value {
+    pub(crate) fn estimate(&self, arguments: &[&str]) -> Value {
         parsed(&self.finish(&[arguments, &["-o", "json"]].concat()))["estimates"][0].take()
     }
 

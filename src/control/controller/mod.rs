@@ -165,6 +165,7 @@ impl Controller {
             runtime: self.runtime.clone(),
             source,
             groups: groups.into(),
+            endpoint_view: settings.dns_endpoint_view().map(Arc::from),
             stage: if self.is_agent { watch::channel(crate::Stage::Listed).1 } else { self.gate.stage() },
         });
         let options = WriterOptions {

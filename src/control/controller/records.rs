@@ -6,6 +6,7 @@ use std::{
 };
 
 use mcdns_api::{Condition, DnsEndpoint, EndpointItem};
+use mcdns_engine::Engine;
 use mcdns_model::{
     NamespacedName, RecordId, ResourceKind, Scope,
     check::Diagnostic,
@@ -19,8 +20,8 @@ use super::superseded;
 use crate::{
     RecordObjects, Stage, Urgency,
     desired::{
-        DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, objects_of, with_refusal,
-        without_additions,
+        DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, endpoint_view, objects_of,
+        with_refusal, without_additions,
     },
     domain_conditions, refuse_domain,
     traffic::{self, TrafficObject, TrafficStatus},
@@ -33,6 +34,8 @@ pub(super) struct DesiredRecords {
     pub(super) source: SourceId,
     /// The API groups that DNSEndpoints are written in.
     pub(super) groups: Arc<[String]>,
+    /// The view that they hold.
+    pub(super) endpoint_view: Option<Arc<str>>,
     pub(super) stage: watch::Receiver<Stage>,
 }
 
@@ -85,9 +88,9 @@ impl DesiredRecords {
             // A record from a file has nothing to write to.
             return None;
         }
-        let published = self.runtime.publishing().map(|publishing| publishing.conditions(&engine.names_by_zone(key)));
-        let objects =
-            objects_of(engine, key, &self.groups, published.into_iter().flatten().map(published_condition).collect());
+        let published = self.runtime.publishing().map(|publishing| publishing.record_conditions(engine, key));
+        let published = published.into_iter().flatten().map(published_condition).collect();
+        let objects = objects_of(engine, self.endpoint_view.as_deref(), key, &self.groups, published);
         let objects = objects.filter(|_| engine.record_object(key).is_some_and(|record| !record.is_remote()));
         let objects = superseded::mark_record(objects, state, key, &self.groups)
             .map(|one| RecordObjects { unsettled: one.unsettled || state.lacks_configuration(), ..one });
@@ -106,6 +109,16 @@ impl DesiredRecords {
         let this = self.is_complete().then(|| self.clone())?;
         // The gate may close before the view runs.
         self.runtime.blocking_view(move |state| this.is_complete().then(|| read(&this, state)))?
+    }
+
+    /// Like [`DesiredRecords::view`], with the engine that the DNSEndpoints come from.
+    fn endpoints<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Self, &State, &Engine) -> T + Send + 'static,
+    ) -> Option<T> {
+        self.view(|this, state| {
+            endpoint_view(state.engine(), this.endpoint_view.as_deref()).map(|engine| read(this, state, &engine))
+        })?
     }
 }
 
@@ -130,28 +143,29 @@ impl DesiredState for DesiredRecords {
 
     fn discovered(&self, name: &str) -> DiscoveredEndpoints {
         let name = name.to_owned();
-        let wanted = self.view(move |this, state| match discovered_endpoints(state.engine(), &name, &this.groups) {
-            Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if state.lacks_configuration() => {
-                DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
-            }
-            Some(wanted) => wanted,
-            None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
-            None if !state.role().may_publish || state.unread().next().is_some() => DiscoveredEndpoints::Unread,
-            None => DiscoveredEndpoints::Gone,
-        });
+        let wanted =
+            self.endpoints(move |this, state, engine| match discovered_endpoints(engine, &name, &this.groups) {
+                Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if state.lacks_configuration() => {
+                    DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
+                }
+                Some(wanted) => wanted,
+                None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
+                None if !state.role().may_publish || state.unread().next().is_some() => DiscoveredEndpoints::Unread,
+                None => DiscoveredEndpoints::Gone,
+            });
         wanted.unwrap_or(DiscoveredEndpoints::Unknown)
     }
 
     fn is_amended(&self, name: &str) -> bool {
         let name = name.to_owned();
-        self.view(move |_, state| state.engine().amends_endpoint(&name)).unwrap_or(false)
+        self.endpoints(move |_, _, engine| engine.amends_endpoint(&name)).unwrap_or(false)
     }
 
     fn amend(&self, name: &str, published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
         let (name, published) = (name.to_owned(), published.clone());
-        self.view(move |_, state| {
+        self.endpoints(move |_, state, engine| {
             let before = state.lacks_configuration().then(|| published.spec.endpoints.clone());
-            let items = amended_items(state.engine(), &name, published)?;
+            let items = amended_items(engine, &name, published)?;
             Some(before.map(|before| without_additions(before, &items)).unwrap_or(items))
         })?
     }
@@ -162,9 +176,11 @@ impl DesiredState for DesiredRecords {
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
         let object = object.clone();
-        self.view(move |this, state| {
-            let limitations =
-                |name: &_| policy_limitations(&this.runtime, state.engine(), !this.groups.is_empty(), name);
+        self.endpoints(move |this, state, view| {
+            let limitations = |name: &_| {
+                let has_names = view.records_governed_by(name).iter().any(|one| !view.names_by_zone(one).is_empty());
+                policy_limitations(&this.runtime, state.engine(), has_names && !this.groups.is_empty(), name)
+            };
             let (engine, findings) = (state.engine(), state.diagnostics_of(this.source));
             let status = object.desired_status(engine, findings, limitations, mcdns_runtime::now());
             match superseded::condition(state, &object.key()) {

@@ -19,6 +19,7 @@ use mcdns_core::{
     records::{Engine, Options},
     traffic::{Drain, DrainPhase, TargetRef, TrafficPolicy},
 };
+use mcdns_model::view::View;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::sleep};
 
@@ -75,7 +76,18 @@ struct Host {
 
 impl Host {
     fn new() -> Self {
-        let engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() });
+        Self::with_views(&[])
+    }
+
+    /// Each view is named after its only address.
+    fn with_views(addresses: &[&str]) -> Self {
+        let view = |text: &&str| View {
+            name: (*text).into(),
+            clients: None,
+            addresses: Some(vec![text.parse().expect("an address")]),
+        };
+        let engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() })
+            .with_views(&addresses.iter().map(view).collect::<Vec<_>>());
         let known = Known { engine, findings: Vec::new(), limitations: Vec::new(), now: Timestamp(1_800_000_000_123) };
         let (server, leader) = (ApiServer::new(), Arc::new(Leader(Mutex::new(known))));
         let (leadership, receiver) = watch::channel(holder());
@@ -404,4 +416,30 @@ async fn a_missing_crd_or_permission_is_not_a_missing_drain() {
     server.fail("/drains", forbidden("list", "drains"), 1);
     let error = drain::list(&server.client(), "fed").await.expect_err("no permission");
     assert!(!error.is_transient() && error.to_string().contains("verbs: [\"list\"]"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn statuses_have_all_views_and_dnsendpoints_only_the_last() {
+    let host = Host::with_views(&["192.0.2.1", "192.0.2.2"]);
+    host.create(POLICY);
+    host.watch_policy();
+    let status = host.status(POLICY).await;
+    assert_eq!(
+        [0, 1].map(|view| &status["views"][view]["records"][0]["activePools"]),
+        [&json!(["c1"]), &json!(["c2"])]
+    );
+
+    let addresses = |text: Value| ["192.0.2.1", "192.0.2.2"].map(|one| text.to_string().contains(one));
+    let written = || {
+        let groups = ["externaldns.k8s.io".to_owned()];
+        let objects = record_objects(&host.known().engine, &key("web"), &groups, Vec::new()).expect("a record");
+        [objects.record["status"]["dns"].clone(), json!(objects.endpoints[0])].map(addresses)
+    };
+    assert_eq!(written(), [[true, true], [false, true]]);
+    let id = mcdns_model::RecordId::from(&key("web"));
+    let mut record = host.known().engine.record_object(&id).expect("a record").clone();
+    Arc::make_mut(&mut record).views = mcdns_model::view::parse_annotation("192.0.2.1");
+    let annotated = mcdns_model::Observation { key: id.object_key().expect("a key"), object: Some(record) };
+    host.known().engine.load(&[annotated], None);
+    assert_eq!(written(), [[true, true], [false, false]]);
 }

@@ -272,13 +272,18 @@ pub(crate) fn spec_of(resource: &Resource) -> Option<Value> {
 }
 
 /// Returns what to write in place of a stored status. If that lacks `lastValid`, an older CRD may have pruned the field,
-/// so a condition repeats it.
+/// so a condition repeats it. Pruned `views` are only reported.
 pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
     let (mut status, field) = (status.clone(), &status[LastValid::FIELD]);
     let is_pruned = field.is_object() && stored.is_object() && stored[LastValid::FIELD].is_null();
     if let Some(conditions) = status["conditions"].as_array_mut().filter(|_| is_pruned) {
         let condition = unmet(LastValid::CONDITION, "OutdatedCRD", &field.to_string());
         conditions.push(json!(Condition { status: "True".to_owned(), ..condition }));
+    }
+    let lacks_views = status["views"].is_array() && stored.is_object() && stored["views"].is_null();
+    if let Some(conditions) = status["conditions"].as_array_mut().filter(|_| lacks_views) {
+        let message = "the CRD drops status.views, so a view may fail back early; apply the current CRDs";
+        conditions.push(json!(unmet("ViewsShared", "OutdatedCRD", message)));
     }
     status
 }
@@ -316,7 +321,7 @@ pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -
 fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -> bool {
     match engine.host_resource(ResourceKind::PolicyStatus, name) {
         Some(Resource::PolicyStatus(published)) => published == status,
-        _ => status.records.is_empty(),
+        _ => status.is_empty(),
     }
 }
 
@@ -324,4 +329,18 @@ fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -
 fn unmet(kind: &str, reason: &str, message: &str) -> Condition {
     let (kind, reason, message) = (kind.to_owned(), reason.to_owned(), message.to_owned());
     Condition { kind, status: "False".to_owned(), reason, message, ..Condition::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crd_that_prunes_views_is_reported_and_causes_no_second_write() {
+        let status = json!({"conditions": [], "views": [{"name": "public"}]});
+        let written = for_any_crd(&status, &json!({}));
+        assert_eq!(written["conditions"][0]["reason"], "OutdatedCRD");
+        assert_eq!(for_any_crd(&status, &json!({"conditions": written["conditions"]})), written);
+        assert_eq!(for_any_crd(&status, &written), status);
+    }
 }

@@ -17,7 +17,11 @@ use serde_json::{Value, json};
 /// `status` of a TrafficPolicy, without conditions.
 pub(crate) fn policy_status(status: &PolicyStatus, observed_generation: Option<i64>) -> Value {
     let records = status.records.iter().map(record_health).collect();
-    json!(internal::PolicyStatus { conditions: Vec::new(), observed_generation, records })
+    let views = status.views.iter().map(|(name, records)| internal::ViewStatus {
+        name: name.to_string(),
+        records: records.iter().map(record_health).collect(),
+    });
+    json!(internal::PolicyStatus { conditions: Vec::new(), observed_generation, records, views: views.collect() })
 }
 
 fn record_health(RecordHealth { record, view }: &RecordHealth) -> internal::RecordStatus {

@@ -153,6 +153,7 @@ impl From<&Resource> for Fact {
             Resource::Karmada(fact) => Extension::Karmada(fact),
             Resource::Flomesh(fact) => Extension::Flomesh(fact),
             Resource::Nacos(fact) => Extension::Nacos(fact),
+            Resource::Router(fact) => Extension::Router(fact),
         };
         extension.to_fact()
     }
@@ -198,7 +199,7 @@ impl Extension {
                 let records = records.into_iter();
                 let records = records
                     .map(|one| traffic::RecordHealth { record: one.target.record(namespace), view: one.view.into() });
-                Resource::PolicyStatus(traffic::PolicyStatus { records: records.collect() })
+                Resource::PolicyStatus(traffic::PolicyStatus { records: records.collect(), views: [].into() })
             }
             Self::DrainStatus(status) => Resource::DrainStatus(status.into()),
             Self::Restored(restored) => {
@@ -220,6 +221,7 @@ impl Extension {
             Self::Karmada(fact) => Resource::Karmada(fact),
             Self::Flomesh(fact) => Resource::Flomesh(fact),
             Self::Nacos(fact) => Resource::Nacos(fact),
+            Self::Router(fact) => Resource::Router(fact),
         }
     }
 }
@@ -243,6 +245,7 @@ impl Object {
             uid: uid.clone(),
             origin: origin.clone(),
             ttl: None,
+            views: None,
             sharing: None,
         })
     }

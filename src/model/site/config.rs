@@ -13,7 +13,9 @@ use super::SiteName;
 pub use crate::resource::{Content, Departure, Sharing, Stamp, Winner};
 use crate::{
     DomainRules, EndpointFamily, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
-    WorkloadRef, stored::StoredObject, traffic::HealthView,
+    WorkloadRef,
+    stored::StoredObject,
+    traffic::{HealthView, RecordHealth},
 };
 
 /// The annotation that holds a [`Stamp`].
@@ -45,8 +47,19 @@ pub enum Statement {
     Releases(BTreeSet<String>),
     /// For [`Key::Serial`]: the serial, and the digest of its content in hexadecimal.
     Serial(Serial, String),
-    /// For [`Key::Verdicts`]: one view for each record, sorted.
-    Verdicts(Arc<[(RecordId, HealthView)]>),
+    /// For [`Key::Verdicts`].
+    Verdicts(Arc<Verdicts>),
+}
+
+/// The status of a TrafficPolicy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Verdicts {
+    /// The health of each record, sorted.
+    pub records: Vec<(RecordId, HealthView)>,
+    /// The same within each view. A shard stores it beside the statements, where older releases ignore it.
+    #[serde(skip)]
+    pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
 }
 
 /// What a server states about one object.
@@ -90,6 +103,12 @@ impl ObjectKey {
 }
 
 impl Object {
+    /// Returns what linked sites must agree on: its contents and its views, without other metadata.
+    #[must_use]
+    pub fn spec(&self) -> Self {
+        Self { views: self.views.clone(), ..Self::new(self.resource.clone()) }
+    }
+
     /// Returns the other site whose spec it has, if any.
     pub fn site(&self) -> Option<&SiteName> {
         self.sharing.as_ref()?.site.as_ref()
@@ -144,7 +163,7 @@ impl Content {
 
     /// Returns the hash of a normalized spec. It follows the stored format, so all releases compute the same.
     pub fn hash(&self) -> Arc<str> {
-        let spec = StoredObject::from(&Object::new(self.object.resource.clone()));
+        let spec = StoredObject::from(&self.object.spec());
         let digest = Sha256::digest(serde_json::to_vec(&(spec, &self.rules)).unwrap_or_default());
         data_encoding::HEXLOWER.encode(&digest[..8]).into()
     }

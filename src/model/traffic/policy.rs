@@ -118,15 +118,24 @@ pub struct ExternalTarget {
 pub struct PolicyStatus {
     /// One entry for each record that the policy governs.
     pub records: Vec<RecordHealth>,
+    /// The same within each of `serve.views`, by name.
+    pub views: BTreeMap<Arc<str>, Vec<RecordHealth>>,
 }
 
 /// The leader's verdicts and active tiers for one record.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordHealth {
     /// The record.
     pub record: RecordId,
     /// The leader's view of it.
     pub view: HealthView,
+}
+
+impl PolicyStatus {
+    /// Whether it says nothing about any record.
+    pub fn is_empty(&self) -> bool {
+        self.records.is_empty() && self.views.values().all(Vec::is_empty)
+    }
 }
 
 impl Policy {

@@ -4,7 +4,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use futures::{
+    FutureExt as _, StreamExt as _,
+    future::{BoxFuture, join_all},
+    stream::FuturesUnordered,
+};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::DrainCheckpoint;
 use mcdns_model::{
@@ -48,22 +52,22 @@ impl Confirmations {
             checkpoints.remove(&known.name);
         }
         for checkpoint in checkpoints.into_values() {
-            let names = engine.drained_names(&checkpoint.name);
+            let mut zones = Vec::new();
+            for view in engine.served() {
+                let waits = publishing.in_force_each(&view.drained_names(&checkpoint.name));
+                zones.extend(waits.into_iter().filter(|(publisher, ..)| publishing.views().reads(&view, publisher)));
+            }
             if checkpoint.is_shared() {
-                let task = tokio::spawn(report_deliveries(
-                    checkpoint.clone(),
-                    publishing.in_force_each(&names),
-                    leadership.clone(),
-                    runtime.clone(),
-                ));
+                let task =
+                    tokio::spawn(report_deliveries(checkpoint.clone(), zones, leadership.clone(), runtime.clone()));
                 self.tasks.push((checkpoint, task.abort_handle()));
                 continue;
             }
-            let in_force = publishing.in_force(&names);
+            let in_force = join_all(zones.into_iter().map(|(.., wait)| wait));
             let (confirmed, leadership, runtime) = (checkpoint.clone(), leadership.clone(), runtime.clone());
             let task = tokio::spawn(async move {
                 leadership.until(true).await;
-                let fixed_ttl = in_force.await;
+                let fixed_ttl = in_force.await.into_iter().max().unwrap_or_default();
                 tracing::info!(drain = %confirmed.name, "the publishers hold the current step of the drain");
                 runtime.submit(Input::ConfirmDrain(confirmed, Confirmation { fixed_ttl }));
             });

@@ -38,8 +38,10 @@ fn limitations(
 ) -> BTreeSet<Limitation> {
     let Some(governing) = engine.policy(policy) else { return BTreeSet::new() };
     let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (apex, more) in engine.records_governed_by(policy).iter().flat_map(|record| engine.names_by_zone(record)) {
-        names.entry(apex).or_default().extend(more);
+    for view in engine.served() {
+        for (apex, more) in view.records_governed_by(policy).iter().flat_map(|record| view.names_by_zone(record)) {
+            names.entry(apex).or_default().extend(more);
+        }
     }
     let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();
     // Another record may have one of the names.

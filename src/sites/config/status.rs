@@ -13,7 +13,7 @@ use mcdns_dns::Serial;
 use mcdns_engine::Engine;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
-    site::config::{Key, Statement},
+    site::config::{Key, Statement, Verdicts},
     traffic::{PolicyStatus, RecordHealth},
 };
 
@@ -69,9 +69,11 @@ impl ReportedStatus {
             let awaits_status =
                 self.current().contains_key(&key) && engine.host_resource(ResourceKind::PolicyStatus, &name).is_none();
             let object = engine.policy_object(&name).filter(|object| object.is_remote() || awaits_status);
-            let status = object.and_then(|_| engine.policy_health(&name)).filter(|status| !status.records.is_empty());
-            let views = status.map(|status| status.records.into_iter().map(|one| (one.record, one.view)).collect());
-            self.state(key, views.map(Statement::Verdicts));
+            let status = object.and_then(|_| engine.policy_health(&name)).filter(|status| !status.is_empty());
+            let verdicts = status.map(|PolicyStatus { records, views }| {
+                Arc::new(Verdicts { records: records.into_iter().map(|one| (one.record, one.view)).collect(), views })
+            });
+            self.state(key, verdicts.map(Statement::Verdicts));
         }
         let domains = self.current().keys().map_while(|key| match key {
             Key::Serial(domain) => Some(domain),
@@ -96,9 +98,10 @@ impl ReportedStatus {
                 }
             }
             (Key::Serial(domain), None) => _ = self.new_serials.insert(domain.clone(), None),
-            (Key::Verdicts(name), Some(Statement::Verdicts(views))) => {
-                let records = views.iter().cloned().map(|(record, view)| RecordHealth { record, view }).collect();
-                self.new_verdicts.insert(name.clone(), Some(PolicyStatus { records }));
+            (Key::Verdicts(name), Some(Statement::Verdicts(verdicts))) => {
+                let Verdicts { records, views } = Verdicts::clone(verdicts);
+                let records = records.into_iter().map(|(record, view)| RecordHealth { record, view }).collect();
+                self.new_verdicts.insert(name.clone(), Some(PolicyStatus { records, views }));
             }
             (Key::Verdicts(name), None) => _ = self.new_verdicts.insert(name.clone(), None),
             _ => return,
@@ -134,4 +137,36 @@ impl ReportedStatus {
 
 fn domain_key(engine: &Engine, domain: &str) -> ObjectKey {
     ObjectKey::host(ResourceKind::Domain, &engine.options().system_namespace, domain)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use mcdns_model::{RecordId, RecordKind, Timestamp, site, traffic::HealthView};
+    use mcdns_report::{Objects, Planner, Reader};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_tiers_of_views_pass_through_a_report_without_changing_the_form_of_its_statements() {
+        let name = NamespacedName::new("shop", "web");
+        let (key, record) = (Key::Verdicts(name.clone()), RecordId::object(RecordKind::Service, name.clone()));
+        let mut health = RecordHealth { record: record.clone(), view: HealthView::default() };
+        health.view.tiers.recovering.insert(0, Timestamp(7));
+        let views = BTreeMap::from([("internal".into(), vec![health]), ("public".into(), Vec::new())]);
+        let records = vec![(record, HealthView::default())];
+        let statement = Statement::Verdicts(Verdicts { records: records.clone(), views: views.clone() }.into());
+        assert_eq!(json!(statement), json!({"verdicts": records}));
+
+        let (mut planner, mut reader) = (Planner::resume("r", &Objects::new(), 0), Reader::new("r"));
+        planner.set_statement(site::StatementKey::Config(key.clone()), Some(site::Statement::Config(statement).into()));
+        reader.read(&planner.plan(Timestamp(0), Duration::ZERO).unwrap().into_iter().collect()).unwrap();
+        let read = reader.latest().unwrap().statements.iter().find_map(|shard| shard.values().next()).unwrap();
+        let site::Statement::Config(read) = &**read else { panic!("{read:?}") };
+        let mut status = ReportedStatus::default();
+        status.receive(&key, Some(read));
+        assert_eq!(status.new_verdicts[&name].as_ref().unwrap().views, views);
+    }
 }

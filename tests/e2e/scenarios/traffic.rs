@@ -175,6 +175,41 @@ fn replicas_agree_on_serial_and_transfers_while_their_own_verdicts_differ() {
 }
 
 #[test]
+fn new_servers_take_the_tiers_of_each_view_and_dnsendpoints_hold_the_last_view() {
+    const THREE: &str = "127.0.0.13";
+    let mut policy = active_passive();
+    policy["failover"]["failbackDelay"] = json!("1h");
+    let (world, [mut one, _two]) = federation(1, &policy);
+    // This address keeps the first tier healthy, except in the view that this test asks.
+    let _three = Backend::start(SocketAddr::new(THREE.parse().expect("an address"), one.address.port()));
+    world.api(1).balance(kinds::SERVICE, "test/nginx", &[ONE, THREE]);
+    let settings = json!({"serve": {"views": [
+        {"name": "internal", "clients": ["127.0.0.1"], "addresses": [ONE, TWO]},
+        {"name": "public", "addresses": [THREE]}]}});
+    let leader = replica(&world).settings(&settings).start();
+    let status = || world.status(kinds::TRAFFIC_POLICY, "test/nginx");
+    let internal = || status()["views"][0]["records"][0].clone();
+    until_equal("the first verdict", &json!("Passing"), || internal()["addresses"][0]["verdict"].clone());
+    let has_targets = || [ONE, TWO, THREE].map(|one| world.endpoints("test/service-nginx").concat().contains(one));
+    until_equal("the DNSEndpoint", &[false, false, true], has_targets);
+    world.until_endpoints("test/service-plain", &[]);
+
+    one.stop();
+    leader.until_data(GLOBAL, &[TWO]);
+    one.revive();
+    until_equal("the recovering tier", &json!(0), || internal()["recoveringTiers"][0]["tier"].clone());
+    assert_eq!(status()["records"][0]["activePools"], json!(["c1"]));
+    let annotation = json!({"metadata": {"annotations": {"mcdns.io/view": "internal"}}});
+    world.host().patch(kinds::SERVICE_RECORD, "test/nginx", "", &annotation);
+    world.until_endpoints("test/service-nginx", &[]);
+    for new in [replica(&world), host_only(&world)].map(|wanted| wanted.settings(&settings).start()) {
+        new.until_data(PLAIN, &[ONE, TWO]);
+        new.until_data(GLOBAL, &[TWO]);
+        until_equal("the zone", &Ok(false), || dns::transfer(new.server, APEX).map(|zone| has(&zone, ONE)));
+    }
+}
+
+#[test]
 fn no_request_fails_when_a_cluster_is_stopped_after_a_drain_during_which_the_leader_died() {
     let (mut world, [mut one, _two]) = federation(5, &active_passive());
     let lease = json!({"sources": {"kubernetes": {"lease": {"duration": "6s"}}}});

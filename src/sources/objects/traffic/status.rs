@@ -30,9 +30,14 @@ pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
     }
     let Object { metadata, status } = body.read("")?;
     let (namespace, status) = (metadata.namespace.unwrap_or_default(), status.unwrap_or_default());
-    let records =
-        status.records.iter().map(|record| record_health(&namespace, record)).collect::<Result<Vec<_>, _>>()?;
-    Ok((!records.is_empty()).then_some(Resource::PolicyStatus(PolicyStatus { records })))
+    let parse = |field, records: &[internal::RecordStatus]| -> Result<Vec<_>, _> {
+        records.iter().map(|record| record_health(field, &namespace, record)).collect()
+    };
+    let mut parsed = PolicyStatus { records: parse("status.records", &status.records)?, views: [].into() };
+    for view in status.views {
+        parsed.views.insert(view.name.into(), parse("status.views", &view.records)?);
+    }
+    Ok((!parsed.is_empty()).then_some(Resource::PolicyStatus(parsed)))
 }
 
 /// Parses the status of a Drain.
@@ -55,8 +60,8 @@ fn read_status<Status: DeserializeOwned + Default>(body: Node<'_>) -> Result<Sta
     Ok(body.read::<WithStatus<Status>>("")?.status.unwrap_or_default())
 }
 
-fn record_health(namespace: &str, status: &internal::RecordStatus) -> Result<RecordHealth, FieldError> {
-    let (field, record) = ("status.records", &status.health);
+fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) -> Result<RecordHealth, FieldError> {
+    let record = &status.health;
     let mut view = HealthView::default();
     for api::AddressHealth { address, verdict } in &record.addresses {
         let invalid = |_| FieldError::about(field, format!("`{}` is not an IP address", shorten(address)));
@@ -141,10 +146,11 @@ mod tests {
     fn the_tiers_for_ipv6_are_read_and_stored() {
         let written = json!({"kind": "ServiceDNSRecord", "name": "web", "failedTiers": [1],
             "ipv6": {"recoveringTiers": [{"tier": 0, "until": "1970-01-01T00:00:01.007Z"}]}});
-        let record = record_health("shop", &serde_json::from_value(written).unwrap()).unwrap();
+        let record = record_health("", "shop", &serde_json::from_value(written).unwrap()).unwrap();
         let ipv6 = TierState { recovering: [(0, Timestamp(1007))].into(), ..TierState::default() };
         assert_eq!((&record.view.tiers.failed, record.view.ipv6.as_deref()), (&[1].into(), Some(&ipv6)));
-        let object = Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record] }));
+        let views = [("internal".into(), vec![record.clone()]), ("public".into(), Vec::new())].into();
+        let object = Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record], views }));
         let stored: StoredObject = serde_json::from_value(json!(StoredObject::from(&object))).unwrap();
         assert_eq!(*stored.open(&ObjectKey::host(ResourceKind::PolicyStatus, "shop", "web")), object);
     }

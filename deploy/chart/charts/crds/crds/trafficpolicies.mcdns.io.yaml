@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "7"
+    mcdns.io/crd-version: "8"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -321,7 +321,7 @@ spec:
                   description: A record object or a workload in the policy's namespace.
                   properties:
                     kind:
-                      description: "`Service`, `Ingress`, `HTTPRoute`, `GRPCRoute` or `TLSRoute` for all names of the objects with this name in members; `ServiceDNSRecord` or `IngressDNSRecord` for those of a record object."
+                      description: "`Service`, `Ingress`, `HTTPRoute`, `GRPCRoute`, `TLSRoute`, `VirtualService`, `Route` or `IngressRoute` for all names of the objects with this name in members; `ServiceDNSRecord` or `IngressDNSRecord` for those of a record object."
                       enum:
                       - ServiceDNSRecord
                       - IngressDNSRecord
@@ -330,6 +330,9 @@ spec:
                       - HTTPRoute
                       - GRPCRoute
                       - TLSRoute
+                      - VirtualService
+                      - Route
+                      - IngressRoute
                       maxLength: 63
                       type: string
                     name:
@@ -538,6 +541,122 @@ spec:
                           until:
                             description: When traffic returns to it.
                             type: string
+                        type: object
+                      type: array
+                  type: object
+                type: array
+              views:
+                description: The same within each of the leader's `serve.views`.
+                items:
+                  description: The verdicts and tiers within one of `serve.views`.
+                  properties:
+                    name:
+                      description: The name of the view.
+                      type: string
+                    records:
+                      description: Each record that the policy governs there.
+                      items:
+                        description: The leader's view of one record.
+                        properties:
+                          activePools:
+                            description: The clusters and external targets that receive traffic.
+                            items:
+                              type: string
+                            type: array
+                          activeTiers:
+                            description: >-
+                              The tiers that receive traffic. Absent while checks and tiers are ignored, or
+                              no pool is eligible.
+                            properties:
+                              first:
+                                description: Index of the first tier, from 0.
+                                format: int64
+                                type: integer
+                              last:
+                                description: Index of the last tier.
+                                format: int64
+                                type: integer
+                            type: object
+                          addresses:
+                            description: The verdict of each probed address.
+                            items:
+                              description: The verdict of one address.
+                              properties:
+                                address:
+                                  description: The IP address.
+                                  type: string
+                                verdict:
+                                  description: "`Passing`, `Failing`, `Pending` (new, and without traffic until it passes) or `Unknown` (not probed)."
+                                  type: string
+                              type: object
+                            type: array
+                          failedTiers:
+                            description: Tiers that have failed and not recovered. Listed only with a `failbackDelay`.
+                            items:
+                              format: int64
+                              type: integer
+                            type: array
+                          host:
+                            description: >-
+                              The host, for a discovered workload. Absent for three-level names and for
+                              record objects.
+                            type: string
+                          ipv6:
+                            description: The tiers for IPv6, if they differ. Those beside this field then hold for IPv4.
+                            properties:
+                              activeTiers:
+                                description: The tiers that receive traffic.
+                                properties:
+                                  first:
+                                    description: Index of the first tier, from 0.
+                                    format: int64
+                                    type: integer
+                                  last:
+                                    description: Index of the last tier.
+                                    format: int64
+                                    type: integer
+                                type: object
+                              failedTiers:
+                                description: Tiers that have failed and not recovered.
+                                items:
+                                  format: int64
+                                  type: integer
+                                type: array
+                              recoveringTiers:
+                                description: Tiers that wait for their `failbackDelay`.
+                                items:
+                                  description: A tier that waits for its `failbackDelay`.
+                                  properties:
+                                    tier:
+                                      description: Index of the tier, from 0.
+                                      format: int64
+                                      type: integer
+                                    until:
+                                      description: When traffic returns to it.
+                                      type: string
+                                  type: object
+                                type: array
+                            type: object
+                          kind:
+                            description: The kind of the record object or the discovered workload.
+                            type: string
+                          name:
+                            description: Its name.
+                            type: string
+                          recoveringTiers:
+                            description: Tiers that are healthy again and wait for their `failbackDelay`.
+                            items:
+                              description: A tier that waits for its `failbackDelay`.
+                              properties:
+                                tier:
+                                  description: Index of the tier, from 0.
+                                  format: int64
+                                  type: integer
+                                until:
+                                  description: When traffic returns to it.
+                                  type: string
+                              type: object
+                            type: array
                         type: object
                       type: array
                   type: object

@@ -1,0 +1,54 @@
+//! Selects the view that each publisher gets.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_engine::{Engine, ViewEngine};
+use serde::Serialize;
+
+/// The `view` of each entry of `publish.to`, by the name of the entry. It is no interface.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct PublisherViews(Arc<BTreeMap<String, String>>);
+
+impl PublisherViews {
+    /// Whether no publisher has a view.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the name of a publisher's view.
+    pub fn of(&self, publisher: &str) -> Option<&str> {
+        self.0.get(publisher).map(String::as_str)
+    }
+
+    /// Returns the engine that a publisher reads. A publisher that names none of the engine's views gets nothing.
+    pub fn engine<'e>(&self, engine: &'e Engine, publisher: &str) -> Option<ViewEngine<'e>> {
+        engine.in_view(self.of(publisher)).filter(|engine| engine.views().is_empty())
+    }
+
+    /// Whether a publisher reads this one of [`Engine::served`].
+    pub fn reads(&self, engine: &Engine, publisher: &str) -> bool {
+        self.of(publisher) == engine.view().map(|view| &*view.name)
+    }
+}
+
+impl FromIterator<(String, String)> for PublisherViews {
+    fn from_iter<T: IntoIterator<Item = (String, String)>>(views: T) -> Self {
+        Self(Arc::new(views.into_iter().collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_engine::Options;
+    use mcdns_model::view::View;
+
+    use super::*;
+
+    #[test]
+    fn no_publisher_reads_the_union_of_views() {
+        let view = View { name: "public".into(), clients: None, addresses: None };
+        let engine = Engine::new(Options::default()).with_views(&[view]);
+        let views = PublisherViews::from_iter([("a".into(), "public".into()), ("b".into(), "other".into())]);
+        assert_eq!(["a", "b", "c"].map(|publisher| views.engine(&engine, publisher).is_some()), [true, false, false]);
+    }
+}
