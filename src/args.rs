@@ -433,7 +433,7 @@ mod tests {
                 ("--admin=", None, Some("")),
             ] {
                 let (found, found_url) = match parsed(&format!("mcdns {command} {flags}")).expect("parsed").command {
-                    Command::Explain(explain) => (explain.admin, explain.admin_url),
+                    Command::Explain(explain) => (explain.command.admin, explain.command.admin_url),
                     Command::Plan(plan) => (plan.admin, plan.admin_url),
                     other => panic!("{other:?}"),
                 };

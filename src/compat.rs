@@ -38,7 +38,7 @@ macro_rules! commands {
         impl From<&Arguments> for CommandLine {
             fn from(arguments: &Arguments) -> Self {
                 let command = match &arguments.command {
-                    $(Command::$name(command) => command_line::Command::$name(command.clone()),)+
+                    $(Command::$name(command) => command_line::Command::$name(command.clone().into()),)+
                 };
                 Self { common: arguments.common.clone(), command }
             }

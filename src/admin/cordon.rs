@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
-use mcdns_engine::Engine;
+use mcdns_engine::{Engine, Update};
 use mcdns_model::check::OneLine;
 use mcdns_runtime::{internal::Input, now, plural};
 use mcdns_sites::Sites;
@@ -15,6 +15,7 @@ use crate::{
     Admin,
     error::{ApiError, Result},
     scope::{Scope, at_host},
+    views,
 };
 
 /// The result of a cordon or an uncordon.
@@ -29,14 +30,38 @@ pub struct CordonResponse {
     /// With the scope `replica`: the names that have lost their last address.
     #[schema(value_type = Vec<String>)]
     pub emptied_names: Vec<OwnerName>,
+    /// The views in which they have. Absent without views.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub emptied_views: Vec<String>,
 }
 
 impl CordonResponse {
     /// The message, and a warning about the emptied names of this cluster.
     pub fn text(&self, cluster: &str) -> String {
-        let warning = mcdns_control::cordon::warning(cluster, &self.emptied_names.iter().collect::<Vec<_>>());
+        let warning = warning(cluster, &self.emptied_names, &self.emptied_views);
         warning.map_or_else(|| self.message.clone(), |warning| format!("{}\n{warning}", self.message))
     }
+}
+
+/// Returns the names that an update has left without an address in any view, and those views.
+#[doc(hidden)]
+pub fn emptied(engine: &Engine, update: &Update) -> (Vec<OwnerName>, Vec<String>) {
+    let affected = engine.served().filter(|view| !view.names_emptied_by(update).is_empty());
+    (
+        engine.names_emptied_by(update).into_iter().cloned().collect(),
+        affected.filter_map(|view| views::name_of(&view)).collect(),
+    )
+}
+
+/// Returns the warning about what [`emptied`] has found.
+#[doc(hidden)]
+pub fn warning(cluster: &str, names: &[OwnerName], views: &[String]) -> Option<String> {
+    let warning = mcdns_control::cordon::warning(cluster, &names.iter().collect::<Vec<_>>())?;
+    Some(if views.is_empty() {
+        warning
+    } else {
+        format!("{warning}\n  affected views: {}", OneLine(&views.join(", ")))
+    })
 }
 
 pub(crate) fn require_cluster(engine: &Engine, cluster: &str) -> Result<()> {
@@ -97,7 +122,7 @@ pub(crate) async fn set(
         at_replica(&admin, cluster.clone(), cordoned).await?;
     }
     let message = format!("{cluster} {} {reach}", state_words(cordoned));
-    Ok(CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new() })
+    Ok(CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new(), emptied_views: Vec::new() })
 }
 
 async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<CordonResponse> {
@@ -105,11 +130,14 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
     let reply = admin.runtime.execute(Input::Cordon(cluster.as_str().into(), cordoned), move |commit, state| {
         require_cluster(state.engine(), &name)?;
         let update = commit.updates.first().filter(|_| !commit.failed).ok_or_else(ApiError::internal)?;
-        tracing::warn!(cluster = name, cordoned, names = update.changes.len(), "cordon changed at the admin port");
+        let (names, (emptied_names, emptied_views)) =
+            (views::changed_names(update).len(), emptied(state.engine(), update));
+        tracing::warn!(cluster = name, cordoned, names, "cordon changed at the admin port");
         Ok(CordonResponse {
             scope: Scope::Replica,
-            message: local_message(&name, cordoned, persistent, update.changes.len()),
-            emptied_names: state.engine().names_emptied_by(update).into_iter().cloned().collect(),
+            message: local_message(&name, cordoned, persistent, names),
+            emptied_names,
+            emptied_views,
         })
     });
     let response: CordonResponse = reply.await.unwrap_or_else(|| Err(ApiError::unavailable()))?;

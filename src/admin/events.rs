@@ -77,7 +77,8 @@ impl Events {
     pub(crate) fn note(&self, commit: &Commit) {
         let traffic = &commit.traffic;
         let mut updates = commit.updates.iter();
-        let has_changed = updates.any(|one| one.all_records || !one.records.is_empty() || !one.changes.is_empty())
+        let has_changed = updates
+            .any(|one| one.all_records || !one.records.is_empty() || one.all_changes().next().is_some())
             || commit.review
             || commit.sites
             || !traffic.drains.is_empty()
@@ -87,10 +88,11 @@ impl Events {
         }
         let mut pending = self.pending();
         let event = pending.get_or_insert_default();
-        for update in commit.updates.iter().filter(|update| !update.changes.is_empty()) {
-            let listed = update.changes.len().min(MAX_NAMES - event.names.len());
-            event.names.extend(update.changes[..listed].iter().map(|change| change.owner.clone()));
-            event.omitted += update.changes.len() - listed;
+        let changed = commit.updates.iter().map(|update| (update, crate::views::changed_names(update)));
+        for (update, names) in changed.filter(|(_, names)| !names.is_empty()) {
+            let listed = names.len().min(MAX_NAMES - event.names.len());
+            event.names.extend(names[..listed].iter().copied().cloned());
+            event.omitted += names.len() - listed;
             event.reason.get_or_insert_with(|| update.reason());
         }
     }

@@ -10,23 +10,33 @@ use mcdns_model::{
     Timestamp,
     check::{Diagnostic, OneLine, hints},
 };
+use mcdns_runtime::State;
 use mcdns_serve::Condition;
 use mcdns_state::Change;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 #[allow(deprecated, reason = "the released path")]
-pub use crate::compat::explained;
+pub use crate::compat::{Explained, explained};
 use crate::{
     Admin,
     answer::answer,
     error::{ApiError, Result},
     paging::Limit,
+    publishers::{self, Publication},
+    views::{self, select_view},
 };
 
 /// An explanation together with the answers it explains.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct Explained {
+#[serde(rename_all = "camelCase")]
+#[schema(as = Explained)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct ExplainedName {
+    /// The view that is explained. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
     /// What a client gets, by type asked for.
     pub answers: Vec<Answered>,
     /// Why.
@@ -35,6 +45,13 @@ pub struct Explained {
     /// The steps of traffic management, if a policy or a drain applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traffic: Option<TrafficExplanation>,
+    /// The state at each publisher of the zone, if a running server has a record for the name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub publishers: Vec<Publication>,
+    /// The same for the views before the last, unless a view or a client was given.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(no_recursion)]
+    pub other_views: Vec<ExplainedName>,
 }
 
 /// What is to be explained.
@@ -106,6 +123,27 @@ impl From<&Change> for Changed {
     }
 }
 
+/// Calls `explain` with the view that is named or that the client selects, or else with every view.
+#[doc(hidden)]
+pub fn in_views(
+    engine: &Engine,
+    view: Option<&str>,
+    client: Option<IpAddr>,
+    explain: impl Fn(&Engine) -> ExplainedName,
+) -> Result<ExplainedName> {
+    let explain = |view: &Engine| {
+        let mut explained = explain(view);
+        explained.explanation.hints.extend(engine.view_hints(&explained.explanation.name));
+        explained
+    };
+    let mut explained = explain(&*select_view(engine, view, client)?);
+    if view.is_none() && client.is_none() {
+        let others = engine.served().filter(|other| views::name_of(other) != explained.view);
+        explained.other_views = others.map(|other| explain(&other)).collect();
+    }
+    Ok(explained)
+}
+
 /// Adds the answers to the explanation, A and AAAA unless one type is asked for, and what of the `findings` may be the
 /// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
 pub fn with_answers<'d>(
@@ -115,14 +153,22 @@ pub fn with_answers<'d>(
     knows_zones: bool,
     explanation: Explanation,
     findings: impl IntoIterator<Item = &'d Diagnostic>,
-) -> Explained {
+) -> ExplainedName {
     let explanation = with_hints(name, explanation, findings);
     let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
     let snapshot = &engine.snapshot().clone().with_clients(clients.clone());
     let is_ready = knows_zones || snapshot.zones().len() > 0;
     let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
     let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked, client)).collect();
-    Explained { answers, explanation, traffic: engine.explain_traffic(name, clients, client) }
+    let traffic = engine.explain_traffic(name, clients, client);
+    ExplainedName {
+        view: views::name_of(engine),
+        answers,
+        explanation,
+        traffic,
+        publishers: Vec::new(),
+        other_views: Vec::new(),
+    }
 }
 
 /// Adds those of the `findings` that may be the cause.
@@ -145,20 +191,25 @@ pub(crate) async fn explain(
     name: &str,
     record_type: Option<RecordType>,
     client: Option<IpAddr>,
-) -> Result<Explained> {
+    view: Option<String>,
+) -> Result<ExplainedName> {
     let name = parse_name(name)?;
     admin.require_federation("federation to explain")?;
     // External zones are not in the snapshot of the engine.
     let knows_zones = admin.runtime.status().knows_zones || admin.runtime.store().load().zones().len() > 0;
     let store = Arc::clone(admin.runtime.store());
-    let explained = admin.view(move |state| {
-        let (engine, question) = (state.engine(), Question { name: &name, record_type, client });
+    let runtime = admin.runtime.clone();
+    let explain = move |state: &State, engine: &Engine| {
+        let question = Question { name: &name, record_type, client };
         let explanation = state.sites().explain(engine, engine.explain(&name));
         let findings = state.source_diagnostics();
         let mut explained = with_answers(question, engine, state.clients(), knows_zones, explanation, findings);
+        explained.explanation.hints.extend(publishers::delegation_hints(runtime.publishing(), engine, &name));
         // Only the served snapshot withholds the denial of names that may be unread.
+        let snapshot = store.load();
+        let snapshot = views::served(&snapshot, explained.view.as_deref());
         for answered in &mut explained.answers {
-            let served = answer(&store.load(), Condition::Ready, &name, answered.asked, client);
+            let served = answer(snapshot, Condition::Ready, &name, answered.asked, client);
             if served.rcode == "SERVFAIL" {
                 *answered = served;
             }
@@ -168,8 +219,23 @@ pub(crate) async fn explain(
             explained.explanation.hints.extend(state.unread().map(hint));
         }
         explained
-    });
-    explained.await
+    };
+    let mut explained = admin
+        .view(move |state| in_views(state.engine(), view.as_deref(), client, |engine| explain(state, engine)))
+        .await??;
+    add_publishers(admin, &mut explained);
+    Ok(explained)
+}
+
+fn add_publishers(admin: &Admin, explained: &mut ExplainedName) {
+    let has_records = explained.answers.iter().any(|answered| !answered.records.is_empty());
+    if let Some(apex) =
+        explained.explanation.zone.as_ref().filter(|apex| has_records || **apex == explained.explanation.name)
+    {
+        explained.publishers = publishers::of_name(admin, apex, &explained.explanation.name);
+        explained.publishers.retain(|one| admin.publisher_views.of(&one.publisher) == explained.view.as_deref());
+    }
+    explained.other_views.iter_mut().for_each(|other| add_publishers(admin, other));
 }
 
 /// Returns the changes of a name, or the latest ones of all names.

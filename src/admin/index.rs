@@ -1,6 +1,6 @@
 //! A copy of what lists and totals need, so that no request has the engine visit all records at once.
 //!
-//! A commit only notes what has changed. The next request fetches that in short views, between which the engine works.
+//! A commit only notes what has changed. The next request fetches that in short reads, between which the engine works.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -11,6 +11,7 @@ use mcdns_engine::{Engine, NameState, RecordSummary};
 use mcdns_model::{
     ClusterName, RecordId,
     check::{Diagnostic, Severity},
+    view::View,
 };
 use mcdns_runtime::{SourceId, State, internal::Commit};
 use tokio::sync::MutexGuard;
@@ -19,9 +20,10 @@ use crate::{
     Admin,
     error::{ApiError, Result},
     paging::{Limit, Page},
+    views,
 };
 
-/// Records in one view.
+/// Records in one read.
 const SLICE: usize = 200;
 /// Beyond this many changed records, all are fetched.
 const MAX_CHANGED: usize = 1000;
@@ -45,16 +47,24 @@ struct Changed {
 /// Names, totals and findings.
 #[derive(Default)]
 pub(crate) struct Index {
+    /// Parallel to [`Engine::served`].
+    pub(crate) views: Vec<ViewIndex>,
+    /// Errors first. Those of the engine are as of its last review.
+    findings: Vec<Diagnostic>,
+    /// What remains to be fetched. It is kept here because a request can be cancelled at any read.
+    pending: Changed,
+}
+
+/// The names and totals of one view, or of a server without views.
+#[derive(Default)]
+pub(crate) struct ViewIndex {
+    pub(crate) view: Option<View>,
     records: BTreeMap<RecordId, Arc<IndexedRecord>>,
     /// By the text of the name.
     pub(crate) names: BTreeMap<String, Arc<IndexedRecord>>,
     /// Names that no record makes; some may be in `names` too.
     pub(crate) other_names: BTreeSet<String>,
     pub(crate) totals: Totals,
-    /// Errors first. Those of the engine are as of its last review.
-    findings: Vec<Diagnostic>,
-    /// What remains to be fetched. It is kept here because a request can be cancelled at any view.
-    pending: Changed,
     /// The generation that `other_names` is from, if only master files are served.
     generation: Option<u64>,
 }
@@ -100,9 +110,13 @@ impl SharedIndex {
         changed.keeps_findings &= !commit.review && commit.new_findings.is_empty();
         for update in &commit.updates {
             changed.add_records(Some(&update.records).filter(|_| !update.all_records));
-            let mut come_or_gone = update.changes.iter().filter(|one| one.before.is_none() || one.after.is_none());
-            changed.keeps_other_names =
-                changed.keeps_other_names && come_or_gone.all(|one| state.engine().owner_of(&one.owner).is_some());
+            let parts = update.views.iter().chain([update]);
+            changed.keeps_other_names = changed.keeps_other_names
+                && state.engine().served().zip(parts).all(|(engine, update)| {
+                    let mut come_or_gone =
+                        update.changes.iter().filter(|one| one.before.is_none() || one.after.is_none());
+                    come_or_gone.all(|one| engine.owner_of(&one.owner).is_some())
+                });
         }
     }
 }
@@ -118,16 +132,24 @@ impl Admin {
         index.pending.add_records(changed.records.as_ref());
         index.pending.keeps_other_names &= changed.keeps_other_names;
         index.pending.keeps_findings &= changed.keeps_findings;
-        if index.pending.records.is_none() {
-            self.fetch_all(&mut index).await?;
+        if index.views.is_empty() {
+            let empty = |engine: &Engine| ViewIndex { view: engine.view().cloned(), ..ViewIndex::default() };
+            index.views = self.view(move |state| state.engine().served().map(|one| empty(&one)).collect()).await?;
         }
-        let keys: Vec<RecordId> = index.pending.records.iter().flatten().cloned().collect();
-        for keys in keys.chunks(SLICE).map(<[_]>::to_vec) {
-            for (key, summary) in self.view(move |state| summaries(state.engine(), keys.iter())).await? {
-                index.set(key, summary);
+        let Index { views, pending, .. } = &mut *index;
+        let keys: Vec<RecordId> = pending.records.iter().flatten().cloned().collect();
+        for index in views {
+            if pending.records.is_none() {
+                self.fetch_all(index).await?;
             }
+            for keys in keys.chunks(SLICE).map(<[_]>::to_vec) {
+                for (key, summary) in self.read(index, move |engine, view| summaries(engine, view, keys.iter())).await?
+                {
+                    index.set(key, summary);
+                }
+            }
+            self.fetch_other_names(index, pending).await?;
         }
-        self.fetch_other_names(&mut index).await?;
         if !index.pending.keeps_findings {
             let all = |state: &State| {
                 let all = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
@@ -141,14 +163,27 @@ impl Admin {
         Ok(index)
     }
 
-    async fn fetch_all(&self, index: &mut Index) -> Result<()> {
+    /// Runs `read` with the engine, and that of the index's view.
+    async fn read<T: Send + 'static>(
+        &self,
+        index: &ViewIndex,
+        read: impl FnOnce(&Engine, &Engine) -> T + Send + 'static,
+    ) -> Result<T> {
+        let name = index.name().map(str::to_owned);
+        self.view(move |state| {
+            views::select_view(state.engine(), name.as_deref(), None).map(|one| read(state.engine(), &one))
+        })
+        .await?
+    }
+
+    async fn fetch_all(&self, index: &mut ViewIndex) -> Result<()> {
         let mut after: Option<RecordId> = None;
         let mut gone: BTreeSet<RecordId> = index.records.keys().cloned().collect();
         loop {
-            let slice = move |state: &State| {
-                summaries(state.engine(), state.engine().record_ids_after(after.as_ref()).take(SLICE))
+            let slice = move |engine: &Engine, view: &Engine| {
+                summaries(engine, view, view.record_ids_after(after.as_ref()).take(SLICE))
             };
-            let slice = self.view(slice).await?;
+            let slice = self.read(index, slice).await?;
             let Some((last, _)) = slice.last() else { break };
             after = Some(last.clone());
             for (key, summary) in slice {
@@ -162,11 +197,11 @@ impl Admin {
         Ok(())
     }
 
-    async fn fetch_other_names(&self, index: &mut Index) -> Result<()> {
+    async fn fetch_other_names(&self, index: &mut ViewIndex, pending: &Changed) -> Result<()> {
         if self.has_federation {
-            if !index.pending.keeps_other_names {
+            if !pending.keeps_other_names {
                 let names =
-                    self.view(|state| state.engine().names_without_record().cloned().collect::<Vec<_>>()).await?;
+                    self.read(index, |_, view| view.names_without_record().cloned().collect::<Vec<_>>()).await?;
                 index.other_names = names.iter().map(ToString::to_string).collect();
             }
             return Ok(());
@@ -184,6 +219,14 @@ impl Admin {
 }
 
 impl Index {
+    /// Returns the view with this name, or else the last.
+    pub(crate) fn in_view(&self, name: Option<&str>) -> Result<&ViewIndex> {
+        let found = self.views.iter().rfind(|one| name.is_none() || one.name() == name);
+        found.ok_or_else(|| {
+            views::unknown(name.unwrap_or_default(), self.views.iter().filter_map(ViewIndex::name).collect())
+        })
+    }
+
     pub(crate) fn count_findings(&self, severity: Severity) -> usize {
         self.findings.iter().filter(|finding| finding.severity == severity).count()
     }
@@ -197,6 +240,12 @@ impl Index {
     ) -> Page<T> {
         let matching = self.findings.iter().filter(|finding| severity.is_none_or(|wanted| wanted == finding.severity));
         Page::of(matching, offset, limit, convert)
+    }
+}
+
+impl ViewIndex {
+    pub(crate) fn name(&self) -> Option<&str> {
+        self.view.as_ref().map(|view| &*view.name)
     }
 
     fn set(&mut self, key: RecordId, summary: Option<RecordSummary>) {
@@ -246,6 +295,10 @@ impl Totals {
     }
 }
 
-fn summaries<'k>(engine: &Engine, keys: impl Iterator<Item = &'k RecordId>) -> Vec<(RecordId, Option<RecordSummary>)> {
-    keys.map(|key| (key.clone(), engine.summary_of(key))).collect()
+fn summaries<'k>(
+    engine: &Engine,
+    view: &Engine,
+    keys: impl Iterator<Item = &'k RecordId>,
+) -> Vec<(RecordId, Option<RecordSummary>)> {
+    keys.map(|key| (key.clone(), view.summary_of(key).filter(|_| !engine.is_only_in_other_views(key, view)))).collect()
 }

@@ -10,11 +10,12 @@ use utoipa::{IntoParams, ToSchema};
 use crate::{
     Admin,
     answer::answer,
-    error::Result,
+    error::{ApiError, Result},
     explain::{self, Answered, Changed},
     index::IndexedRecord,
     paging::{Limit, Page},
     publishers::{self, Publication},
+    views::{self, select_view},
 };
 
 /// Changes in [`NameDetail::history`].
@@ -34,6 +35,9 @@ pub struct NameSummary {
     pub policy: Option<String>,
     /// The pools of its record.
     pub pools: Vec<PoolSummary>,
+    /// The view that is shown. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
 }
 
 /// One cluster or external target of a name.
@@ -64,6 +68,22 @@ pub struct NameDetail {
     pub history: Vec<Changed>,
     /// The state at each publisher of its zone.
     pub publishers: Vec<Publication>,
+    /// The view that is shown. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
+    /// The answers in every view, in the order of the settings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<ViewAnswers>,
+}
+
+/// The answers at a name in one view.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ViewAnswers {
+    /// The view.
+    pub view: String,
+    /// What its clients get.
+    pub answers: Vec<Answered>,
 }
 
 #[derive(Debug, Default, Deserialize, IntoParams)]
@@ -77,6 +97,8 @@ pub(crate) struct NamesQuery {
     pub(crate) state: Option<NameState>,
     /// Only names that have this cluster or external target as a pool.
     pub(crate) cluster: Option<String>,
+    /// The view whose names are listed; by default the last.
+    pub(crate) view: Option<String>,
     /// Items to skip.
     pub(crate) offset: usize,
     /// Most items.
@@ -88,6 +110,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Page<Nam
     let text = query.q.to_lowercase();
     let words: Vec<&str> = text.split_whitespace().map(|word| word.trim_end_matches('.')).collect();
     let index = admin.index().await?;
+    let index = index.in_view(query.view.as_deref())?;
     let of_records = index.names.iter().map(|(name, record)| (name, Some(&**record)));
     let others = index.other_names.iter().filter(|name| !index.names.contains_key(*name)).map(|name| (name, None));
     let matches = |(name, record): &(&String, Option<&IndexedRecord>)| {
@@ -111,38 +134,60 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Page<Nam
             state: record.map(|record| record.summary.usage.state),
             policy: record.and_then(|record| record.summary.policy.as_ref()).map(ToString::to_string),
             pools: pools.collect(),
+            view: index.name().map(str::to_owned),
         }
     }))
 }
 
-pub(crate) async fn detail(admin: &Admin, name: OwnerName, client: Option<IpAddr>) -> Result<NameDetail> {
+pub(crate) async fn detail(
+    admin: &Admin,
+    name: OwnerName,
+    client: Option<IpAddr>,
+    view: Option<String>,
+) -> Result<NameDetail> {
+    let selected = admin.view(move |state| {
+        let selected = select_view(state.engine(), view.as_deref(), client)?;
+        Ok::<_, ApiError>((views::name_of(&selected), state.engine().views().to_vec()))
+    });
+    let (view, all) = selected.await??;
     let (snapshot, condition) = (Arc::clone(&admin.runtime.store().load()), admin.runtime.status().condition);
-    let zone = std::iter::successors(Some(name.clone()), OwnerName::parent).find_map(|apex| snapshot.zone(&apex));
-    let rrsets = zone.and_then(|zone| zone.entry(&name)).into_iter().flat_map(|entry| entry.rrsets);
-    let mut types = vec![RecordType::A, RecordType::AAAA];
-    let others = rrsets.map(|rrset| rrset.record_type);
-    types.extend(others.filter(|one| !matches!(*one, RecordType::A | RecordType::AAAA | RecordType::CNAME)));
+    let apex = std::iter::successors(Some(name.clone()), OwnerName::parent).find(|apex| snapshot.zone(apex).is_some());
+    let answers = |view: Option<&str>| {
+        let snapshot = views::served(&snapshot, view);
+        let entry = apex.as_ref().and_then(|apex| snapshot.zone(apex)?.entry(&name));
+        let mut types = vec![RecordType::A, RecordType::AAAA];
+        let others = entry.into_iter().flat_map(|entry| entry.rrsets).map(|rrset| rrset.record_type);
+        types.extend(others.filter(|one| !matches!(*one, RecordType::A | RecordType::AAAA | RecordType::CNAME)));
+        types.into_iter().map(|asked| answer(snapshot, condition, &name, asked, client)).collect()
+    };
     let mut detail = NameDetail {
-        answers: types.into_iter().map(|asked| answer(&snapshot, condition, &name, asked, client)).collect(),
+        answers: answers(view.as_deref()),
         explanation: None,
         traffic: None,
         routing: None,
         history: Vec::new(),
-        publishers: zone.map(|zone| publishers::of_name(admin, zone.apex(), &name)).unwrap_or_default(),
+        publishers: apex.as_ref().map(|apex| publishers::of_name(admin, apex, &name)).unwrap_or_default(),
+        view,
+        views: all
+            .iter()
+            .map(|one| ViewAnswers { view: one.name.to_string(), answers: answers(Some(&one.name)) })
+            .collect(),
     };
+    detail.publishers.retain(|one| admin.publisher_views.of(&one.publisher) == detail.view.as_deref());
     if !admin.has_federation {
         return Ok(detail);
     }
     admin
         .view(move |state| {
-            let engine = state.engine();
-            let explanation = state.sites().explain(engine, engine.explain(&name));
+            let engine = select_view(state.engine(), detail.view.as_deref(), None)?;
+            let mut explanation = state.sites().explain(&engine, engine.explain(&name));
+            explanation.hints.extend(state.engine().view_hints(&name));
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name, state.clients(), client);
             detail.routing = engine.routing(&name, state.clients(), client);
             let changes = state.history().of(&name);
             detail.history = changes.iter().take(RECENT_CHANGES).map(|change| Changed::from(&**change)).collect();
-            detail
+            Ok(detail)
         })
-        .await
+        .await?
 }

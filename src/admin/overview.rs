@@ -16,9 +16,10 @@ use crate::{
     console::link,
     drain::DrainSummary,
     error::Result,
-    index::{Index, PoolTotal},
+    index::{Index, PoolTotal, ViewIndex},
     publishers, readiness, release,
     sites::SiteSummary,
+    views::ViewSummary,
 };
 
 /// Most items of one kind that need attention; the rest are counted.
@@ -51,6 +52,13 @@ pub struct Overview {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<SiteSummary>,
+    /// The view whose names and shares are counted; `attention` covers all. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
+    /// All views, in the order of the settings.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<ViewSummary>,
 }
 
 /// Something that an operator should look at.
@@ -92,6 +100,9 @@ pub struct ClusterSummary {
     pub records_down: usize,
     /// Its drains.
     pub drains: Vec<DrainSummary>,
+    /// The view of its share and its records. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
 }
 
 /// The state of a cluster.
@@ -129,11 +140,16 @@ impl ClusterStatus {
     }
 }
 
-pub(crate) async fn overview(admin: &Admin) -> Result<Overview> {
+pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overview> {
     let index = admin.index().await?;
     let ((mut clusters, drains, leader), sites) =
         admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()))).await?;
-    let mut pools = index.totals.pools.clone();
+    let shown = index.in_view(view)?;
+    let (mut pools, view) = (shown.totals.pools.clone(), shown.name().map(str::to_owned));
+    // Like a cluster, an external target is also listed where it has no share.
+    for name in index.views.iter().flat_map(|one| one.totals.pools.keys()) {
+        pools.entry(name.clone()).or_default();
+    }
     #[expect(clippy::cast_precision_loss, reason = "the sums are far below 2^53")]
     let percent = {
         let all = pools.values().map(|total| total.parts).sum::<u64>().max(1);
@@ -142,6 +158,7 @@ pub(crate) async fn overview(admin: &Admin) -> Result<Overview> {
     for cluster in &mut clusters {
         let total = pools.remove(&*cluster.name).unwrap_or_default();
         (cluster.share, cluster.records, cluster.records_down) = (percent(&total), total.records, total.down);
+        cluster.view.clone_from(&view);
         cluster.drains = drains.iter().filter(|drain| *drain.cluster == cluster.name).cloned().collect();
         cluster.status = match cluster.status {
             ClusterStatus::Ready if cluster.drains.iter().any(|drain| !drain.is_drained()) => ClusterStatus::Draining,
@@ -153,19 +170,23 @@ pub(crate) async fn overview(admin: &Admin) -> Result<Overview> {
     let readiness = readiness::of(admin);
     let mut attention = of_server(admin, &readiness);
     attention.extend(of_sites(&sites));
-    attention.extend(of_names(&index).chain(of_clusters(&clusters, &drains)).chain(of_findings(&index)));
+    attention.extend(index.views.iter().flat_map(of_names));
+    attention.extend(of_clusters(&clusters, &drains).into_iter().chain(of_findings(&index)));
     attention.sort_by_key(|one| one.severity);
+    let views = index.views.iter().filter_map(|one| one.view.as_ref());
     Ok(Overview {
         ready: readiness.is_ready,
         leader,
         generation: readiness.generation,
         zones: readiness.zones,
-        names: index.totals.states.values().sum(),
-        healthy_names: index.totals.states.get(&NameState::Healthy).copied().unwrap_or_default(),
+        names: shown.totals.states.values().sum(),
+        healthy_names: shown.totals.states.get(&NameState::Healthy).copied().unwrap_or_default(),
         attention,
         clusters,
         external_targets: pools.iter().map(|(name, total)| (name.to_string(), percent(total))).collect(),
         sites,
+        view,
+        views: views.map(|view| ViewSummary::new(view, admin)).collect(),
     })
 }
 
@@ -194,6 +215,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>, bool
             records: 0,
             records_down: 0,
             drains: Vec::new(),
+            view: None,
         }
     };
     let clusters = state.engine().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
@@ -238,7 +260,7 @@ fn of_sites(sites: &[SiteSummary]) -> Vec<Attention> {
     shortened(problems, "sites have no current report", "/#sites")
 }
 
-fn of_names(index: &Index) -> impl Iterator<Item = Attention> {
+fn of_names(index: &ViewIndex) -> impl Iterator<Item = Attention> {
     index.totals.states.iter().filter(|(_, count)| **count > 0).filter_map(|(state, count)| {
         let (severity, what) = match state {
             NameState::NoAddresses => (Severity::Error, "without an address"),
@@ -250,8 +272,9 @@ fn of_names(index: &Index) -> impl Iterator<Item = Attention> {
             NameState::Degraded => (Severity::Warning, "with a pool or an address down"),
             _ => return None,
         };
-        let link = link("/ui/names", &[("state", &format!("{state:?}"))]);
-        Some(attention(severity, format!("{} {what}", plural(*count, "name")), &link))
+        let link = link("/ui/names", &[("state", &format!("{state:?}")), ("view", index.name().unwrap_or_default())]);
+        let view = index.name().map(|name| format!(" (view {name})")).unwrap_or_default();
+        Some(attention(severity, format!("{} {what}{view}", plural(*count, "name")), &link))
     })
 }
 

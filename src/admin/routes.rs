@@ -38,6 +38,7 @@ struct NameQuery {
     #[serde(rename = "type")]
     record_type: Option<RecordType>,
     client: Option<IpAddr>,
+    view: Option<String>,
 }
 
 pub(crate) fn router(admin: Arc<Admin>) -> Router {
@@ -89,7 +90,7 @@ async fn exposition(State(admin): Shared) -> Response {
 }
 
 async fn explain(State(admin): Shared, Query(query): Query<NameQuery>) -> Response {
-    json(explain::explain(&admin, &query.name, query.record_type, query.client).await)
+    json(explain::explain(&admin, &query.name, query.record_type, query.client, query.view).await)
 }
 
 async fn history(State(admin): Shared, Query(query): Query<NameQuery>) -> Response {

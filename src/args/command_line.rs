@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::{
-    Parser, Subcommand,
+    Args, Parser, Subcommand,
     builder::styling::{AnsiColor, Styles},
 };
 
@@ -62,13 +62,13 @@ pub(crate) enum Command {
     Demo(Demo),
     Run(Run),
     Serve(Serve),
-    Records(Records),
-    Check(Check),
+    Records(InView<Records>),
+    Check(InView<Check>),
     Lookup(Lookup),
-    Explain(Explain),
+    Explain(InView<Explain>),
     Simulate(Simulate),
     Plan(Plan),
-    Status(Status),
+    Status(InView<Status>),
     Findings(Findings),
     Dashboard(Dashboard),
     Clusters(Clusters),
@@ -88,6 +88,22 @@ pub(crate) enum Command {
     Completions(Completions),
 }
 
+// Adds `--view` to the released arguments of a command. A doc comment would replace the help of that command.
+#[derive(Debug, Args)]
+pub(crate) struct InView<T: Args> {
+    /// Use this entry of serve.views [default: the last; explain shows all, or that of --client]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub(crate) view: Option<String>,
+    #[command(flatten)]
+    pub(crate) command: T,
+}
+
+impl<T: Args> From<T> for InView<T> {
+    fn from(command: T) -> Self {
+        Self { view: None, command }
+    }
+}
+
 impl CommandLine {
     /// The settings given by flags and arguments.
     pub(crate) fn flags(&self) -> Flags {
@@ -98,8 +114,8 @@ impl CommandLine {
             Command::Demo(demo) => (None, &none, &demo.listening),
             Command::Serve(serve) => (None, &serve.server, &serve.server.listening),
             Command::Settings(settings) => (None, &settings.server, &settings.server.listening),
-            Command::Records(records) => (records.directory.as_ref(), &none, &nowhere),
-            Command::Explain(explain) => (explain.directory.as_ref(), &none, &nowhere),
+            Command::Records(records) => (records.command.directory.as_ref(), &none, &nowhere),
+            Command::Explain(explain) => (explain.command.directory.as_ref(), &none, &nowhere),
             Command::Simulate(simulate) => (simulate.directory.as_ref(), &none, &nowhere),
             Command::Plan(plan) => (plan.directory.as_ref(), &none, &nowhere),
             _ => (None, &none, &nowhere),
@@ -130,9 +146,9 @@ impl CommandLine {
     fn host(&self) -> Option<&Host> {
         match &self.command {
             Command::Run(run) => Some(&run.host),
-            Command::Records(records) => Some(&records.host),
+            Command::Records(records) => Some(&records.command.host),
             Command::Lookup(lookup) => Some(&lookup.host),
-            Command::Explain(explain) => Some(&explain.host),
+            Command::Explain(explain) => Some(&explain.command.host),
             Command::Clusters(clusters) => Some(&clusters.host),
             Command::Sites(sites) => Some(&sites.host),
             Command::Simulate(simulate) => Some(&simulate.host),

@@ -3,6 +3,7 @@
 use std::{collections::HashSet, path::Path};
 
 use anyhow::{Context, Result, bail};
+use mcdns_admin::internal::select_view;
 use mcdns_dns::OwnerName;
 use mcdns_model::check::{Diagnostic, FindingCode, OneLine, delegation::ZoneSays};
 use mcdns_sources::master_file;
@@ -15,13 +16,21 @@ use crate::{
 };
 
 /// Checks each path according to its kind, and the delegation of a zone against the paths.
-pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn check(
+    arguments: &args::Check,
+    view: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> Result<Outcome> {
     let apex = arguments.delegation.as_ref();
+    if view.is_some() && (apex.is_none() || arguments.paths.is_empty()) {
+        bail!("--view needs --delegation and a path\n  help: leave it out; the findings cover all views");
+    }
     let mut findings = Vec::new();
     let mut ours = None;
     let mut all_published = true;
     for path in &arguments.paths {
-        let checked = check_path(path, apex, settings, output)?;
+        let checked = check_path(path, apex, view, settings, output)?;
         findings.extend(checked.findings);
         ours = ours.or(checked.zone);
         all_published &= checked.covers_everything;
@@ -62,17 +71,23 @@ impl Checked {
     }
 }
 
-fn check_path(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output: Output) -> Result<Checked> {
+fn check_path(
+    path: &Path,
+    apex: Option<&OwnerName>,
+    view: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> Result<Checked> {
     let cannot_open = || format!("{} cannot be opened", path.display());
     if std::fs::metadata(path).with_context(cannot_open)?.is_dir() {
         let mut settings = settings.clone();
         settings.directory.value = Some(path.to_owned());
-        let checked = check_directory(path, apex, &settings, output)?;
+        let checked = check_directory(path, apex, view, &settings, output)?;
         return Ok(Checked { findings: [preflight::findings(&settings), checked.findings].concat(), ..checked });
     }
     master_file::ensure_readable(path).with_context(cannot_open)?;
     if is_settings(path) {
-        return check_settings(path, apex, settings, output);
+        return check_settings(path, apex, view, settings, output);
     }
     let zone = apex.and_then(|apex| delegation::in_file(apex, path));
     let reading = master_file::read_with(path, None, &settings.signing);
@@ -86,7 +101,13 @@ fn check_path(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output
     Ok(Checked::partly(reading.diagnostics(), zone))
 }
 
-fn check_directory(path: &Path, apex: Option<&OwnerName>, settings: &Settings, output: Output) -> Result<Checked> {
+fn check_directory(
+    path: &Path,
+    apex: Option<&OwnerName>,
+    view: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> Result<Checked> {
     let loaded = load::load(path, settings, output)?;
     say_ignored(output, &loaded.ignored);
     // A provider can skip a name for what it holds already, which only a plan shows.
@@ -94,7 +115,11 @@ fn check_directory(path: &Path, apex: Option<&OwnerName>, settings: &Settings, o
     if has_publishers {
         output.say("publishers are not contacted; `mcdns plan` shows what they would skip");
     }
-    let zone = apex.and_then(|apex| delegation::in_snapshot(apex, loaded.engine.snapshot()));
+    let engine = select_view(&loaded.engine, view, None)?;
+    let zone = apex.and_then(|apex| delegation::in_snapshot(apex, engine.snapshot()));
+    if let Some(view) = engine.view().filter(|_| zone.is_some()) {
+        output.say(&format!("the delegation is compared with view {}; --view selects another", view.name));
+    }
     let (mut findings, has_host) = (loaded.diagnostics, settings.kubernetes.enabled.value == Some(true));
     if has_host {
         // The host may have the Domains and the clusters.
@@ -114,7 +139,13 @@ fn check_directory(path: &Path, apex: Option<&OwnerName>, settings: &Settings, o
     })
 }
 
-fn check_settings(path: &Path, apex: Option<&OwnerName>, own: &Settings, output: Output) -> Result<Checked> {
+fn check_settings(
+    path: &Path,
+    apex: Option<&OwnerName>,
+    view: Option<&str>,
+    own: &Settings,
+    output: Output,
+) -> Result<Checked> {
     let mut settings = match Settings::resolve_with(
         Some(path),
         std::iter::empty(),
@@ -141,7 +172,7 @@ fn check_settings(path: &Path, apex: Option<&OwnerName>, own: &Settings, output:
         return Ok(Checked::partly(findings, zone));
     };
     // The zone holds the names of its Domains in addition to those of the master file.
-    match check_directory(directory, apex, &settings, output) {
+    match check_directory(directory, apex, view, &settings, output) {
         Ok(checked) => Ok(Checked { findings: [findings, checked.findings].concat(), ..checked }),
         Err(error) => {
             findings.extend(core_options(&settings).1);

@@ -41,7 +41,7 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
         Some(_) => format!("{} was already cordoned", arguments.cluster),
     });
     let warning = match emptied {
-        Ok(names) => cordon::warning(&arguments.cluster, &names.iter().collect::<Vec<_>>()),
+        Ok((names, views)) => mcdns_admin::cordon::warning(&arguments.cluster, &names, &views),
         Err(error) => Some(format!("warning: cannot tell which names lose their last cluster: {error:#}")),
     };
     if let Some(warning) = warning {

@@ -4,18 +4,20 @@ use std::{net::IpAddr, sync::Arc};
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::explain::{Changed, Explained, Question, RrsetText, with_answers};
+use mcdns_admin::explain::{Changed, ExplainedName, Question, RrsetText, in_views, with_answers};
 use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{
-    AddressExplanation, ClusterExplanation, Engine, PoolExplanation, RecordExplanation, TrafficExplanation,
+    AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, TrafficExplanation,
 };
 use mcdns_model::{Timestamp, check::OneLine, traffic::AddressVerdict};
+use mcdns_publish::delegation::Delegation;
 use mcdns_sources::internal::read_geoip;
 
 use super::{
     Outcome,
     admin_port::{AdminPort, QUICK},
     live, load,
+    publishers::publisher_views,
 };
 use crate::{
     args,
@@ -24,39 +26,63 @@ use crate::{
 };
 
 /// Prints why.
-pub(super) fn explain(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn explain(
+    arguments: &args::Explain,
+    view: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> Result<Outcome> {
     if arguments.history {
+        anyhow::ensure!(
+            view.is_none(),
+            "--history shows all views\n  help: leave out --view; each change names its view"
+        );
         return history(arguments, settings, output);
     }
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
-    let computed = |loaded: &load::Loaded, knows_zones, explanation| {
+    let computed = |loaded: &load::Loaded, knows_zones, explain: &dyn Fn(&Engine) -> Explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
-        with_answers(question, &loaded.engine, &clients, knows_zones, explanation, &loaded.diagnostics)
+        in_views(&loaded.engine, view, arguments.client, |engine| {
+            let (mut explanation, views) = (explain(engine), publisher_views(settings));
+            for one in settings.publish.value.to.iter().filter(|one| views.reads(engine, &one.name)) {
+                let zones = settings.delegated_zones(&one.name).iter();
+                explanation
+                    .hints
+                    .extend(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));
+            }
+            with_answers(question, engine, &clients, knows_zones, explanation, &loaded.diagnostics)
+        })
     };
     let query = [
         ("name", Some(arguments.name.to_string())),
         ("type", arguments.record_type.map(|one| one.to_string())),
         ("client", arguments.client.map(|one| one.to_string())),
+        ("view", view.map(str::to_owned)),
     ];
     let ask = |port: &AdminPort| port.ask(Method::GET, "explain", &query, QUICK);
     let explained = match &arguments.directory {
         Some(path) => {
             let loaded = load::load(path, settings, output)?;
-            computed(&loaded, false, loaded.engine.explain(&arguments.name))
+            computed(&loaded, false, &|engine| engine.explain(&arguments.name))?
         }
         None if arguments.admin_url.server(arguments.admin).is_none() && live::is_meant(&arguments.host) => {
             if let Some(explained) = AdminPort::ask_replica(&arguments.host, settings, output, ask)? {
                 explained
             } else {
-                let (loaded, explanation) = live::explain(&arguments.host, &arguments.name, settings, output)?;
-                computed(&loaded, true, explanation)
+                let (loaded, conditions) = live::load_with_conditions(&arguments.host, settings, output)?;
+                computed(&loaded, true, &|engine| {
+                    live::explain(engine, &loaded.sites, &arguments.name, &conditions, settings)
+                })?
             }
         }
         None => ask(&AdminPort::at(arguments.admin_url.server(arguments.admin).as_deref(), settings)?)?,
     };
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&explained)? + "\n"))?,
-        args::Output::Text => output.print(&render(&explained, output))?,
+        args::Output::Text => {
+            let views = explained.other_views.iter().chain([&explained]);
+            output.print(&views.map(|one| render(one, output)).collect::<Vec<_>>().join("\n"))?;
+        }
     }
     Ok(Outcome::Fine)
 }
@@ -68,10 +94,11 @@ fn client_map(engine: &Engine, settings: &Settings, client: Option<IpAddr>, outp
     engine.client_map(&settings.client_options(), geoip.map(Arc::new))
 }
 
-fn render(explained: &Explained, output: Output) -> String {
+fn render(explained: &ExplainedName, output: Output) -> String {
     let explanation = &explained.explanation;
     let heading = |text: &str| vec![String::new(), output.paint(Paint::Strong, text)];
-    let mut lines = vec![output.paint(Paint::Strong, &explanation.verdict)];
+    let view = explained.view.iter().map(|view| output.paint(Paint::Strong, &format!("== View {view} ==")));
+    let mut lines: Vec<_> = view.chain([output.paint(Paint::Strong, &explanation.verdict)]).collect();
     lines.extend(explanation.zone.as_ref().map(|zone| format!("zone {zone}")));
     lines.extend(heading("Answer"));
     for answered in &explained.answers {
@@ -101,8 +128,12 @@ fn render(explained: &Explained, output: Output) -> String {
         lines.extend(pools_table(traffic, output).lines().map(str::to_owned));
     }
     let differences = explained.traffic.as_ref().map_or(&[][..], |traffic| &traffic.differences);
+    let publishers =
+        explained.publishers.iter().map(|one| format!("{}: {}; {}", one.publisher, one.state, one.message));
+    let publishers: Vec<_> = publishers.map(|line| line.trim_end_matches("; ").to_owned()).collect();
     for (title, texts) in [
         ("Differences from the published zone", differences),
+        ("Publishers", &publishers),
         ("Conflicting objects", &explanation.losers),
         ("Hints", &explanation.hints),
     ] {

@@ -32,6 +32,7 @@ use mcdns_sites::{SiteEvent, Sites};
 use mcdns_sources::{
     internal::{self, add_inventories, member_objects},
     objects::{self, ResourceType},
+    resolver::Resolver,
 };
 use serde_json::Value;
 
@@ -103,6 +104,7 @@ impl Read {
 
     fn engine_with(&self, options: Options, settings: &Settings) -> (Engine, Sites) {
         let mut engine = Engine::new(options)
+            .with_views(settings.views())
             .with_traffic_options(settings.traffic_options())
             .with_signed_zones(settings.signing.keys().cloned());
         engine.load(&self.observations, Some(now()));
@@ -127,24 +129,33 @@ impl Read {
     }
 }
 
-/// Explains a name from a live host; also returns what it was computed from.
+/// Like [`load`], with the conditions that [`explain`] needs.
+pub(super) fn load_with_conditions(
+    host: &Host,
+    settings: &Settings,
+    output: Output,
+) -> Result<(Loaded, WrittenConditions)> {
+    let mut read = read(host, settings, None, output)?;
+    let conditions = std::mem::take(&mut read.conditions);
+    Ok((compute(read, host, settings)?, conditions))
+}
+
+/// Explains a name from a live host.
 ///
 /// Why a cluster has no target, only those know who see it: the holder of the Lease has written it into the conditions
 /// of the record, and these are shown in place of the computed ones.
 pub(super) fn explain(
-    host: &Host,
+    engine: &Engine,
+    sites: &Sites,
     name: &OwnerName,
+    conditions: &WrittenConditions,
     settings: &Settings,
-    output: Output,
-) -> Result<(Loaded, Explanation)> {
-    let mut read = read(host, settings, None, output)?;
-    let conditions = std::mem::take(&mut read.conditions);
-    let loaded = compute(read, host, settings)?;
-    let mut explanation = loaded.sites.explain(&loaded.engine, loaded.engine.explain_from_statuses(name, &conditions));
-    if explanation.record.is_none() && lacks_report(&loaded.engine, settings) {
+) -> Explanation {
+    let mut explanation = sites.explain(engine, engine.explain_from_statuses(name, conditions));
+    if explanation.record.is_none() && lacks_report(engine, settings) {
         explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
     }
-    Ok((loaded, explanation))
+    explanation
 }
 
 /// Whether names may be discovered in members, and no report says which.
@@ -207,13 +218,13 @@ fn adopt(engine: &mut Engine, holds: SharedHolds) {
     engine.load(&observations, Some(now()));
 }
 
-/// The names that a cordon of this cluster would leave without addresses.
+/// The names that a cordon of this cluster would leave without addresses, and the views in which it would.
 pub(super) fn emptied_by_cordon(
     host: &Host,
     cluster: &str,
     settings: &Settings,
     output: Output,
-) -> Result<Vec<OwnerName>> {
+) -> Result<(Vec<OwnerName>, Vec<String>)> {
     let progress = output.progress("reading the host cluster");
     let read = async { tokio::time::timeout(CORDON_TIMEOUT, read_host(host, settings, None)).await };
     let read = small_runtime()?.block_on(read);
@@ -221,16 +232,31 @@ pub(super) fn emptied_by_cordon(
     let read = read.context("listing the records took too long")??;
     let (mut engine, ..) = read.engine(host, settings);
     adopt(&mut engine, read.holds);
-    // Load balancers may not resolve on this machine, and it only matters that each has some address.
-    let resolved = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
-    let resolved: Vec<_> =
-        engine.host_names().map(|name| observed(ObjectKey::host_addresses(name), resolved.clone())).collect();
+    let resolved = addresses_for_cordon(&engine, output)?;
     engine.load(&resolved, Some(now()));
     if lacks_report(&engine, settings) {
         output.say("warning: discovered names are not checked, because this command does not read members");
     }
     let update = engine.request_cordon(&cluster.into(), true, Some(now()));
-    Ok(engine.names_emptied_by(&update).into_iter().cloned().collect())
+    Ok(mcdns_admin::cordon::emptied(&engine, &update))
+}
+
+/// Load balancers may not resolve on this machine. Without views, it only matters that each has some address.
+fn addresses_for_cordon(engine: &Engine, output: Output) -> Result<Vec<Observation>> {
+    let hosts: std::collections::BTreeSet<String> = engine.host_names().map(ToString::to_string).collect();
+    if engine.views().is_empty() || hosts.is_empty() {
+        let any = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
+        return Ok(hosts.iter().map(|name| observed(ObjectKey::host_addresses(name), any.clone())).collect());
+    }
+    let resolve = async { tokio::time::timeout(CORDON_TIMEOUT, Resolver::system().ok()?.resolve(&hosts)).await.ok() };
+    let resolved = small_runtime()?.block_on(resolve).unwrap_or_default();
+    let facts = resolved.iter().filter_map(|one| Some(&one.object.as_ref()?.resource));
+    if facts.filter(|one| matches!(one, Resource::HostAddresses(fact) if !fact.addresses.is_empty())).count()
+        < hosts.len()
+    {
+        output.say("warning: some load balancers do not resolve here, so the check for emptied names leaves them out");
+    }
+    Ok(resolved)
 }
 
 /// Reads a host and computes what follows, without resolving host names. Also returns the KubeFedClusters as written.

@@ -52,6 +52,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
     let mut diagnostics = batch.findings;
     let (options, mut findings) = core_options(settings);
     let mut engine = Engine::new(options)
+        .with_views(settings.views())
         .with_traffic_options(settings.traffic_options())
         .with_signed_zones(settings.signing.keys().cloned())
         .with_discovery(settings.discovery_options());

@@ -25,6 +25,7 @@ mod lookup;
 mod members;
 mod plan;
 mod preflight;
+mod publisher_keys;
 mod publishers;
 mod records;
 mod release;
@@ -89,6 +90,7 @@ impl CommandLine {
                 let schema = mcdns_config::schema_with(&[
                     ("etcd", &mcdns_etcd::SETTINGS_HELP),
                     ("route53", &mcdns_route53::settings_help()),
+                    ("rfc2136", &mcdns_rfc2136::SETTINGS_HELP),
                     ("webhook", &mcdns_webhook::SETTINGS_HELP),
                 ]);
                 output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)
@@ -163,13 +165,13 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Run(_) if settings.is_agent() => agent::run(settings, output),
         Command::Run(_) => run::run(settings, output, |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),
-        Command::Records(records) => records::print(records, settings, output),
-        Command::Check(check) => check::check(check, settings, output),
+        Command::Records(records) => records::print(&records.command, records.view.as_deref(), settings, output),
+        Command::Check(check) => check::check(&check.command, check.view.as_deref(), settings, output),
         Command::Lookup(lookup) => lookup::lookup(lookup, arguments, settings, output),
-        Command::Explain(explain) => explain::explain(explain, settings, output),
+        Command::Explain(explain) => explain::explain(&explain.command, explain.view.as_deref(), settings, output),
         Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),
         Command::Plan(plan) => plan::plan(plan, settings, output),
-        Command::Status(status) => status::status(status, settings, output),
+        Command::Status(status) => status::status(&status.command, status.view.as_deref(), settings, output),
         Command::Sites(sites) => sites::sites(sites, settings, output),
         Command::Findings(findings) => findings::findings(findings, settings, output),
         Command::Dashboard(dashboard) => dashboard::dashboard(dashboard, settings, output),

@@ -1,7 +1,9 @@
 //! `mcdns records`: computes once and prints zones or objects.
 
 use anyhow::{Result, bail};
+use mcdns_admin::internal::select_view;
 use mcdns_answer::master;
+use mcdns_control::desired::host_objects_in;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::Engine;
 
@@ -13,18 +15,24 @@ use crate::{
 };
 
 /// Prints what would be served or written.
-pub(super) fn print(arguments: &Records, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings, output: Output) -> Result<Outcome> {
     let loaded = match live::directory_instead(arguments.directory.as_deref(), &arguments.host, settings) {
         Some(path) => load::load(path, settings, output)?,
         None => live::load(&arguments.host, settings, output)?,
     };
-    let objects = || mcdns_control::host_objects(&loaded.engine, &settings.dns_endpoint_groups.value);
+    let view = view.or(settings.dns_endpoint_view().filter(|_| arguments.output != RecordsOutput::Zone));
+    let engine = select_view(&loaded.engine, view, None)?;
+    let objects = || host_objects_in(&loaded.engine, view, &settings.dns_endpoint_groups.value);
     let text = match arguments.output {
-        RecordsOutput::Zone => zones(&loaded.engine, &arguments.zone)?,
+        RecordsOutput::Zone => zones(&engine, &arguments.zone)?,
         RecordsOutput::Json => serde_json::to_string_pretty(&objects())? + "\n",
         RecordsOutput::Yaml => serde_saphyr::to_string(&objects())?,
     };
     output.print(&text)?;
+    if let Some(view) = engine.view() {
+        let what = if arguments.output == RecordsOutput::Zone { "zones" } else { "DNSEndpoints" };
+        output.say(&format!("the {what} are those of view {}; --view selects another", view.name));
+    }
     say_ignored(output, &loaded.ignored);
     output.findings(&loaded.findings);
     Ok(Outcome::of(&loaded.findings))
@@ -40,7 +48,7 @@ fn zones(engine: &Engine, wanted: &[OwnerName]) -> Result<String> {
             bail!("there is no zone {apex}\n  help: the zones are {}", all.join(", "));
         }
     }
-    let mut text = String::new();
+    let mut text = engine.view().map(|view| format!("; view {}\n", view.name)).unwrap_or_default();
     for zone in served.into_iter().filter(|zone| wanted.is_empty() || wanted.contains(zone.apex())) {
         if !text.is_empty() {
             text.push('\n');

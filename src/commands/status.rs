@@ -19,9 +19,14 @@ use crate::{
 const BAR: u8 = 20;
 
 /// Prints the overview of one replica.
-pub(super) fn status(arguments: &args::Status, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn status(
+    arguments: &args::Status,
+    view: Option<&str>,
+    settings: &Settings,
+    output: Output,
+) -> Result<Outcome> {
     let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
-    let overview: Overview = port.ask(Method::GET, "overview", &[], QUICK)?;
+    let overview: Overview = port.ask(Method::GET, "overview", &[("view", view.map(str::to_owned))], QUICK)?;
     output.print(&match arguments.output {
         args::Output::Json => serde_json::to_string_pretty(&overview)? + "\n",
         args::Output::Text => render(&overview, &port.describe(), output),
@@ -31,14 +36,19 @@ pub(super) fn status(arguments: &args::Status, settings: &Settings, output: Outp
     {
         output.say("`mcdns findings` lists the findings");
     }
+    if arguments.output == args::Output::Text && overview.views.len() > 1 {
+        let views: Vec<_> = overview.views.iter().map(|view| view.name.as_str()).collect();
+        output.say(&format!("records and shares differ by view; --view selects one of {}", OneLine(&views.join(", "))));
+    }
     let has_errors = overview.attention.iter().any(|item| item.severity == Severity::Error);
     Ok(if has_errors { Outcome::Findings } else { Outcome::Fine })
 }
 
 fn render(overview: &Overview, server: &str, output: Output) -> String {
     let Overview { ready, leader, zones, names, healthy_names, clusters, .. } = overview;
+    let view = overview.view.as_ref().map(|view| format!(" in view {}", OneLine(view))).unwrap_or_default();
     let mut lines = vec![format!(
-        "{server} is {}{}: {}, {} of {} ready, {healthy_names} of {} healthy\n",
+        "{server} is {}{}: {}, {} of {} ready, {healthy_names} of {} healthy{view}\n",
         if *ready { "ready" } else { "not ready" },
         if *leader { " and the leader" } else { "" },
         plural(*zones, "zone"),

@@ -143,7 +143,7 @@ fn a_drain_from_a_file_is_shown_and_left_to_its_file() {
 }
 
 /// A host with the demo's clusters and one record, whose policy's status claims that all addresses pass.
-fn host() -> ApiServer {
+pub(crate) fn host() -> ApiServer {
     let server = ApiServer::host();
     for file in ["host/clusters.yaml", "host/domain.yaml"] {
         let objects =

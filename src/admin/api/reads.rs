@@ -15,7 +15,7 @@ use crate::{
     drain::{self, DrainSummary},
     error::{NoParams, Params, Result},
     events,
-    explain::{self, Changed, Explained},
+    explain::{self, Changed, ExplainedName},
     findings::ReportedFinding,
     names::{self, NameDetail, NameSummary, NamesQuery},
     overview::{self, ClusterSummary, Overview},
@@ -33,10 +33,20 @@ type Shared = State<Arc<Admin>>;
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
+pub(super) struct ViewQuery {
+    /// The view whose names and shares are counted; by default the last.
+    view: Option<String>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(super) struct ClientQuery {
     /// The address of the client to answer for.
     #[param(value_type = Option<String>)]
     client: Option<IpAddr>,
+    /// The view to answer in; by default that of `client`, or else the last.
+    view: Option<String>,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -52,6 +62,8 @@ pub(super) struct ExplainQuery {
     /// The address of the client to answer for.
     #[param(value_type = Option<String>)]
     client: Option<IpAddr>,
+    /// The view to answer in; by default that of `client`, or else the last.
+    view: Option<String>,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -91,15 +103,20 @@ pub(super) struct PreviewQuery {
 }
 
 /// What needs attention, and where traffic goes.
-#[utoipa::path(get, path = "/overview", responses((status = OK, description = "The overview.", body = Overview)))]
-pub(super) async fn overview(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Overview>> {
-    overview::overview(&admin).await.map(Json)
+#[utoipa::path(get, path = "/overview", params(ViewQuery),
+    responses((status = OK, description = "The overview.", body = Overview)))]
+pub(super) async fn overview(State(admin): Shared, Params(query): Params<ViewQuery>) -> Result<Json<Overview>> {
+    overview::overview(&admin, query.view.as_deref()).await.map(Json)
 }
 
 /// All clusters.
-#[utoipa::path(get, path = "/clusters", responses((status = OK, description = "By name.", body = Vec<ClusterSummary>)))]
-pub(super) async fn clusters(State(admin): Shared, _: Params<NoParams>) -> Result<Json<Vec<ClusterSummary>>> {
-    Ok(Json(overview::overview(&admin).await?.clusters))
+#[utoipa::path(get, path = "/clusters", params(ViewQuery),
+    responses((status = OK, description = "By name.", body = Vec<ClusterSummary>)))]
+pub(super) async fn clusters(
+    State(admin): Shared,
+    Params(query): Params<ViewQuery>,
+) -> Result<Json<Vec<ClusterSummary>>> {
+    Ok(Json(overview::overview(&admin, query.view.as_deref()).await?.clusters))
 }
 
 /// The linked sites, including this one; none without a link.
@@ -124,14 +141,14 @@ pub(super) async fn name(
     Segment(name): Segment,
     Params(query): Params<ClientQuery>,
 ) -> Result<Json<NameDetail>> {
-    names::detail(&admin, explain::parse_name(&name)?, query.client).await.map(Json)
+    names::detail(&admin, explain::parse_name(&name)?, query.client, query.view).await.map(Json)
 }
 
 /// Why a name has its answer.
 #[utoipa::path(get, path = "/explain", params(ExplainQuery),
-    responses((status = OK, description = "As `mcdns explain -o json` prints it.", body = Explained)))]
-pub(super) async fn explain(State(admin): Shared, Params(query): Params<ExplainQuery>) -> Result<Json<Explained>> {
-    explain::explain(&admin, &query.name, query.record_type, query.client).await.map(Json)
+    responses((status = OK, description = "As `mcdns explain -o json` prints it.", body = ExplainedName)))]
+pub(super) async fn explain(State(admin): Shared, Params(query): Params<ExplainQuery>) -> Result<Json<ExplainedName>> {
+    explain::explain(&admin, &query.name, query.record_type, query.client, query.view).await.map(Json)
 }
 
 /// Changes of names.

@@ -89,6 +89,10 @@ impl Query {
         self.0.iter().find(|(other, _)| other == key).map_or("", |(_, value)| value)
     }
 
+    fn view(&self) -> Option<&str> {
+        Some(self.get("view")).filter(|view| !view.is_empty())
+    }
+
     /// Parses all parameters except those that are `ignored`.
     fn parse<T: DeserializeOwned>(&self, ignored: &[&str]) -> Result<T> {
         let kept = self.0.iter().filter(|(key, _)| !ignored.contains(&&**key));

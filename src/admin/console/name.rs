@@ -28,12 +28,13 @@ const MAX_ROWS: usize = 200;
 struct NameQuery {
     name: String,
     client: Option<IpAddr>,
+    view: Option<String>,
 }
 
 pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
-    let NameQuery { name, client } = query.parse(&[])?;
+    let NameQuery { name, client, view } = query.parse(&[])?;
     let name = explain::parse_name(&name)?;
-    let (title, detail) = (name.to_string(), names::detail(&admin, name, client).await?);
+    let (title, detail) = (name.to_string(), names::detail(&admin, name, client, view).await?);
     let controls = html! {
         form.controls action="/ui/name" {
             input type="hidden" name="name" value=(title);
@@ -43,12 +44,18 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     };
     let routing = detail.routing.unwrap_or_default();
     let live = html! {
+        @if !detail.views.is_empty() {
+            div.columns #views {
+                @for one in &detail.views { (card(&format!("Answer in view {}", one.view), &answers(&one.answers, &title))) }
+            }
+        }
+        (widgets::view_tabs(detail.views.iter().map(|one| &one.view), detail.view.as_deref(), "/ui/name", &query))
         @if let Some(explanation) = &detail.explanation { (verdict(explanation)) }
         div.columns {
-            (card("Answer", &answers(&detail.answers, &title)))
+            @if detail.views.is_empty() { (card("Answer", &answers(&detail.answers, &title))) }
             @if !routing.shares.is_empty() { (card("Wanted and actual shares", &shares(&routing.shares))) }
         }
-        @if !routing.levels.is_empty() { (card("Levels", &levels(&routing.levels, &title, query.get("client")))) }
+        @if !routing.levels.is_empty() { (card("Levels", &levels(&routing.levels, &title, &query))) }
         @if let Some(traffic) = &detail.traffic { (steps(traffic)) (probes(traffic)) }
         @if let Some(record) = detail.explanation.as_ref().and_then(|explanation| explanation.record.as_ref()) {
             (card("Clusters", &clusters(&record.clusters, &routing.shares)))
@@ -58,7 +65,8 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
                 (card("Changes", &timeline(&detail.history)))
                 (card("Publishers", &html! {
                     @if detail.publishers.is_empty() {
-                        (widgets::empty("Not published", "No publisher has the zone of this name."))
+                        @let place = if detail.view.is_some() { " in this view" } else { "" };
+                        (widgets::empty("Not published", &format!("No publisher has the zone of this name{place}.")))
                     } @else {
                         (table(&["Publisher", "State", "Detail"], &html! {
                             @for one in &detail.publishers {
@@ -122,7 +130,7 @@ fn shares(shares: &[PoolSplit]) -> Markup {
     }
 }
 
-fn levels(levels: &[LevelRouting], current: &str, client: &str) -> Markup {
+fn levels(levels: &[LevelRouting], current: &str, query: &Query) -> Markup {
     let is_shown =
         |level: &&LevelRouting| level.has_pools || level.region.is_none() || level.name.to_string() == current;
     let rows = html! {
@@ -133,9 +141,10 @@ fn levels(levels: &[LevelRouting], current: &str, client: &str) -> Markup {
                 (Some(label), _) => ("depth-1", &**label),
                 _ => ("depth-0", "Global"),
             };
+            @let parameters = [("name", &*name), ("client", query.get("client")), ("view", query.get("view"))];
             tr aria-current=[(name == current).then_some("true")] {
                 td.(depth) { (label) }
-                td { a.name href=(link("/ui/name", &[("name", &name), ("client", client)])) { (name) } }
+                td { a.name href=(link("/ui/name", &parameters)) { (name) } }
                 td {
                     @if !level.answering.is_empty() { (Tone::Good.icon()) (abridged(&level.answering, SHOWN, ", ")) }
                     @else if level.falls_back_to.is_none() { (Tone::Bad.icon()) "No answer" }

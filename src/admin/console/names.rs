@@ -27,6 +27,8 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
     for name in &mut page.items {
         name.pools.sort_by(|one, other| other.down.cmp(&one.down).then(other.share.total_cmp(&one.share)));
     }
+    let views = admin.view(|state| state.engine().views().to_vec()).await?;
+    let shown = query.view().or(views.last().map(|view| &*view.name));
     let controls = html! {
         form.controls action="/ui/names" data-instant {
             label { "Search" input #search type="search" name="q" value=(search.q) placeholder="Name or namespace"; }
@@ -40,13 +42,19 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
                 }
             }
             label { "Cluster" input name="cluster" value=(query.get("cluster")) placeholder="Any"; }
+            @if let Some(shown) = shown {
+                label {
+                    "View"
+                    select name="view" { @for view in &views { option selected[*view.name == *shown] { (&*view.name) } } }
+                }
+            }
             button { "Search" }
         }
     };
     let rows = html! {
         @for name in &page.items {
             tr {
-                td { (widgets::name_link(&name.name)) }
+                td { (widgets::name_link(&name.name, shown)) }
                 td {
                     @if let Some((_, tone, label)) = NAME_STATES.iter().find(|(state, ..)| Some(*state) == name.state) {
                         (tone.badge(label))
@@ -69,7 +77,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
     let is_filtered = !search.q.is_empty() || search.state.is_some() || search.cluster.is_some();
     let live = html! {
         section.card {
-            h2 { (plural(page.total, "name")) }
+            h2 { (plural(page.total, "name")) @if let Some(view) = shown { " in view " (view) } }
             @if !page.items.is_empty() {
                 (widgets::table(&["Name", "State", "Traffic", "Source"], &rows))
             } @else if is_filtered || search.offset > 0 {
@@ -78,7 +86,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
                 (widgets::empty("No names yet", "Findings says why an object gives no name."))
             }
             @if page.total == 0 && search.q.contains('.') && crate::explain::parse_name(&search.q).is_ok() {
-                p.centre { "See what " (widgets::name_link(&search.q)) " answers, and why." }
+                p.centre { "See what " (widgets::name_link(&search.q, shown)) " answers, and why." }
             }
             (widgets::pager(&page, search.offset, PAGE, "/ui/names", &query))
         }

@@ -15,6 +15,7 @@ use crate::{
     error::{ApiError, Result},
     overview::{self, ClusterStatus, ClusterSummary, Overview},
     sites::SiteSummary,
+    views::ViewSummary,
 };
 
 /// With more clusters, the picture uses small tiles.
@@ -22,8 +23,8 @@ const FEW_CLUSTERS: usize = 24;
 /// The width of a branch that carries all answers, in pixels.
 const TRUNK: f64 = 26.0;
 
-pub(super) async fn overview(admin: Arc<Admin>, _: Query) -> Result<View> {
-    let overview = overview::overview(&admin).await?;
+pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
+    let overview = overview::overview(&admin, query.view()).await?;
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
     let live = html! {
         section.card #attention {
@@ -38,6 +39,7 @@ pub(super) async fn overview(admin: Arc<Admin>, _: Query) -> Result<View> {
                 }
             }
         }
+        (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
         dl.figures {
             @if admin.has_federation {
                 div { dt { "Clusters ready" } dd { (ready) small { " of " (overview.clusters.len()) } } }
@@ -63,9 +65,28 @@ pub(super) async fn overview(admin: Arc<Admin>, _: Query) -> Result<View> {
                 p.note { "Shares of the answers at global names and hosts, with every record counted equally." }
             }
         }
+        @if !overview.views.is_empty() { section.card #views { h2 { "Views" } (view_table(&overview.views)) } }
         @if !overview.sites.is_empty() { section.card #sites { h2 { "Sites" } (site_table(&overview.sites)) } }
     };
     Ok(View::new("Overview", html! {}).live(live))
+}
+
+fn view_table(views: &[ViewSummary]) -> Markup {
+    let rows = html! {
+        @for view in views {
+            tr {
+                td { a href=(link("/ui/names", &[("view", &view.name)])) { (view.name) } }
+                @for ranges in [&view.clients, &view.addresses] {
+                    td { @if let Some(ranges) = ranges { (ranges.join(", ")) } @else { "All" } }
+                }
+                td { @if view.publishers.is_empty() { span.faint { "None" } } @else { (view.publishers.join(", ")) } }
+            }
+        }
+    };
+    html! {
+        (widgets::table(&["View", "Clients", "Addresses", "Publishers"], &rows))
+        p.note { "A query gets the first view whose clients include its source address, and is refused if there is none." }
+    }
 }
 
 fn site_table(sites: &[SiteSummary]) -> Markup {
@@ -103,6 +124,7 @@ fn picture(overview: &Overview) -> Markup {
             }
         }
     };
+    let view = ("view", overview.view.as_deref().unwrap_or_default());
     let mut left = 100.0;
     html! {
         div.tree.dense[is_dense] {
@@ -122,7 +144,7 @@ fn picture(overview: &Overview) -> Markup {
                     }
                     div.tiles {
                         @for ClusterSummary { name, status, share, .. } in clusters {
-                            (tile(link("/ui/cluster", &[("name", name)]), Tone::of_cluster(*status), name, status.label(), *share))
+                            (tile(link("/ui/cluster", &[("name", name), view]), Tone::of_cluster(*status), name, status.label(), *share))
                         }
                     }
                 }
@@ -134,7 +156,7 @@ fn picture(overview: &Overview) -> Markup {
                     div.label { h3 { "External targets" } span.share { (percent(share)) } }
                     div.tiles {
                         @for (name, share) in &overview.external_targets {
-                            (tile(link("/ui/names", &[("cluster", name)]), Tone::Neutral, name, "External", *share))
+                            (tile(link("/ui/names", &[("cluster", name), view]), Tone::Neutral, name, "External", *share))
                         }
                     }
                 }
@@ -158,13 +180,14 @@ fn branch(share: f64, left: &mut f64) -> Markup {
 
 pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
     let name = query.get("name");
-    let found = overview::overview(&admin).await?.clusters.into_iter().find(|cluster| cluster.name == name);
+    let Overview { clusters, view, views, .. } = overview::overview(&admin, query.view()).await?;
+    let found = clusters.into_iter().find(|cluster| cluster.name == name);
     let missing = || ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));
     let cluster = found.ok_or_else(|| missing().help("the overview lists all clusters"))?;
     let preview = |action, label| {
         html! { a.button href=(link("/ui/what-if", &[("action", action), ("cluster", name)])) { (label) } }
     };
-    let names = link("/ui/names", &[("cluster", name)]);
+    let names = link("/ui/names", &[("cluster", name), ("view", query.get("view"))]);
     let drains = html! {
         @for drain in &cluster.drains {
             tr {
@@ -176,6 +199,7 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
         }
     };
     let live = html! {
+        (widgets::view_tabs(views.iter().map(|one| &one.name), view.as_deref(), "/ui/cluster", &query))
         dl.figures {
             div { dt { "State" } dd { (Tone::of_cluster(cluster.status).badge(cluster.status.label())) } }
             div { dt { "Share of answers" } dd { (percent(cluster.share)) } }

@@ -18,14 +18,16 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
     let all = publishers::list(&admin);
     let rows = html! {
         @for one in &all {
+            @let view = admin.publisher_views.of(&one.publisher);
             tr {
-                td { (one.publisher) }
+                td { (one.publisher) @if let Some(view) = view { " " span.chip { "view " (view) } } }
                 td.name { (one.zone) }
                 td { (badge(&one.state)) }
                 @for count in [one.published, one.pending, one.held] { td { @if one.leading { (count) } @else { "–" } } }
                 td {
                     (one.message)
-                    @for (name, why) in &one.problems { p.hint { (widgets::name_link(name)) ": " (why) } }
+                    @for zone in &one.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
+                    @for (name, why) in &one.problems { p.hint { (widgets::name_link(name, view)) ": " (why) } }
                 }
             }
         }

@@ -36,7 +36,7 @@ const ACTIONS: [(Action, &str, &str); 5] = [
 pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
     admin.require_federation("federation to simulate")?;
     let (request, offset): (SimulateQuery, _) = (query.parse(&["offset"])?, query.offset()?);
-    let overview = overview::overview(&admin).await?;
+    let overview = overview::overview(&admin, None).await?;
     let mut regions: Vec<&str> = overview.clusters.iter().filter_map(|cluster| cluster.region.as_deref()).collect();
     regions.sort_unstable();
     regions.dedup();
@@ -108,7 +108,10 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
     let rows = html! {
         @for (name, tone, label) in &page.items {
             tr {
-                td { (widgets::name_link(&name.name.to_string())) }
+                td {
+                    (widgets::name_link(&name.name.to_string(), name.view.as_deref()))
+                    @if let Some(view) = &name.view { " " span.chip { "view " (view) } }
+                }
                 td { (tone.badge(label)) }
                 td { (pools(&name.before)) }
                 td {

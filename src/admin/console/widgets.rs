@@ -103,8 +103,26 @@ pub(crate) fn abridged<T: ToString>(items: impl IntoIterator<Item = T>, most: us
     }
 }
 
-pub(super) fn name_link(name: &str) -> Markup {
-    html! { a.name href=(link("/ui/name", &[("name", name)])) { (name) } }
+pub(super) fn name_link(name: &str, view: Option<&str>) -> Markup {
+    html! { a.name href=(link("/ui/name", &[("name", name), ("view", view.unwrap_or_default())])) { (name) } }
+}
+
+/// Links to the same page in each view; nothing without views.
+pub(super) fn view_tabs<'a>(
+    views: impl Iterator<Item = &'a String>,
+    shown: Option<&str>,
+    path: &str,
+    query: &Query,
+) -> Markup {
+    html! {
+        @if let Some(shown) = shown {
+            nav.tabs #view-tabs aria-label="Views" {
+                @for view in views {
+                    a href=(query.with(path, "view", view)) aria-current=[(view == shown).then_some("true")] { "View " (view) }
+                }
+            }
+        }
+    }
 }
 
 pub(super) fn card(title: &str, content: &Markup) -> Markup {
