@@ -198,7 +198,7 @@ settings: {}
 service:
   # -- Type of the DNS Service (UDP and TCP): LoadBalancer, NodePort or ClusterIP.
   type: LoadBalancer
-  # -- Local preserves the client address for access rules, rate limits and the query log.
+  # -- Local preserves the client address for access rules, rate limits and the query log. Views require it.
   externalTrafficPolicy: Local
   # -- Service annotations. See examples/eks.yaml for a Network Load Balancer.
   annotations: {}

@@ -28,11 +28,14 @@ const TOLERANCE: f64 = 0.03;
 const CEILINGS: [(&str, f64); 5] =
     [("beside", 1_051.0), ("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0)];
 
+/// The case `views` may take this many times the instructions of a plain query.
+const VIEWS_FACTOR: f64 = 1.15;
+
 /// Counts, and fails if there are clearly more than on file; `update` writes the new number instead.
 pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
     let counted = counted(top)?;
     let mut exceeded = Vec::new();
-    for (case, ceiling) in CEILINGS {
+    for (case, ceiling) in CEILINGS.into_iter().chain([("views", counted * VIEWS_FACTOR)]) {
         let counted = counted_for(top, case)?;
         say(format_args!("{counted:.0} instructions per query in the case `{case}`, at most {ceiling:.0}"));
         exceeded.extend((counted > ceiling).then_some(case));

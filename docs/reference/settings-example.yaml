@@ -51,6 +51,9 @@ serve:
   handover: /run/mcdns.sock
   workers: 2
   rotateAddresses: true
+  views:
+    - {name: internal, clients: [private], addresses: [private]}
+    - {name: public, addresses: [public]}
   keys:
     - {name: transfer-key, algorithm: hmac-sha256, macSize: 32, secret: "8VxHxQF0gwMPcVXK2cJYtO0k3kzYFmTlVAxlSXGBjCo="}
     - {name: acme, secret: "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="}
@@ -96,7 +99,7 @@ probes:
   key: /etc/mcdns/peer.key
   ca: /etc/mcdns/peer-ca.pem
 deletionGuard: {minObjects: 10, percent: 80, settle: 1s, window: 10s}
-dnsEndpoints: {groups: [multiclusterdns.kubefed.io], read: [externaldns.k8s.io]}
+dnsEndpoints: {groups: [multiclusterdns.kubefed.io], read: [externaldns.k8s.io], view: public}
 webhook: {listen: 127.0.0.1:8889, zones: [example.net], emptying: hold}
 admin:
   listen: 127.0.0.1:8080

@@ -37,6 +37,9 @@ const MAX_STATES: usize = 1024;
 /// A replica that has not had the published content for this long, in milliseconds, says so.
 const DIVERGED_AFTER: i64 = 30_000;
 
+/// A zone in each view, or once without views. Never empty.
+pub(crate) type ZoneViews = Arc<[Arc<AuthoritativeZone>]>;
+
 /// What the leader writes with a Domain: the serial, and of what content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Published {
@@ -66,8 +69,8 @@ pub(crate) struct Generations {
 #[derive(Debug)]
 pub(crate) struct Adoption {
     /// The zone with its serial.
-    pub zone: Arc<AuthoritativeZone>,
-    /// What leads to it from the one before; none for the first.
+    pub views: ZoneViews,
+    /// What leads to it from the one before; none for the first, and with several views.
     pub difference: Option<Arc<ZoneDifference>>,
     /// Serial and digest.
     pub published: Published,
@@ -77,7 +80,7 @@ pub(crate) struct Adoption {
 struct Generation {
     /// As last seen with the Domain.
     seen: Option<Published>,
-    adopted: Option<(Published, Arc<AuthoritativeZone>)>,
+    adopted: Option<(Published, ZoneViews)>,
     /// States since the adopted one, oldest first; the last is what is answered.
     recent: VecDeque<State>,
     /// What was last given to be written, and when.
@@ -89,7 +92,7 @@ struct Generation {
 #[derive(Debug)]
 struct State {
     digest: u128,
-    zone: Arc<AuthoritativeZone>,
+    views: ZoneViews,
     /// Names that may differ from the state before; none if any may.
     names: Option<Vec<OwnerName>>,
 }
@@ -109,14 +112,14 @@ impl Generations {
     /// Records the new content of a zone. `patch` led to it; none if that is not known.
     pub(crate) fn note(
         &mut self,
-        zone: &Arc<AuthoritativeZone>,
+        views: &ZoneViews,
         digest: u128,
         patch: Option<&ZonePatch>,
         now: Timestamp,
     ) -> Option<Adoption> {
-        let generation = self.zones.entry(zone.apex().clone()).or_default();
+        let generation = self.zones.entry(views[0].apex().clone()).or_default();
         let names = patch.map(|patch| patch.names.keys().cloned().collect());
-        generation.recent.push_back(State { digest, zone: Arc::clone(zone), names });
+        generation.recent.push_back(State { digest, views: Arc::clone(views), names });
         if generation.recent.len() > MAX_STATES {
             // The next one is no longer told apart from the adopted one by names.
             generation.recent.pop_front();
@@ -200,30 +203,24 @@ impl Generation {
         for state in self.recent.drain(..=index) {
             known &= state.names.is_some();
             names.extend(state.names.into_iter().flatten());
-            zone = Some(state.zone);
+            zone = Some(state.views);
         }
         zone.map(|zone| self.take(seen, &zone, names, known))
     }
 
-    fn take(
-        &mut self,
-        published: Published,
-        zone: &AuthoritativeZone,
-        names: BTreeSet<OwnerName>,
-        known: bool,
-    ) -> Adoption {
-        let zone = Arc::new(zone.with_serial(published.serial));
-        let difference = self.adopted.as_ref().map(|(_, before)| {
+    fn take(&mut self, published: Published, views: &ZoneViews, names: BTreeSet<OwnerName>, known: bool) -> Adoption {
+        let views: ZoneViews = views.iter().map(|zone| Arc::new(zone.with_serial(published.serial))).collect();
+        let difference = self.adopted.as_ref().filter(|_| views.len() == 1).map(|(_, before)| {
             if known {
                 let names = names.into_iter().map(|name| (name, None)).collect();
-                ZoneDifference::of_patch(before, &zone, &ZonePatch { names, ..ZonePatch::default() })
+                ZoneDifference::of_patch(&before[0], &views[0], &ZonePatch { names, ..ZonePatch::default() })
             } else {
-                ZoneDifference::between(before, &zone)
+                ZoneDifference::between(&before[0], &views[0])
             }
         });
         self.diverged = None;
-        self.adopted = Some((published, Arc::clone(&zone)));
-        Adoption { zone, difference: difference.map(Arc::new), published }
+        self.adopted = Some((published, Arc::clone(&views)));
+        Adoption { views, difference: difference.map(Arc::new), published }
     }
 
     /// When this may be given to be written: `now` or later. The time of day may be set back meanwhile, and an hour of
@@ -251,7 +248,7 @@ impl Generation {
         let known = [self.seen, adopted].into_iter().flatten().map(|published| published.serial);
         let newest =
             known.reduce(|one, other| if one.partial_cmp(&other) == Some(Ordering::Less) { other } else { one });
-        let shown = || self.recent.back().map_or(Serial(unix), |state| state.zone.soa().serial);
+        let shown = || self.recent.back().map_or(Serial(unix), |state| state.views[0].soa().serial);
         Some(Published { serial: newest.map_or_else(|| follow(shown(), unix), Serial::next), digest })
     }
 }
@@ -317,9 +314,9 @@ mod tests {
             zone
         }
 
-        fn zone(&self) -> Arc<AuthoritativeZone> {
+        fn zone(&self) -> ZoneViews {
             let Some(Zone::Authoritative(zone)) = self.0.zone(&apex()) else { panic!("the zone is there") };
-            Arc::clone(zone)
+            [Arc::clone(zone)].into()
         }
     }
 
@@ -342,7 +339,7 @@ mod tests {
         assert_eq!(generations.take_due(at(0), 1000), [(apex(), published(1000, 1))]);
         assert_eq!(generations.serial(&apex()), None);
         let first = generations.see(&apex(), Some(published(1000, 1)), at(5)).expect("it is had");
-        assert_eq!(first.zone.soa().serial, Serial(1000));
+        assert_eq!(first.views[0].soa().serial, Serial(1000));
         assert!(first.difference.is_none());
         assert!(generations.take_due(at(10), 1000).is_empty());
 

@@ -28,8 +28,14 @@ impl Catalog {
             }
             let old = before.authoritative(apex).filter(|_| !removed.contains(apex));
             let Some(new) = engine.snapshot().authoritative(apex).cloned() else { continue };
+            if !engine.views().is_empty() {
+                if old.is_none_or(|old| old.soa() != new.soa()) {
+                    self.end_history(&new);
+                }
+                continue;
+            }
             let Some(old) = old else {
-                self.resume_history(&new, self.digests.of(apex, engine.snapshot()));
+                self.resume_history(&new, self.digest(engine, apex));
                 continue;
             };
             let nothing = ZonePatch::default();
@@ -39,7 +45,7 @@ impl Catalog {
             }
             let difference =
                 if lag { ZoneDifference::between(old, &new) } else { ZoneDifference::of_patch(old, &new, patch) };
-            if !self.record_change(difference, &new, self.digests.of(apex, engine.snapshot()).unwrap_or_default()) {
+            if !self.record_change(difference, &new, self.digest(engine, apex).unwrap_or_default()) {
                 tracing::warn!(
                     zone = %apex,
                     serial = %new.soa().serial,
@@ -47,6 +53,16 @@ impl Catalog {
                 );
             }
         }
+    }
+
+    /// Lets no incremental transfer start from the zone's serial or an earlier one, also after a restart.
+    ///
+    /// With views a serial stands for several contents, and an IXFR request does not say which one the secondary has.
+    pub(crate) fn end_history(&mut self, zone: &AuthoritativeZone) {
+        self.recovered.remove(zone.apex());
+        let (apex, from, to) = (zone.apex().clone(), zone.soa().clone(), zone.soa().clone());
+        let unmoved = ZoneDifference { apex, from, to, removed: Vec::new(), added: Vec::new() };
+        self.record_difference(Arc::new(unmoved), zone, 0);
     }
 
     /// Continues with the differences from before the restart if the zone still has the content that they led to.

@@ -3,6 +3,8 @@
 //! A [`Catalog`] takes zones from the engine ([`Catalog::commit_update`]) or whole from master files
 //! ([`Catalog::insert_zone`]), and stores the snapshot that queries are answered from. It reads no clock. It waits for
 //! the disk before serving a change only to reserve serials, once in a thousand changes.
+//!
+//! With views, the engine's own snapshot only carries the serials. Answers and transfers come from [`Engine::served`].
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
@@ -15,6 +17,8 @@ mod replicated;
 mod serials;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_views;
 mod unread;
 
 use std::{
@@ -22,10 +26,13 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::{OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner, clients::ClientMap};
+use mcdns_answer::{
+    OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner,
+    clients::{ClientMap, stable_hash},
+};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Update, ZoneDigests};
-use mcdns_model::Timestamp;
+use mcdns_model::{Timestamp, view::definitions};
 use mcdns_serve::SnapshotStore;
 use mcdns_state::{Chain, Serials, StateDirectory, StateWarning, internal::Recovered};
 use serde::de::DeserializeOwned;
@@ -46,6 +53,8 @@ pub struct Catalog {
     store: Arc<SnapshotStore>,
     /// The engine's snapshot as it was last served.
     computed: Snapshot,
+    /// The same for each view.
+    computed_views: Vec<Snapshot>,
     master: master_zones::MasterZones,
     /// Zones that compute their own answers.
     external: Vec<Arc<dyn OtherZone>>,
@@ -76,6 +85,7 @@ impl Catalog {
         Self {
             store,
             computed: Snapshot::default(),
+            computed_views: Vec::new(),
             master: master_zones::MasterZones::default(),
             external: Vec::new(),
             signers: Arc::default(),
@@ -120,7 +130,20 @@ impl Catalog {
 
     /// True if an error kept a change from being served. Ask before the engine computes the next one.
     pub fn lags(&self, engine: &Engine) -> bool {
-        self.computed.generation() != engine.snapshot().generation()
+        self.any_snapshot(engine, |served, next| served.generation() != next.generation())
+    }
+
+    /// Compares the last served snapshots, of the engine and of each view, with the current ones.
+    fn any_snapshot(&self, engine: &Engine, test: impl Fn(&Snapshot, &Snapshot) -> bool) -> bool {
+        test(&self.computed, engine.snapshot())
+            || self.computed_views.iter().zip(engine.served()).any(|(served, view)| test(served, view.snapshot()))
+    }
+
+    /// The digest of a zone. It covers the definitions of views, so that a secondary that they move to another view
+    /// sees a new serial.
+    fn digest(&self, engine: &Engine, apex: &OwnerName) -> Option<u128> {
+        let views = definitions(engine.views().iter().map(|view| &**view)).map(|line| u128::from(stable_hash(&line)));
+        Some(views.fold(self.digests.of(apex, engine.snapshot())?, u128::wrapping_add))
     }
 
     /// Assigns serials to an update, records its differences and serves it. With `lag` ([`Catalog::lags`]), whole
@@ -143,7 +166,8 @@ impl Catalog {
         }
         if lag {
             zones.extend(next.zones().map(Zone::apex).cloned());
-            changed.extend(zones.iter().filter(|apex| differs(&self.computed, next, apex)).cloned());
+            let is_changed = |apex: &&OwnerName| self.any_snapshot(engine, |served, next| differs(served, next, apex));
+            changed.extend(zones.iter().filter(is_changed).cloned());
             removed.extend(self.computed.zones().map(Zone::apex).filter(|apex| next.zone(apex).is_none()).cloned());
         }
         self.set_serials(engine, update, &zones, &changed, now)?;
@@ -234,17 +258,28 @@ impl Catalog {
     /// Stores the snapshot of all zones.
     pub fn serve(&mut self, engine: &mut Engine) {
         self.computed = engine.snapshot().clone();
+        if engine.views().is_empty() {
+            return self.publish(self.assemble(engine));
+        }
+        self.computed_views = engine.served().map(|view| view.snapshot().clone()).collect();
+        let snapshots = engine.served().map(|view| self.assemble(&view));
+        self.publish(Snapshot::of_views(engine.views().iter().cloned().zip(snapshots)));
+    }
+
+    /// Adds all other zones, the signers and the guards to the zones of one view, or of an engine without views.
+    fn assemble(&self, engine: &Engine) -> Snapshot {
         let unread = engine.unread_cluster_set().map(|views| views as Arc<dyn OtherZone>);
         let snapshot = unread
             .into_iter()
             .chain(self.external.iter().cloned())
-            .fold(self.master.with(&self.computed).with_signers(&self.signers), Snapshot::with_other);
+            .fold(self.master.with(engine.snapshot()).with_signers(&self.signers), Snapshot::with_other);
         let everywhere = self.is_incomplete || self.has_unknown_names;
-        self.publish(unread::guard(snapshot, everywhere, &self.incomplete_zones, &engine.waiting_names()));
+        unread::guard(snapshot, everywhere, &self.incomplete_zones, &engine.unsettled_names())
     }
 
     fn publish(&self, snapshot: Snapshot) {
-        self.store.store(snapshot.with_clients(Arc::clone(&self.clients)).with_rotation(self.rotates_addresses));
+        let steer = |one: Snapshot| one.with_clients(Arc::clone(&self.clients)).with_rotation(self.rotates_addresses);
+        self.store.store(snapshot.map_views(steer));
     }
 }
 

@@ -12,7 +12,7 @@ use mcdns_model::{ObjectKey, Observation, ResourceKind, Timestamp};
 
 use crate::{
     Catalog,
-    generations::{Adoption, Generations, Published},
+    generations::{Adoption, Generations, Published, ZoneViews},
     read_note, unix_seconds,
 };
 
@@ -163,15 +163,16 @@ impl Catalog {
             self.forget_generations(apex);
             return Ok(());
         };
-        let snapshot = engine.snapshot();
-        let Some((zone, digest)) = snapshot.authoritative(apex).zip(self.digests.of(apex, snapshot)) else {
+        let views: Option<ZoneViews> =
+            engine.served().map(|view| view.snapshot().authoritative(apex).cloned()).collect();
+        let Some((views, digest)) = views.zip(self.digest(engine, apex)) else {
             return Ok(());
         };
         let seen = self.replication.seen.contains_key(&*domain).then(|| self.replication.published(&domain));
         let generations = &mut self.replication.generations;
         let new = generations.serial(apex).is_none();
         let names = patch.zones.get(apex).filter(|patch| !lag && !new && patch.soa.is_none());
-        let mut adoption = generations.note(zone, digest, names, now);
+        let mut adoption = generations.note(&views, digest, names, now);
         if let Some(seen) = seen.filter(|_| new) {
             adoption = generations.see(apex, seen, now);
         }
@@ -218,12 +219,14 @@ impl Catalog {
         adoption: Adoption,
         patch: &mut Patch,
     ) -> Result<(), PatchError> {
-        let Adoption { zone, difference, published } = adoption;
+        let Adoption { views, difference, published } = adoption;
+        let zone = &views[0];
         match difference {
-            Some(difference) => self.record_difference(difference, &zone, published.digest),
-            None => self.resume_history(&zone, Some(published.digest)),
+            _ if !engine.views().is_empty() => self.end_history(zone),
+            Some(difference) => self.record_difference(difference, zone, published.digest),
+            None => self.resume_history(zone, Some(published.digest)),
         }
-        self.store.transfers().published().publish(&zone);
+        self.store.transfers().published().publish_views(zone.apex(), &views);
         engine.set_serial(patch, zone.apex(), Soa { serial: published.serial, ..zone.soa().clone() })?;
         self.remember(domain, published);
         Ok(())

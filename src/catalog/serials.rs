@@ -44,7 +44,7 @@ impl Catalog {
         let new_zones = zones.iter().filter(is_new).filter_map(|apex| engine.snapshot().zone(apex));
         let new_zones = new_zones
             .filter(|zone| follow(zone.soa().serial, unix).0 == unix)
-            .map(|zone| (zone.apex().clone(), self.digests.of(zone.apex(), engine.snapshot()).unwrap_or_default()));
+            .map(|zone| (zone.apex().clone(), self.digest(engine, zone.apex()).unwrap_or_default()));
         self.serials.serials_at_start(new_zones, unix);
         for apex in zones.iter().cloned() {
             let changed = changed.contains(&apex);
@@ -59,8 +59,8 @@ impl Catalog {
             let is_presigned = || engine.snapshot().authoritative(&apex).is_some_and(|zone| zone.is_presigned());
             // The file or another replica may have given the zone a higher serial than the stored one.
             let raise = |serial| if serial <= soa.serial { self.serials.skip_past(&apex, soa.serial) } else { serial };
-            let digest = || self.digests.of(&apex, engine.snapshot()).unwrap_or_default();
-            let start = || self.serials.serial_at_start(&apex, digest(), follow(soa.serial, unix_seconds(now)).0);
+            let digest = self.digest(engine, &apex).unwrap_or_default();
+            let start = || self.serials.serial_at_start(&apex, digest, follow(soa.serial, unix_seconds(now)).0);
             let serial = match file.filter(|_| !is_behind || is_presigned()) {
                 Some(serial) => Some(serial),
                 // It moves when a generation is published.
@@ -75,7 +75,7 @@ impl Catalog {
                 None => None,
             };
             if changed || new {
-                self.serials.note_digest(&apex, digest());
+                self.serials.note_digest(&apex, digest);
             }
             if let Some(serial) = serial.filter(|serial| *serial != soa.serial) {
                 engine.set_serial(&mut update.patch, &apex, Soa { serial, ..soa })?;

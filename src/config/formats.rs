@@ -16,6 +16,7 @@ use mcdns_model::{
     LabelOperator,
     discovery::{KarmadaMembers, SourceKind},
     site::SiteRole,
+    view::AddressRange,
 };
 use mcdns_plan::{ManagerId, Policy};
 use mcdns_serve::{Algorithm, COOKIE_SECRET, CookieSecrets, LineFormat, Network, Secondary};
@@ -27,7 +28,7 @@ use crate::{
     HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, dnssec, keys,
     kubernetes, listeners,
     parse::{self, Misfit},
-    probes, publish, server, site, skydns, traces, transfer, updates,
+    probes, publish, server, site, skydns, traces, transfer, updates, views,
 };
 
 /// The syntax of a scalar setting.
@@ -115,6 +116,7 @@ formats! {
     SourceIp: IpAddr = text(), transfer::source, display;
     Cidr: Network = text(), transfer::network, transfer::show_network;
     Prefix: IpNet = text(), probes::network, display;
+    Range: AddressRange = text(), views::range, display;
     Ports: RangeInclusive<u16> = text(), probes::ports, probes::show_ports;
     PeerUrl: http::Uri = text(), probes::peer, probes::show_peer;
     NotifyTarget: Secondary = text(), transfer::secondary, transfer::show_secondary;
@@ -136,6 +138,7 @@ formats! {
     Level: Box<str> = text(), clients::level, display;
     VantagePoint: String = text(), probes::vantage_point, display;
     SiteName: String = text(), site::name, display;
+    ViewName: String = text(), views::name, display;
     User: UserSettings = text(), server::user, server::show_user;
     Nsid: Box<[u8]> = text(), server::nsid, |bytes| server::show_nsid(bytes);
     KeyAlgorithm: (&'static str, Algorithm, usize) = text(), keys::algorithm, |(name, ..)| display(name);
@@ -149,7 +152,8 @@ choices! {
     Fallback: EmptyLevels = [("climb", EmptyLevels::Climb), ("omit", EmptyLevels::Omit)];
     StatusFilter: StatusEntries = [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
     DiscoverySource: SourceKind = [
-        SourceKind::Labels, SourceKind::Annotations, SourceKind::GatewayRoutes, SourceKind::ServiceExports, SourceKind::Flomesh,
+        SourceKind::Labels, SourceKind::Annotations, SourceKind::GatewayRoutes, SourceKind::Istio,
+        SourceKind::OpenShiftRoutes, SourceKind::Traefik, SourceKind::ServiceExports, SourceKind::Flomesh,
     ].map(|source| (source.as_str(), source));
     KarmadaRoute: KarmadaMembers = [
         ("auto", KarmadaMembers::Auto), ("direct", KarmadaMembers::Direct),

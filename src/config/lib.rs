@@ -34,6 +34,7 @@ mod traces;
 mod transfer;
 mod tree;
 mod updates;
+mod views;
 mod webhook;
 mod zones;
 
@@ -196,6 +197,8 @@ pub struct Settings {
     pub site: SiteSettings,
     /// What is doubtful about the settings but not refused.
     pub warnings: Vec<Finding>,
+    views: views::ViewSettings,
+    publish_scopes: publish::DestinationScopes,
     rows: Vec<Row>,
     source: Source,
 }
@@ -319,6 +322,7 @@ impl Settings {
         settings.warnings.extend(warnings);
         discovery::check(&mut layers, &document.sources, &settings);
         site::check(&mut layers, &document.site, &settings);
+        views::check(&mut layers, &document, &settings);
         layers.findings.extend(source.check.iter().flat_map(|check| check(&settings)));
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
@@ -450,6 +454,8 @@ impl Settings {
         changed.extend(self.discovery.keep_fixed(&running.discovery, &self.rows));
         keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
         keep!(self, running, document.serve => listen);
+        keep!(self.views, running.views, document.serve => list = views);
+        keep!(self.views, running.views, document.dns_endpoints => dns_endpoints = view);
         changed.extend(keep_zones(&mut self.updates, &running.updates, "serve.zones[].update"));
         changed.extend(keep_zones(&mut self.signing, &running.signing, "serve.zones[].dnssec"));
         keep!(self.server, running.server, document.serve => query_log, dnstap, user, handover, workers);
@@ -459,6 +465,9 @@ impl Settings {
         keep!(new, old, document.probes => token_file, certificate, key, ca);
         keep!(self, running, document.dns_endpoints => dns_endpoint_groups = groups, dns_endpoint_reads = read);
         keep!(self.deletion_guard, running.deletion_guard, document.deletion_guard => min_objects, percent, settle, window);
+        let scopes = keep_zones(&mut self.publish_scopes, &running.publish_scopes, "publish");
+        let scopes = scopes.filter(|_| self.publish.value == running.publish.value);
+        changed.extend(scopes.map(|fixed| Fixed { origin: self.publish.origin.clone(), ..fixed }));
         keep!(self, running, document => publish);
         keep!(self, running, document.admin => admin = listen);
         let (new, old) = (&mut self.admin_access, &running.admin_access);
@@ -495,6 +504,7 @@ impl Settings {
         let Document { sources, serve, log, .. } = document;
         let (mut keys, zones);
         let mut warnings = Vec::new();
+        let mut publish_scopes = BTreeMap::new();
         Self {
             state_dir: layers.optional(&document.state_dir, flag("--state-dir", flags.state_dir.clone())),
             directory: layers.optional(&sources.directory, flag("DIR", flags.directory.clone())),
@@ -524,7 +534,8 @@ impl Settings {
             },
             updates: zones.updates,
             signing: zones.signing,
-            publish: publish::read(layers, &document.publish),
+            publish: publish::read(layers, &document.publish, &mut publish_scopes),
+            publish_scopes,
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
             member_selector: selector::read_members(layers, &document.member_selector),
             empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),
@@ -535,6 +546,7 @@ impl Settings {
             deletion_guard: deletion_guard::read(layers, &document.deletion_guard),
             dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
+            views: views::read(layers, document),
             admin: layers.value_or_flag(
                 &document.admin.listen,
                 SocketAddr::from(([127, 0, 0, 1], 8080)),

@@ -160,6 +160,12 @@ sections! {
         keys: List<TsigKey>, "TSIG keys.";
         transfer: Transfer, "Defaults and limits for zone transfers.";
         zones: List<Zone>, "Settings of individual zones.";
+        views: List<View>, "Different addresses for different clients; the first match applies.";
+    }
+    View {
+        name: ViewName, "Unique name, for publishers and the annotation mcdns.io/view.";
+        clients: Values<Range>, "Source addresses that select the view: networks, public or private; by default all.";
+        addresses: Values<Range>, "Generated addresses in the view: networks, public or private; by default all.";
     }
     Listen {
         address: Socket, "Address and port.";
@@ -310,6 +316,7 @@ sections! {
     DnsEndpoints {
         groups: Values<Group>, "Groups to write in.";
         read: Values<Group>, "Further groups to read from.";
+        view: Text, "The view that is written; by default the last of serve.views.";
     }
     Publish {
         manager: Manager, "Name of this installation, the same in all its replicas.";
@@ -318,11 +325,14 @@ sections! {
     Destination {
         name: DestinationName, "Unique name for logs, metrics and conditions.";
         zones: Values<Apex>, "Zones to publish.";
+        view: ViewName, "The view to publish; required with serve.views.";
+        delegate: Values<Apex>, "Served zones whose NS records and glue to keep in their parent zone.";
         policy: PublishPolicy, "Which changes are allowed.";
         adopt: Switch, "Whether to take over records without an owner.";
         empty_levels: Fallback, "Overrides the top-level setting.";
         etcd: Mapping, "Publish to etcd, for CoreDNS.";
         route53: Mapping, "Publish to Amazon Route 53.";
+        rfc2136: Mapping, "Publish to a primary name server by dynamic update.";
         webhook: Mapping, "Publish to an external-dns webhook provider.";
         memory: Mapping, "Publish to memory.";
     }

@@ -171,6 +171,7 @@ deletionGuard.settle                        1s                          default
 deletionGuard.window                        10s                         default
 dnsEndpoints.groups                         multiclusterdns.kubefed.io  default
 dnsEndpoints.read                           -                           default
+dnsEndpoints.view                           -                           default
 admin.listen                                127.0.0.1:8080              default
 admin.authenticate                          actions                     default
 admin.trustLoopback                         true                        default
@@ -364,7 +365,7 @@ fn each_fault_names_its_place_and_what_would_be_right() {
             "version: 1\nserve: [1]\n",
             "settings.yaml:2:8: error[refused-setting]: serve: is a list\n  \
              help: write a mapping with some of the keys advertise, listen, nsid, version, identity, cookies, rateLimit, \
-             queryLog, dnstap, user, handover, workers, rotateAddresses, keys, transfer, zones",
+             queryLog, dnstap, user, handover, workers, rotateAddresses, keys, transfer, zones, views",
         ),
         (
             "version: 1\nstateDir: {a: b}\n",

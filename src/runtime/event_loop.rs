@@ -25,6 +25,7 @@ use crate::{
     handover::{HandoverRequest, HandoverSender},
     internal::{Change, Commit, Input, Setup, Source, SourceEvent, SourceStatus, Subscriber, open_state},
     journal::{STATE_DIRECTORY, damage_event},
+    log::changed_names,
     now,
     publishers::LimitationReporter,
     reload::Reload,
@@ -91,6 +92,7 @@ impl Runtime {
         let mut reload = Reload::new(settings, inbox.store.transfers(), set_log_level);
         inbox.handle.policy.get_or_init(|| reload.policy().clone());
         subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
+        setup.views = settings.views().to_vec();
         setup.events.push(settings_event(&reload));
         setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));
         let clock = ClockReading::now();
@@ -218,9 +220,8 @@ impl Runtime {
         let commit = span.in_scope(|| faults::survive(|| self.state.process(input, self.clock.wall)));
         let mut commit = commit.unwrap_or_else(|| Commit { failed: true, ..Commit::default() });
         (commit.duration, commit.latency) = (started.elapsed(), read_at.elapsed());
-        if let Some(update) = commit.updates.first().filter(|update| !span.is_disabled() && !update.changes.is_empty())
-        {
-            span.record("names", update.changes.len()).record("reason", update.reason());
+        if let Some(update) = commit.updates.first().filter(|update| !span.is_disabled() && changed_names(update) > 0) {
+            span.record("names", changed_names(update)).record("reason", update.reason());
         }
         publish_status(&self.state, &mut self.reload, &self.inbox);
         if let Some(on_applied) = on_applied {

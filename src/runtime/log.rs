@@ -34,6 +34,11 @@ pub fn log_findings(findings: &[Finding]) {
     }
 }
 
+/// The number of changed names; with views, in the view that has the most.
+pub(crate) fn changed_names(update: &Update) -> usize {
+    update.views.iter().map(|view| view.changes.len()).max().unwrap_or(update.changes.len())
+}
+
 impl Subscriber for ChangeLog {
     fn commit(&mut self, commit: &Commit, _: &State) {
         // The start-up summary reports the initial state, and a reload its own findings.
@@ -57,10 +62,10 @@ impl ChangeLog {
 
     /// Logs an update that `took` this long to compute. If there were enough lines, a later one counts it too.
     fn add(&mut self, update: &Update, took: Duration) {
-        if update.changes.is_empty() {
+        if changed_names(update) == 0 {
             return;
         }
-        self.names += update.changes.len();
+        self.names += changed_names(update);
         self.updates += 1;
         if self.has_line(Instant::now()) {
             tracing::info!(

@@ -23,6 +23,7 @@ use mcdns_model::{
     report::{ListId, ListState},
     site::SiteOptions,
     traffic::{Confirmation, Drain},
+    view::View,
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_sites::Sites;
@@ -104,6 +105,8 @@ pub struct Setup {
     pub renews_state: bool,
     /// The own site.
     pub site: SiteOptions,
+    /// `serve.views`. [`Runtime::launch`](crate::Runtime::launch) takes them from its settings.
+    pub views: Vec<View>,
 }
 
 /// The engine, and everything that changes in step with it.
@@ -177,6 +180,7 @@ impl State {
             expects_objects,
             renews_state,
             site,
+            views,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
@@ -195,7 +199,8 @@ impl State {
                 .with_traffic_options(traffic)
                 .with_discovery(discovery)
                 .with_signed_zones(signed)
-                .with_dynamic_records(dynamic_records),
+                .with_dynamic_records(dynamic_records)
+                .with_views(&views),
             catalog: Catalog::new(store, replicated),
             journal: Journal::new(history),
             sources: SourceStatuses::default(),
@@ -646,7 +651,7 @@ impl State {
         self.reports.is_dirty |= update.accepted.iter().any(|one| one.key.kind == ResourceKind::Cluster);
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
-        if !update.changes.is_empty() || update.all_records || holds != self.engine.holds_revision() {
+        if update.all_changes().next().is_some() || update.all_records || holds != self.engine.holds_revision() {
             self.schedule_review(now);
         }
         commit.updates.push(update);

@@ -1,4 +1,4 @@
-//! The memory of `mcdns run` on large directories, without saved state and with it.
+//! The memory of `mcdns run` on large directories, without saved state, with it, and with views.
 
 use std::{
     fs,
@@ -115,6 +115,7 @@ impl Case {
             Some(limit) => report.at_most(what, &format!("at most {limit} s"), limit, seconds, measured),
             None => report.information(what, measured),
         }
+        let resident = server.resident_memory()?;
         drop(server);
 
         let (server, seconds) = self.start(setup, &federation, folder.path())?;
@@ -123,6 +124,34 @@ impl Case {
             for (name, peer) in weighted_peers(folder.path(), records.try_into()?, &WEIGHTS)? {
                 report.information(format!("{name}, with the global names only"), memory(&peer)?);
             }
+        }
+        drop(server);
+        if self.naming == Naming::Labels {
+            self.measure_views(setup, &federation, folder.path(), resident, report)?;
+        }
+        Ok(())
+    }
+
+    /// Compares two views with the `resident` memory without views. All load balancers have private addresses.
+    fn measure_views(
+        &self,
+        setup: &Setup,
+        federation: &Federation,
+        folder: &Path,
+        resident: f64,
+        report: &mut Report,
+    ) -> anyhow::Result<()> {
+        let file = folder.join("settings.yaml");
+        let mut settings: serde_json::Value = serde_json::from_slice(&fs::read(&file)?)?;
+        for (addresses, which) in [("public", "one"), ("private", "both")] {
+            let views = json!([{"name": "a", "clients": "private"}, {"name": "b", "addresses": addresses}]);
+            settings["serve"] = json!({"views": views});
+            fs::write(&file, settings.to_string())?;
+            fs::remove_dir_all(folder.join("state"))?;
+            let (server, _) = self.start(setup, federation, folder)?;
+            let ratio = server.resident_memory()? / resident;
+            let what = format!("the same with two views, all addresses in {which}");
+            report.at_most(what, "at most 1.5 times", 1.5, ratio, format!("{ratio:.2} times, {}", memory(&server)?));
         }
         Ok(())
     }

@@ -17,6 +17,11 @@ spec:
   ipFamilyPolicy: {{ . }}
   {{- end }}
   {{- if ne .Values.service.type "ClusterIP" }}
+  {{- range dig "serve" "views" (list) (include "mcdns.settings" . | fromYaml) }}
+  {{- if and (kindIs "map" .) .clients (ne (toString $.Values.service.externalTrafficPolicy) "Local") }}
+  {{- fail "public clients would get the view of the nodes' addresses; set service.externalTrafficPolicy to Local" }}
+  {{- end }}
+  {{- end }}
   externalTrafficPolicy: {{ .Values.service.externalTrafficPolicy }}
   {{- end }}
   {{- if eq .Values.service.type "LoadBalancer" }}

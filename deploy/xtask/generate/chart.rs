@@ -65,6 +65,7 @@ const NOT_FOLLOWED: &[&str] = &[
     "probes.tlsSecret=tls,probes.vantagePoint=ohio",
     "domain.zone=example.com",
     "site.join=true",
+    "settings.serve.views[0].name=a,settings.serve.views[0].clients=private,service.externalTrafficPolicy=Cluster",
     "site.name=a,hostOnly.enabled=true",
     "site.name=a,site.role=agent,report.enabled=false",
     "hostOnly.enabled=true,hostMember.name=host",

@@ -27,6 +27,7 @@ mod query_name;
 mod rotation;
 mod signer;
 mod snapshot;
+mod split;
 mod steering;
 mod table;
 mod transparent;

@@ -12,6 +12,7 @@ use super::{
     query_name::{QueryName, name_hash},
     rotation::Rotation,
     signer::Signers,
+    split::ViewSnapshots,
     steering::SteeringTable,
     views::Views,
     zone::AuthoritativeZone,
@@ -30,7 +31,7 @@ const DEEP: usize = 63;
 /// content gives equal answers.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
-    generation: Generation,
+    pub(super) generation: Generation,
     zones: Arc<ZoneSet>,
     steering: SteeringTable,
     clients: Arc<ClientMap>,
@@ -39,6 +40,9 @@ pub struct Snapshot {
     pub(super) signers: Arc<Signers>,
     /// See [`Snapshot::has_signed_zones`].
     pub(super) has_signed_zones: bool,
+    /// See [`Snapshot::of_views`].
+    pub(super) views: Option<ViewSnapshots>,
+    pub(super) view_index: usize,
 }
 
 /// A zone, by how it finds its answers.

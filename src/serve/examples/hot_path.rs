@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `plain` (default) | that mix, with rotation |
 //! | `beside` | the same, while as many other names are steered |
+//! | `views` | the mix of `plain`, from a client of the second of two views |
 //! | `weighted` | global names with four weighted pools |
 //! | `affinity` | the same with `ClientSubnet`, and a client subnet option |
 //! | `proximity` | global names with four pools in two regions, and a client subnet option from `clients.networks` |
@@ -32,7 +33,10 @@ use mcdns_answer::{
     clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
 };
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
-use mcdns_model::traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName};
+use mcdns_model::{
+    traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
+    view::View,
+};
 use mcdns_serve::{Answer, Client, Counters, Policy, Responder, SnapshotStore, Transport};
 
 const APEX: &str = "example.com";
@@ -138,11 +142,18 @@ fn patch(names: BTreeMap<OwnerName, Option<Entry>>, first: bool) -> Patch {
     Patch { zones: [(name(APEX), ZonePatch { soa: first.then_some(soa), levels, names })].into(), ..Patch::default() }
 }
 
-/// Adds the steered names and the client map of a case.
+/// Adds the views, the steered names and the client map of a case.
 fn steer(mut snapshot: Snapshot, services: usize, case: &str) -> io::Result<Snapshot> {
     let weighted = Selection { one_pool: true, ..Selection::default() };
     let (selection, steered) = match case {
         "plain" => return Ok(snapshot),
+        "views" => {
+            let internal = vec!["10.0.0.0/8".parse().map_err(io::Error::other)?];
+            let view = |name: &str, clients| {
+                (Arc::new(View { name: name.into(), clients, addresses: None }), snapshot.clone())
+            };
+            return Ok(Snapshot::of_views([view("internal", Some(internal)), view("public", None)]));
+        }
         "beside" => (weighted, services..2 * services),
         "weighted" => (weighted, 0..services),
         "affinity" => (Selection { affinity: Affinity::ClientSubnet, ..weighted }, 0..services),
@@ -181,7 +192,7 @@ fn request(number: usize, services: usize, case: &str) -> Vec<u8> {
     let service = number.wrapping_mul(2_654_435_761) % services;
     let prefix = prefix(service);
     let (region, availability_zones) = REGIONS[number / 20 % 2];
-    let (asked, record_type) = match if matches!(case, "plain" | "beside") { number % 20 } else { 0 } {
+    let (asked, record_type) = match if matches!(case, "plain" | "beside" | "views") { number % 20 } else { 0 } {
         0..12 => (prefix, RecordType::A),
         12..15 => (format!("{prefix}.{region}"), RecordType::A),
         15..17 => (format!("{prefix}.{}.{region}", availability_zones[number / 40 % 2]), RecordType::A),

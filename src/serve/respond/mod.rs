@@ -164,6 +164,22 @@ impl Responder {
         if request.len() < HEADER {
             return Answer::Silence;
         }
+        let snapshot = if snapshot.is_split() {
+            let Some(view) = snapshot.for_client(client.address.ip()) else {
+                // It is refused there, after its signature and options have been read.
+                return self.respond_unusual(&Request {
+                    snapshot,
+                    policy,
+                    octets: request,
+                    client,
+                    signer: None,
+                    reserve: 0,
+                });
+            };
+            view
+        } else {
+            snapshot
+        };
         let whole = || Request { snapshot, policy, octets: request, client, signer: None, reserve: 0 };
         if let Some(question) = self.read_plain(request)
             && policy.condition == Condition::Ready

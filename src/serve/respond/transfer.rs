@@ -56,7 +56,11 @@ impl Responder {
                 // RFC 5936 section 4.2: "AXFR sessions over UDP transport are not defined."
                 (Transport::Udp, RecordType::AXFR) => Err((FORMERR, None)),
                 // The zone is already answered but not yet published; secondaries try again.
-                _ => self.transfers.published().generation(zone).ok_or((SERVFAIL, Some(edns::NOT_READY))),
+                _ => self
+                    .transfers
+                    .published()
+                    .generation(zone, snapshot.view_index())
+                    .ok_or((SERVFAIL, Some(edns::NOT_READY))),
             }
         });
         let zone = match zone {

@@ -6,6 +6,7 @@
 //!   NOTIMP  ◄── opcode                 NOTIFY: we are the primary, and need no notifications
 //!   FORMERR ◄── options                (RFC 7871 section 6, RFC 7873 section 5.2.2)
 //!   no question ──► a server cookie    (RFC 7873 section 5.4)
+//!   REFUSED ◄── no view matches the source address
 //!   UPDATE ──► update.rs, if a zone accepts updates
 //!   CH ──► chaos.rs    AXFR, IXFR ──► transfer.rs    the rest ──► Chain, with options in the answer
 //! ```
@@ -36,6 +37,7 @@ const UPDATE: u8 = 5 << 3;
 /// A request with everything that decides its answer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request<'r> {
+    /// The snapshot of the client's view. It is split only if no view matches.
     pub(super) snapshot: &'r Snapshot,
     pub(super) policy: &'r Policy,
     /// The message, which has at least a header.
@@ -99,6 +101,10 @@ impl Responder {
             };
             return self.say(request, parts, rcode, &options);
         };
+        if request.snapshot.is_split() {
+            options.error = Some(edns::PROHIBITED);
+            return self.say(request, parts, REFUSED, &options);
+        }
         if opcode == NOTIFY {
             return self.notified(request, parts, options);
         }

@@ -16,6 +16,7 @@ mod record_types;
 mod service_bindings;
 mod signatures;
 mod skydns;
+mod split_horizon;
 mod steering;
 mod streams;
 mod support;

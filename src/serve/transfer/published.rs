@@ -14,11 +14,14 @@ use std::{
 use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::OwnerName;
 
+/// Each zone in every view, or once without views. The list is empty while nothing is published.
+type Generations = BTreeMap<OwnerName, Vec<Arc<AuthoritativeZone>>>;
+
 /// The published generation of every zone that has its own. A transfer request takes a lock for as long as it takes to
 /// copy a pointer; nothing else does.
 #[derive(Debug, Default)]
 pub struct PublishedZones {
-    zones: RwLock<BTreeMap<OwnerName, Option<Arc<AuthoritativeZone>>>>,
+    zones: RwLock<Generations>,
     holds_others: AtomicBool,
 }
 
@@ -30,7 +33,13 @@ impl PublishedZones {
 
     /// From now on, transfers of the zone use this generation.
     pub fn publish(&self, zone: &Arc<AuthoritativeZone>) {
-        self.write(|zones| _ = zones.insert(zone.apex().clone(), Some(Arc::clone(zone))));
+        self.publish_views(zone.apex(), std::slice::from_ref(zone));
+    }
+
+    /// Like [`PublishedZones::publish`], with the zone of each view in order.
+    #[doc(hidden)]
+    pub fn publish_views(&self, apex: &OwnerName, views: &[Arc<AuthoritativeZone>]) {
+        self.write(|zones| _ = zones.insert(apex.clone(), views.to_vec()));
     }
 
     /// From now on, transfers of the zone use the same generation as answers.
@@ -45,13 +54,13 @@ impl PublishedZones {
     }
 
     /// The generation for transfers of a zone that is answered as `served`; `None` while nothing is published.
-    pub(crate) fn generation(&self, served: &Arc<AuthoritativeZone>) -> Option<Arc<AuthoritativeZone>> {
+    pub(crate) fn generation(&self, served: &Arc<AuthoritativeZone>, view: usize) -> Option<Arc<AuthoritativeZone>> {
         let zones = self.zones.read().unwrap_or_else(PoisonError::into_inner);
         let current = || (!self.holds_others.load(Ordering::SeqCst)).then(|| Arc::clone(served));
-        zones.get(served.apex()).map_or_else(current, Clone::clone)
+        zones.get(served.apex()).map_or_else(current, |views| views.get(view).cloned())
     }
 
-    fn write(&self, change: impl FnOnce(&mut BTreeMap<OwnerName, Option<Arc<AuthoritativeZone>>>)) {
+    fn write(&self, change: impl FnOnce(&mut Generations)) {
         // Every change is a single call, so a panic in another thread leaves the map consistent.
         change(&mut self.zones.write().unwrap_or_else(PoisonError::into_inner));
     }
