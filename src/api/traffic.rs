@@ -21,8 +21,9 @@ pub const API_VERSION: &str = "mcdns.io/v1alpha1";
 /// A record object or a workload in the policy's namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TargetRef {
-    /// `Service`, `Ingress`, `HTTPRoute`, `GRPCRoute` or `TLSRoute` for all names of the objects with this name in
-    /// members; `ServiceDNSRecord` or `IngressDNSRecord` for those of a record object.
+    /// `Service`, `Ingress`, `HTTPRoute`, `GRPCRoute`, `TLSRoute`, `VirtualService`, `Route` or `IngressRoute` for all
+    /// names of the objects with this name in members; `ServiceDNSRecord` or `IngressDNSRecord` for those of a record
+    /// object.
     pub kind: String,
     /// Name of the object.
     pub name: String,

@@ -6,6 +6,7 @@ use mcdns_model::{
     EndpointEntry, EndpointFamily, ObjectKey, Resource, ResourceKind,
     check::causes,
     site::config::{Content, STAMP_ANNOTATION, SiteCopy},
+    view::VIEW_ANNOTATION,
 };
 use serde_json::{Value, json};
 
@@ -28,9 +29,20 @@ pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
     };
     object["apiVersion"] = json!(format!("{}/{}", place.resource.group, place.resource.version));
     object["kind"] = json!(key.kind.as_str());
-    let annotations = json!({STAMP_ANNOTATION: copy.stamp.annotation()});
-    object["metadata"] = json!({"namespace": key.namespace, "name": key.name, "annotations": annotations});
+    object["metadata"] = json!({"namespace": key.namespace, "name": key.name});
+    annotate(&mut object, copy);
     Ok(object)
+}
+
+/// Gives an object the stamp and the views of a copy.
+fn annotate(object: &mut Value, copy: &SiteCopy) {
+    let annotations = &mut object["metadata"]["annotations"];
+    annotations[STAMP_ANNOTATION] = json!(copy.stamp.annotation());
+    if let Some(views) = &copy.content.object.views {
+        annotations[VIEW_ANNOTATION] = json!(views.iter().cloned().collect::<Vec<_>>().join(","));
+    } else if let Some(all) = annotations.as_object_mut() {
+        all.remove(VIEW_ANNOTATION);
+    }
 }
 
 /// Creates the object, or replaces the spec of an existing copy. Its namespace must exist.
@@ -40,7 +52,7 @@ pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> 
     let result = match host.read(place, TIMEOUT).await {
         Ok(mut existing) => {
             object["metadata"] = existing["metadata"].take();
-            object["metadata"]["annotations"][STAMP_ANNOTATION] = json!(copy.stamp.annotation());
+            annotate(&mut object, copy);
             host.replace(place, &object, TIMEOUT).await
         }
         Err(ApiError::NotFound) => host.create(place, &object, TIMEOUT).await,

@@ -5,7 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use crate::{ClusterName, LoadBalancerItem, NamespacedName, discovery::SourceKind, traffic::TrafficPolicy};
+use crate::{
+    ClusterName, LoadBalancerItem, NamespacedName, discovery::SourceKind, traffic::TrafficPolicy, view::ViewNames,
+};
 
 /// What one workload offers to one record in one cluster. A stored export owns its addresses, and others borrow them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,12 +36,15 @@ pub struct Export<A = Vec<LoadBalancerItem>> {
     pub target_annotation: Option<Arc<str>>,
     /// Set for a route or an Ingress in a member, and for a template that has no backend Service.
     pub forwarding: Option<Arc<Forwarding>>,
+    /// The views that it is confined to; `None` for all.
+    pub views: Option<ViewNames>,
 }
 
 /// How a route or an Ingress forwards the requests for one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Forwarding {
-    /// The Gateways that have accepted it.
+    /// The Gateways that have accepted it. They are only compared; outside the Gateway API, their names start with
+    /// the source and a colon.
     pub gateways: BTreeSet<NamespacedName>,
     /// The addresses that controllers report. Unlike annotated ones, its author cannot choose them.
     pub load_balancers: BTreeSet<LoadBalancerItem>,
@@ -109,6 +114,7 @@ impl Export {
             outside: self.outside.clone(),
             target_annotation: self.target_annotation.clone(),
             forwarding: self.forwarding.clone(),
+            views: self.views.clone(),
         }
     }
 }
@@ -129,6 +135,7 @@ impl<A> Export<A> {
             outside: None,
             target_annotation: None,
             forwarding: None,
+            views: None,
         }
     }
 }

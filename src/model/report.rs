@@ -20,12 +20,15 @@ pub const DISCOVERY_CONDITION: &str = "Discovery";
 pub const TRAFFIC_CONDITION: &str = "TrafficManagement";
 
 /// The kinds whose objects give exports or list clusters, each with its name in a report.
-pub const REPORTED_KINDS: [(ResourceKind, &str); 16] = [
+pub const REPORTED_KINDS: &[(ResourceKind, &str)] = &[
     (ResourceKind::DiscoveredService, "Service"),
     (ResourceKind::DiscoveredIngress, "Ingress"),
     (ResourceKind::HttpRoute, "HTTPRoute"),
     (ResourceKind::GrpcRoute, "GRPCRoute"),
     (ResourceKind::TlsRoute, "TLSRoute"),
+    (ResourceKind::VirtualService, "VirtualService"),
+    (ResourceKind::OpenShiftRoute, "Route"),
+    (ResourceKind::IngressRoute, "IngressRoute"),
     (ResourceKind::ServiceExport, "ServiceExport"),
     (ResourceKind::KarmadaBinding, "ResourceBinding"),
     (ResourceKind::KarmadaCluster, "Karmada Cluster"),
@@ -194,12 +197,21 @@ impl ListId {
         match self.kind {
             Kind::Service => &[Kind::EndpointSlice],
             Kind::DiscoveredService => &[Kind::DiscoveredSlice, Kind::NodeAddresses],
-            Kind::DiscoveredIngress | Kind::ServiceExport | Kind::FlomeshExport => {
-                &[Kind::DiscoveredService, Kind::DiscoveredSlice]
-            }
+            Kind::DiscoveredIngress
+            | Kind::ServiceExport
+            | Kind::FlomeshExport
+            | Kind::OpenShiftRoute
+            | Kind::IngressRoute => &[Kind::DiscoveredService, Kind::DiscoveredSlice],
             Kind::HttpRoute | Kind::GrpcRoute | Kind::TlsRoute => {
                 &[Kind::Gateway, Kind::ListenerSet, Kind::Namespace, Kind::DiscoveredService, Kind::DiscoveredSlice]
             }
+            Kind::VirtualService => &[
+                Kind::IstioGateway,
+                Kind::IstioService,
+                Kind::DiscoveredIngress,
+                Kind::DiscoveredService,
+                Kind::DiscoveredSlice,
+            ],
             Kind::KarmadaBinding => {
                 &[Kind::KarmadaService, Kind::KarmadaIngress, Kind::KarmadaDeployment, Kind::KarmadaStatefulSet]
             }

@@ -15,9 +15,10 @@ use crate::{
     ServiceRecordFact, Timestamp,
     discovery::{
         FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeAddresses,
-        ServiceFact, SliceFact,
+        RouterObject, ServiceFact, SliceFact,
     },
     traffic::{Drain, DrainStatus, Policy, PolicyStatus, ReportedPool},
+    view::ViewNames,
 };
 
 /// The parsed contents of an object. Large contents are boxed, because every object pays for the largest variant.
@@ -86,6 +87,8 @@ pub enum Resource {
     Flomesh(Arc<FlomeshFact>),
     /// For [`ResourceKind::NacosService`].
     Nacos(Arc<NacosFact>),
+    /// For the kinds of Istio, OpenShift and Traefik.
+    Router(Arc<RouterObject>),
     /// An object that is known only by its entry in the report. It is never observed or stored.
     Reported,
     /// Stored contents that a later release wrote. They have no effect, and are stored again unchanged.
@@ -107,6 +110,8 @@ pub struct Object {
     pub origin: Option<Origin>,
     /// The value of [`TTL_ANNOTATION`](crate::discovery::TTL_ANNOTATION), if it is valid.
     pub ttl: Option<Ttl>,
+    /// The value of [`VIEW_ANNOTATION`](crate::view::VIEW_ANNOTATION); `None` for all views.
+    pub views: Option<ViewNames>,
     /// Set in the configuration objects of linked sites.
     pub sharing: Option<Arc<Sharing>>,
 }
@@ -220,13 +225,29 @@ impl Resource {
 impl Object {
     /// An object without metadata.
     pub fn new(resource: Resource) -> Self {
-        Self { resource, created: None, object_generation: None, uid: None, origin: None, ttl: None, sharing: None }
+        Self {
+            resource,
+            created: None,
+            object_generation: None,
+            uid: None,
+            origin: None,
+            ttl: None,
+            views: None,
+            sharing: None,
+        }
     }
 
     /// Returns the same object with other contents.
     #[must_use]
     pub fn with_resource(&self, resource: Resource) -> Self {
-        Self { resource, uid: self.uid.clone(), origin: self.origin.clone(), sharing: self.sharing.clone(), ..*self }
+        Self {
+            resource,
+            uid: self.uid.clone(),
+            origin: self.origin.clone(),
+            views: self.views.clone(),
+            sharing: self.sharing.clone(),
+            ..*self
+        }
     }
 }
 

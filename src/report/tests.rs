@@ -65,6 +65,24 @@ fn written(entries: &Shard) -> (Planner, Objects, Reader) {
 }
 
 #[test]
+fn newer_kinds_are_outside_the_field_that_earlier_releases_read() {
+    for (kind, source, field) in [
+        (ResourceKind::VirtualService, SourceKind::Istio, "spec.hosts"),
+        (ResourceKind::OpenShiftRoute, SourceKind::OpenShiftRoutes, "spec.host"),
+        (ResourceKind::IngressRoute, SourceKind::Traefik, "spec.routes[].match"),
+    ] {
+        let key = ObjectKey::member(&"ohio".into(), kind, "shop", "web");
+        let route = WorkloadRef { kind: WorkloadKind::parse(kind.as_str()).unwrap(), name: key.namespaced_name() };
+        let export = Export { field, ..Export::new(source, "ohio".into(), targets(["192.0.2.1"])) };
+        let exports = vec![(RecordId::of_workload(&route, Some("www.example.com")), export)];
+        let entry = Entry::Exporter(Exporter { exports, ..Exporter::default() });
+        let text = crate::encode_entry(&key, &entry);
+        assert!(text.contains(r#""objects":[]"#), "{text}");
+        assert_eq!(crate::decode_entry(&key, &text), Some(entry.into()));
+    }
+}
+
+#[test]
 fn every_field_is_read_back() {
     let outside = Outside { region: Some("us".into()), availability_zone: Some("us1".into()) };
     let export = Export {
@@ -73,6 +91,7 @@ fn every_field_is_read_back() {
         ttl: 7,
         field: "spec.hostnames",
         weight: Some(3),
+        views: mcdns_model::view::parse_annotation("internal, vpn"),
         outside: Some(outside.into()),
         target_annotation: Some("external-dns.kubernetes.io/target".into()),
         forwarding: Some(Arc::new(Forwarding {

@@ -103,6 +103,8 @@ fn the_annotation_sets_the_ttl_of_every_discovered_kind() {
         ("labels", "members/ohio/blog.yaml", "  name: blog\n".to_owned(), "blog.example.com"),
         ("labels", "members/ohio/web.yaml", "kind: Service\nmetadata:\n".to_owned(), WEB),
         ("gateway-api", "members/ohio/web.yaml", flow("HTTPRoute"), "www.example.com"),
+        ("istio", "members/ohio/web.yaml", flow("VirtualService"), "www.example.com"),
+        ("openshift", "members/ohio/web.yaml", flow("Route"), "www.example.com"),
         ("service-exports", "members/ohio/web.yaml", flow("ServiceExport"), WEB),
         ("service-exports", "members/ohio/web.yaml", flow("Service"), WEB),
         ("eriecanal", "members/cluster-2/web.yaml", flow("ServiceImport"), WEB),

@@ -1,6 +1,6 @@
-//! Traefik as the Gateway and Ingress controller of a member. It writes their status and carries no traffic.
+//! Traefik as the Gateway and Ingress controller of a member. It writes their status and forwards no traffic.
 
-use std::{path::PathBuf, process::Command};
+use std::{net::SocketAddr, path::PathBuf, process::Command};
 
 use serde_json::{Value, json};
 use support::free_address;
@@ -27,11 +27,30 @@ const KINDS: [(&str, &str); 7] = [
     ("BackendTLSPolicy", "backendtlspolicies"),
 ];
 
-/// A Traefik with the Gateway `infra/edge`, whose HTTP and TLS listeners admit `*.example.com` from all namespaces.
+/// Traefik's own kinds. It waits until it has listed them all.
+const OWN_KINDS: [(&str, &str); 10] = [
+    ("IngressRoute", "ingressroutes"),
+    ("IngressRouteTCP", "ingressroutetcps"),
+    ("IngressRouteUDP", "ingressrouteudps"),
+    ("Middleware", "middlewares"),
+    ("MiddlewareTCP", "middlewaretcps"),
+    ("ServersTransport", "serverstransports"),
+    ("ServersTransportTCP", "serverstransporttcps"),
+    ("TLSOption", "tlsoptions"),
+    ("TLSStore", "tlsstores"),
+    ("TraefikService", "traefikservices"),
+];
+
+/// Where the objects of kind IngressRoute are.
+pub const INGRESS_ROUTE: Kind = Kind { group: "apis/traefik.io/v1alpha1", plural: "ingressroutes", namespaced: true };
+
+/// A running Traefik.
 pub struct Traefik {
     command: Command,
     process: Kept,
     log: PathBuf,
+    /// The names of its CRDs.
+    definitions: Vec<String>,
 }
 
 /// Returns where the objects of a kind of the Gateway API are.
@@ -54,13 +73,11 @@ pub fn apply_gateway_object(api: &Api, kind: &str, name: &str, spec: &Value) {
 
 impl Traefik {
     /// Installs the Gateway API in a member, and starts a Traefik that reports `address`.
+    /// Its Gateway `infra/edge` has HTTP and TLS listeners that admit `*.example.com` from all namespaces.
     #[track_caller]
     pub fn start(world: &World, member: usize, address: &str) -> Self {
         let api = world.api(member);
-        let definitions = KINDS.map(|(kind, _)| api.apply(kinds::DEFINITION, &definition(kind)));
-        for definition in &definitions {
-            until_served(api, definition);
-        }
+        let definitions = install(api, GROUP, &["v1", "v1beta1"], &KINDS);
         let (http, tls) = (free_address(), free_address());
         let allowed = json!({"namespaces": {"from": "All"}});
         let listeners = json!([
@@ -82,15 +99,33 @@ impl Traefik {
             "infra/edge",
             &json!({"gatewayClassName": "traefik", "listeners": listeners}),
         );
+        let arguments = [
+            format!("--entrypoints.http.address={http}"),
+            format!("--entrypoints.tls.address={tls}"),
+            format!("--providers.kubernetesgateway.statusaddress.ip={address}"),
+            format!("--providers.kubernetesingress.ingressendpoint.ip={address}"),
+        ];
+        Self::launch(world, member, definitions, &arguments)
+    }
+
+    /// Installs Traefik's own kinds in a member, and starts a Traefik that serves them at `listen`.
+    #[track_caller]
+    pub fn start_with_own_kinds(world: &World, member: usize, listen: SocketAddr) -> Self {
+        let definitions = install(world.api(member), "traefik.io", &["v1alpha1"], &OWN_KINDS);
+        let listen = format!("--entrypoints.http.address={listen}");
+        let arguments =
+            [&listen, "--providers.kubernetescrd=true", "--providers.providersthrottleduration=10ms", "--api=true"];
+        Self::launch(world, member, definitions, &arguments.map(str::to_owned))
+    }
+
+    fn launch(world: &World, member: usize, definitions: Vec<String>, arguments: &[String]) -> Self {
         let mut command = Command::new(tools::TRAEFIK.path());
         command.env_clear().env("KUBECONFIG", world.kubeconfig(&format!("c{member}"), ADMINISTRATOR));
         command.args(["--global.checknewversion=false", "--global.sendanonymoususage=false", "--log.level=INFO"]);
-        command.arg(format!("--entrypoints.http.address={http}")).arg(format!("--entrypoints.tls.address={tls}"));
-        command.arg(format!("--providers.kubernetesgateway.statusaddress.ip={address}"));
-        command.arg(format!("--providers.kubernetesingress.ingressendpoint.ip={address}"));
+        command.args(arguments);
         let log = world.folder("traefik").join("log");
         let process = Kept::start(logged(&mut command, &log));
-        Self { command, process, log }
+        Self { command, process, log, definitions }
     }
 
     /// Ends it at once, so that the status of later edits lags.
@@ -103,15 +138,14 @@ impl Traefik {
         self.process = Kept::start(&mut self.command);
     }
 
-    /// Ends it and removes the Gateway API from its member.
+    /// Ends it and removes its CRDs from its member.
     #[track_caller]
     pub fn uninstall(mut self, api: &Api) {
         self.kill();
-        let names = KINDS.map(|(_, plural)| format!("{plural}.{GROUP}"));
-        for name in &names {
+        for name in &self.definitions {
             api.delete(kinds::DEFINITION, name);
         }
-        for name in &names {
+        for name in &self.definitions {
             wait_for(&format!("{name} is gone"), || match api.read(kinds::DEFINITION, name) {
                 Err(Refused { code: 404, .. }) => Ok(()),
                 other => Err(format!("{other:?}")),
@@ -128,16 +162,26 @@ impl Drop for Traefik {
     }
 }
 
+/// Installs CRDs, and returns their names.
+#[track_caller]
+fn install(api: &Api, group: &str, versions: &[&str], all: &[(&str, &str)]) -> Vec<String> {
+    let apply = |&(kind, plural)| api.apply(kinds::DEFINITION, &definition(group, versions, kind, plural));
+    let definitions: Vec<_> = all.iter().map(apply).collect();
+    for definition in &definitions {
+        until_served(api, definition);
+    }
+    all.iter().map(|(_, plural)| format!("{plural}.{group}")).collect()
+}
+
 /// Returns a CRD that accepts any content.
-fn definition(kind: &str) -> Value {
-    let Kind { plural, namespaced, .. } = gateway_kind(kind);
-    let version = |name: &str| {
-        json!({"name": name, "served": true, "storage": name == "v1", "subresources": {"status": {}},
+fn definition(group: &str, versions: &[&str], kind: &str, plural: &str) -> Value {
+    let version = |name: &&str| {
+        json!({"name": name, "served": true, "storage": *name == versions[0], "subresources": {"status": {}},
             "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}})
     };
     json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-        "metadata": {"name": format!("{plural}.{GROUP}"),
+        "metadata": {"name": format!("{plural}.{group}"),
             "annotations": {"api-approved.kubernetes.io": "unapproved, for tests"}},
-        "spec": {"group": GROUP, "scope": if namespaced { "Namespaced" } else { "Cluster" },
-            "names": {"kind": kind, "plural": plural}, "versions": [version("v1"), version("v1beta1")]}})
+        "spec": {"group": group, "scope": if kind == "GatewayClass" { "Cluster" } else { "Namespaced" },
+            "names": {"kind": kind, "plural": plural}, "versions": versions.iter().map(version).collect::<Value>()}})
 }

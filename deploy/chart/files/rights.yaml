@@ -11,6 +11,15 @@ annotations:
 gatewayRoutes:
   host: {}
   member: {"":["namespaces","services"],"discovery.k8s.io":["endpointslices"],"gateway.networking.k8s.io":["gateways","grpcroutes","httproutes","listenersets","tlsroutes"]}
+istio:
+  host: {}
+  member: {"":["services"],"discovery.k8s.io":["endpointslices"],"extensions":["ingresses"],"networking.istio.io":["gateways","virtualservices"],"networking.k8s.io":["ingresses"]}
+openshiftRoutes:
+  host: {}
+  member: {"":["services"],"discovery.k8s.io":["endpointslices"],"route.openshift.io":["routes"]}
+traefik:
+  host: {}
+  member: {"":["services"],"discovery.k8s.io":["endpointslices"],"traefik.io":["ingressroutes"]}
 serviceExports:
   host: {}
   member: {"":["services"],"discovery.k8s.io":["endpointslices"],"multicluster.x-k8s.io":["serviceexports"]}

@@ -1,42 +1,54 @@
-//! Applies `mcdns.io/ttl` and the annotations of external-dns, and reports those that have no effect.
+//! Applies the annotations of mcdns and of external-dns, and reports those that have no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_dns::Ttl;
 use mcdns_model::{
-    ResourceKind, Scope, WorkloadKind,
+    Object, ResourceKind, Scope, WorkloadKind,
     check::{Diagnostic, Reason, Severity, nearest, shorten},
     discovery::{Annotations, SourceKind},
     export::Export,
     units::TimeSpan,
+    view::ViewNames,
 };
 
 use super::view::View;
 
 /// The keys that have an effect, each with where it has one.
-const KEYS: [(&str, &str); 9] = [
+const KEYS: [(&str, &str); 10] = [
     ("hostname", "a Service, an Ingress or a route"),
     ("internal-hostname", "a Service"),
-    ("target", "a Service, an Ingress, a Gateway or a ListenerSet"),
+    ("target", "a Service, an Ingress, a Gateway, a ListenerSet, or a route of Istio, OpenShift or Traefik"),
+    ("ingress", "a Gateway of Istio"),
     ("ttl", "a Service, an Ingress or a route"),
     ("controller", "a Service, an Ingress or a route"),
     ("ingress-hostname-source", "an Ingress"),
-    ("gateway-hostname-source", "a route"),
+    ("gateway-hostname-source", "a route of the Gateway API"),
     ("access", "a NodePort Service"),
     ("endpoints-type", "a headless Service"),
 ];
 
-impl View<'_> {
-    /// Applies `mcdns.io/ttl` to all exports of an adapter. It takes precedence over the annotation of external-dns.
-    pub(super) fn apply_ttl(&mut self) {
-        let Some(ttl) = self.object.ttl.or_else(|| self.ttl_of_workload()) else { return };
+impl<'a> View<'a> {
+    /// Applies `mcdns.io/ttl` and `mcdns.io/view` to all exports of an adapter. The former takes precedence over the
+    /// annotation of external-dns.
+    pub(super) fn apply_own_annotations(&mut self) {
+        let workload = self.object_of_workload();
+        let ttl = self.object.ttl.or_else(|| workload?.ttl);
+        let inherited = || workload.map_or_else(|| self.views_without_template(), |object| object.views.clone());
+        let views = self.object.views.clone().or_else(inherited);
         for (_, export) in &mut self.output.exports {
-            export.ttl = ttl.into();
+            export.ttl = ttl.map_or(export.ttl, i64::from);
+            export.views.clone_from(&views);
         }
     }
 
-    /// Returns the annotated TTL of the Service or Ingress that a ServiceExport or a binding stands for.
-    fn ttl_of_workload(&mut self) -> Option<Ttl> {
+    /// A binding outlasts its deleted template for a moment, in which its names must not appear in other views.
+    fn views_without_template(&self) -> Option<ViewNames> {
+        let (record, _) = self.output.exports.first().filter(|_| self.key.kind == ResourceKind::KarmadaBinding)?;
+        self.model.discovered.get(record)?.exports().find(|one| one.key == *self.key)?.export.views.clone()
+    }
+
+    /// Returns the Service or Ingress that a ServiceExport or a binding stands for.
+    fn object_of_workload(&mut self) -> Option<&'a Object> {
         let workload = self.output.exports.first()?.0.workload()?;
         let (kind, scope) = match (self.key.kind, workload.kind) {
             (ResourceKind::ServiceExport | ResourceKind::FlomeshExport, _) => {
@@ -46,7 +58,7 @@ impl View<'_> {
             (ResourceKind::KarmadaBinding, _) => (ResourceKind::KarmadaIngress, &Scope::Host),
             _ => return None,
         };
-        self.get_object(kind, scope, &workload.name)?.ttl
+        self.get_object(kind, scope, &workload.name)
     }
 
     /// Returns the TTL in seconds, or 0 for the default.

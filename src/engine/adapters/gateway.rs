@@ -6,28 +6,18 @@
 mod history;
 mod parents;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, WorkloadKind,
+    NamespacedName, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
     discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Parent, Route, SourceKind},
-    export::{Export, Forwarding},
+    export::Export,
 };
 
 pub(super) use self::history::carry_over;
 use self::parents::{Attachment, attach, report_gateway};
-use super::view::View;
-
-/// What the parents of a route give to one host.
-#[derive(Default)]
-struct Served<'a> {
-    addresses: BTreeSet<LoadBalancerItem>,
-    target_annotation: Option<&'a str>,
-    forwarding: Forwarding,
-    /// `None` if no Service backend needs to be ready.
-    backends: Option<BTreeSet<&'a NamespacedName>>,
-}
+use super::{route::Served, view::View};
 
 pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
     if !view.options.has(SourceKind::GatewayRoutes) {
@@ -107,7 +97,7 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
             view.report_wildcard(&host, "spec.hostnames", "a route without hosts takes those of its listeners", help);
         }
         let field = if is_annotated { "metadata.annotations" } else { "spec.hostnames" };
-        let export = served.into_export(view, cluster, details);
+        let export = served.into_export(view, SourceKind::GatewayRoutes, cluster, details.allows_unready);
         view.export_host(&workload, &host, Export { ttl, field, ..export });
     }
 }
@@ -118,29 +108,7 @@ impl<'a> Served<'a> {
         self.target_annotation = self.target_annotation.or(attachment.target_annotation);
         self.forwarding.gateways.insert(attachment.name.clone());
         self.forwarding.load_balancers.extend(attachment.gateway.addresses.iter().cloned());
-        if let Some(backends) = backends {
-            self.backends.get_or_insert_default().extend(backends);
-        }
-    }
-
-    fn into_export(mut self, view: &mut View<'_>, cluster: &ClusterName, details: &GatewayDetails) -> Export {
-        let (services, mut allows_unready) = (&mut self.forwarding.services, details.allows_unready);
-        for &name in self.backends.iter().flatten() {
-            if view.is_external_name(name) {
-                allows_unready = true;
-            } else {
-                services.insert(name.clone(), view.endpoints(&view.key.scope, name));
-            }
-        }
-        // A route whose weights are all 0 has no ready endpoint.
-        let is_counted = self.backends.is_some_and(|backends| backends.is_empty()) || !services.is_empty();
-        Export {
-            endpoints: is_counted.then(|| services.values().copied().sum()),
-            allows_unready,
-            target_annotation: self.target_annotation.map(Into::into),
-            forwarding: Some(self.forwarding.into()),
-            ..Export::new(SourceKind::GatewayRoutes, cluster.clone(), self.addresses.into_iter().collect())
-        }
+        self.add_services(backends);
     }
 }
 

@@ -19,6 +19,7 @@ use mcdns_model::{
 
 use super::{
     ImportedNames, Imports, carry_over, derive, parent,
+    selectors::Selectors,
     view::{Children, Dependency, Output, View},
 };
 use crate::{
@@ -36,6 +37,7 @@ pub(crate) struct Discovery {
     derived: BTreeMap<ObjectKey, Derived>,
     readers: BTreeMap<Dependency, SmallSet<ObjectKey>>,
     children: Children,
+    selectors: Selectors,
     deadlines: BTreeSet<(Timestamp, ObjectKey)>,
     /// Objects whose adapters must run, each with the object that has caused that.
     stale: BTreeMap<ObjectKey, ObjectKey>,
@@ -115,7 +117,8 @@ impl Discovery {
         }
         let own =
             [Dependency::Object(kind, key.scope.clone(), qualified(name)), Dependency::All(kind, key.scope.clone())];
-        for dependency in own.into_iter().chain(previous).chain(current) {
+        let labels = self.selectors.update(key, model).into_iter().map(|label| Dependency::Selecting(label.into()));
+        for dependency in own.into_iter().chain(previous).chain(current).chain(labels) {
             self.invalidate(&dependency, key);
         }
         self.stale.insert(key.clone(), key.clone());
@@ -147,9 +150,10 @@ impl Discovery {
                 self.substitute(&key)
             } else {
                 model.resource_at(&key).map(|(object, fact)| {
-                    let (children, output) = (&self.children, Output::default());
+                    let (children, selectors, output) = (&self.children, &self.selectors, Output::default());
                     let (engine_options, options) = (options, &self.options);
-                    let mut view = View { key: &key, object, options, engine_options, model, children, now, output };
+                    let mut view =
+                        View { key: &key, object, options, engine_options, model, children, selectors, now, output };
                     derive(&mut view, fact);
                     (Arc::clone(object), view.output)
                 })

@@ -59,6 +59,10 @@ impl Host<'_> {
                 FlomeshFact::Import(targets) => self.is_among(targets.values().flat_map(|target| &target.host)),
                 _ => false,
             },
+            Resource::Router(object) => {
+                self.is_among(object.fact.hosts().into_iter().chain(&object.annotations.hosts("hostname")))
+                    || self.is_annotated(&object.annotations)
+            }
             Resource::Nacos(service) => self.is_among([&service.name]),
             _ => false,
         }

@@ -18,18 +18,23 @@ mod claim;
 mod flomesh;
 mod gateway;
 mod index;
+mod istio;
 mod karmada;
 mod kubefed;
 mod mcs;
 mod mentions;
 mod nacos;
+mod openshift;
+mod route;
+mod selectors;
 mod slices;
+mod traefik;
 mod view;
 mod workload;
 
 use mcdns_model::{
     Resource, Timestamp,
-    discovery::{McsFact, SourceKind},
+    discovery::{McsFact, RouterFact, SourceKind},
 };
 
 pub(crate) use self::{
@@ -50,9 +55,16 @@ fn derive(view: &mut view::View<'_>, fact: &Resource) {
         Resource::Karmada(fact) if view.options.has(SourceKind::Karmada) => karmada::derive(view, fact),
         Resource::Flomesh(fact) => flomesh::derive(view, fact),
         Resource::Nacos(fact) => nacos::derive(view, fact),
+        Resource::Router(object) => match &object.fact {
+            RouterFact::VirtualService(route) => istio::derive(view, object, route),
+            RouterFact::IstioGateway(_) => istio::check_gateway(view, object),
+            RouterFact::IstioService(_) => {}
+            RouterFact::OpenShiftRoute(route) => openshift::derive(view, object, route),
+            RouterFact::IngressRoute(rules) => traefik::derive(view, object, rules),
+        },
         _ => {}
     }
-    view.apply_ttl();
+    view.apply_own_annotations();
     if view.options.has(SourceKind::Karmada) {
         karmada::restrict(view);
     }

@@ -10,7 +10,10 @@ use mcdns_model::{
     export::{ClientPolicy, Export},
 };
 
-use super::ImportedNames;
+use super::{
+    ImportedNames,
+    selectors::{Label, Selectors},
+};
 use crate::{options::Options, small::SmallSet, store::Model};
 
 /// Something that an adapter has read.
@@ -20,6 +23,7 @@ pub(super) enum Dependency {
     Children(ResourceKind, Scope, NamespacedName),
     All(ResourceKind, Scope),
     Cluster(ClusterName),
+    Selecting(Box<Label>),
 }
 
 /// The names of facts by their [`Dependency::Children`].
@@ -48,6 +52,7 @@ pub(super) struct View<'a> {
     pub(super) engine_options: &'a Options,
     pub(super) model: &'a Model,
     pub(super) children: &'a Children,
+    pub(super) selectors: &'a Selectors,
     pub(super) now: Option<Timestamp>,
     pub(super) output: Output,
 }
@@ -97,6 +102,16 @@ impl<'a> View<'a> {
     pub(super) fn all(&mut self, kind: ResourceKind, scope: &Scope) -> Vec<(&'a NamespacedName, &'a Resource)> {
         self.output.dependencies.push(Dependency::All(kind, scope.clone()));
         self.model.objects_of_kind(kind, scope).map(|(name, object)| (name, &object.resource)).collect()
+    }
+
+    /// Finds the exposed Services in the object's cluster whose selectors have all these labels, and at least one.
+    /// The oldest is first.
+    pub(super) fn services_selecting(&mut self, labels: &BTreeMap<String, String>) -> Vec<&'a NamespacedName> {
+        let Some((mut names, label)) = self.selectors.find(&self.key.scope, labels) else { return Vec::new() };
+        self.output.dependencies.push(Dependency::Selecting(label.into()));
+        let created = |name| self.model.resource(ResourceKind::IstioService, &self.key.scope, name)?.0.created;
+        names.sort_by_key(|name| created(*name).unwrap_or(Timestamp(i64::MAX)));
+        names
     }
 
     /// Reads the inventory entry of a cluster.

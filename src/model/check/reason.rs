@@ -113,7 +113,7 @@ reasons! {
         NacosServiceUnreadable = "nacos-service-unreadable",
     }
     WrongObject {
-        /// `mcdns.io/ttl` or an external-dns annotation has an invalid value.
+        /// `mcdns.io/ttl`, `mcdns.io/view` or an external-dns annotation has an invalid value.
         InvalidAnnotation = "invalid-annotation",
         /// An annotation is unsupported, overridden, or on the wrong kind of object.
         IgnoredAnnotation = "ignored-annotation",
@@ -235,6 +235,8 @@ reasons! {
         RrsetTooLarge = "rrset-too-large",
         /// A host of a route matches no listener of its parents.
         HostWithoutListener = "host-without-listener",
+        /// A rule of an IngressRoute matches hosts by a regular expression.
+        HostPattern = "host-pattern",
         /// Another host keeps a wildcard from answering for a name.
         WildcardHidden = "wildcard-hidden",
     }
@@ -269,6 +271,8 @@ reasons! {
     NoTargets {
         /// No cluster has a usable target.
         NoUsableTarget = "no-usable-target",
+        /// No view has an address of a record or a DNSEndpoint.
+        NotInAnyView = "not-in-any-view",
         /// A record object, an Ingress or a route has no host.
         NoHosts = "no-hosts",
         /// A Service, or the nodes behind it, have no external address.
@@ -289,6 +293,10 @@ reasons! {
         GatewayNotProgrammed = "gateway-not-programmed",
         /// A Gateway has no address, or has lost its addresses.
         GatewayWithoutAddress = "gateway-without-address",
+        /// A Route of OpenShift or an IngressRoute has no address, and needs the annotation `target`.
+        RouteWithoutTarget = "route-without-target",
+        /// Services in several namespaces have the selector of a Gateway of Istio.
+        GatewayServiceIgnored = "gateway-service-ignored",
         /// A ServiceExport is invalid, is refused or has no Service.
         InvalidExport = "invalid-export",
         /// A ServiceImport has neither a `ClusterSetIP` nor a ready slice from Lighthouse.
@@ -363,6 +371,8 @@ reasons! {
     NotPublished {
         /// A destination may have newer facts of a site than its last report here, so none of its addresses is added.
         LeaseBehind = "lease-behind",
+        /// The delegation of a zone in `delegate` is not written to its parent, or only in part.
+        DelegationBlocked = "delegation-blocked",
     }
 }
 

@@ -10,7 +10,7 @@ use crate::{
     DomainRules, ForeignRrset, ResourceKind, Scope,
     discovery::{
         FlomeshFact, GatewayFact, ImportedSlice, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses,
-        ServiceFact, SliceFact,
+        RouterObject, ServiceFact, SliceFact,
     },
     traffic::{Drain, DrainStatus, ReportedPool, TrafficPolicy},
 };
@@ -97,6 +97,16 @@ pub enum ExtensionKind {
     FlomeshPolicy,
     /// A service in Nacos.
     NacosService,
+    /// A VirtualService of Istio.
+    VirtualService,
+    /// A Gateway of Istio.
+    IstioGateway,
+    /// A Service that may expose a Gateway of Istio.
+    IstioService,
+    /// A Route of OpenShift.
+    OpenShiftRoute,
+    /// An IngressRoute of Traefik.
+    IngressRoute,
 }
 
 /// The contents of an envelope.
@@ -142,6 +152,9 @@ pub enum Extension {
     Nacos(Arc<NacosFact>),
     /// For an [`ExtensionKind::ImportedSlice`] that has the cluster IP of a Service instead of its Pods.
     ClusterIpSlice(Arc<ImportedSlice>),
+    /// For the kinds of Istio, OpenShift and Traefik. Its contents are no interface.
+    #[doc(hidden)]
+    Router(Arc<RouterObject>),
 }
 
 /// Each kind with its family and its successor.
@@ -183,6 +196,11 @@ const KINDS: &[(ExtensionKind, &str, ResourceKind)] = &[
     (ExtensionKind::FlomeshImport, "mcdns.io/flomesh-import", ResourceKind::FlomeshImport),
     (ExtensionKind::FlomeshPolicy, "mcdns.io/flomesh-policy", ResourceKind::FlomeshPolicy),
     (ExtensionKind::NacosService, "mcdns.io/nacos-service", ResourceKind::NacosService),
+    (ExtensionKind::VirtualService, "mcdns.io/virtual-service", ResourceKind::VirtualService),
+    (ExtensionKind::IstioGateway, "mcdns.io/istio-gateway", ResourceKind::IstioGateway),
+    (ExtensionKind::IstioService, "mcdns.io/istio-service", ResourceKind::IstioService),
+    (ExtensionKind::OpenShiftRoute, "mcdns.io/openshift-route", ResourceKind::OpenShiftRoute),
+    (ExtensionKind::IngressRoute, "mcdns.io/ingress-route", ResourceKind::IngressRoute),
 ];
 
 impl ExtensionKind {

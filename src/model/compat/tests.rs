@@ -15,7 +15,7 @@ fn name() -> impl Strategy<Value = NamespacedName> {
 }
 
 fn record() -> impl Strategy<Value = RecordId> {
-    let workload = (prop::sample::select(&WorkloadKind::ALL[..]), prop::option::of("[*a/@]{0,2}"));
+    let workload = (prop::sample::select(WorkloadKind::KNOWN), prop::option::of("[*a/@]{0,2}"));
     let requester = prop_oneof![
         prop::sample::select(&[RecordKind::Service, RecordKind::Ingress][..]).prop_map(Requester::Object),
         workload.prop_map(|(kind, host)| Requester::Workload { kind, host: host.map(Into::into) }),
@@ -89,7 +89,8 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
         (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
         (ResourceKind::DiscoveredService, Resource::Service(std::sync::Arc::default()), Some(9)),
     ] {
-        let object = Some(crate::Object { ttl, ..crate::Object::new(resource) }.into());
+        let views = crate::view::parse_annotation("internal");
+        let object = Some(crate::Object { ttl, views, ..crate::Object::new(resource) }.into());
         let observation = crate::Observation { key: crate::ObjectKey::host(kind, "shop", "web"), object };
         assert_eq!(through_json(&observation), observation);
         let released: Observation = serde_json::from_str(&serde_json::to_string(&observation).unwrap()).unwrap();

@@ -8,5 +8,8 @@ mod karmada;
 mod mcs;
 mod nacos;
 mod options;
+mod router;
 
-pub use self::{annotations::*, builtin::*, flomesh::*, gateway::*, karmada::*, mcs::*, nacos::*, options::*};
+pub use self::{
+    annotations::*, builtin::*, flomesh::*, gateway::*, karmada::*, mcs::*, nacos::*, options::*, router::*,
+};

@@ -39,6 +39,12 @@ pub enum SourceKind {
     Nacos,
     /// The record objects of KubeFed. They are always read, so no setting names this source.
     KubeFed,
+    /// VirtualService objects of Istio.
+    Istio,
+    /// Routes of OpenShift.
+    OpenShiftRoutes,
+    /// IngressRoute objects of Traefik.
+    Traefik,
 }
 
 /// The settings of discovery. By default, nothing is discovered.
@@ -66,6 +72,24 @@ pub struct ClusterSetOptions {
 }
 
 impl SourceKind {
+    /// The sources that the settings can enable.
+    pub const OPTIONAL: &'static [Self] = &[
+        Self::Labels,
+        Self::Annotations,
+        Self::GatewayRoutes,
+        Self::Istio,
+        Self::OpenShiftRoutes,
+        Self::Traefik,
+        Self::ServiceExports,
+        Self::Flomesh,
+        Self::ClusterSet,
+        Self::Karmada,
+        Self::Nacos,
+    ];
+
+    /// The sources that read routes.
+    pub const ROUTES: &'static [Self] = &[Self::GatewayRoutes, Self::Istio, Self::OpenShiftRoutes, Self::Traefik];
+
     /// Its name in the settings.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -78,6 +102,9 @@ impl SourceKind {
             Self::Karmada => "karmada",
             Self::Nacos => "nacos",
             Self::KubeFed => "kubefed",
+            Self::Istio => "istio",
+            Self::OpenShiftRoutes => "openshiftRoutes",
+            Self::Traefik => "traefik",
         }
     }
 }

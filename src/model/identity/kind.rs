@@ -139,6 +139,16 @@ resource_kinds! {
     FlomeshPolicy = "GlobalTrafficPolicy",
     /// A service in Nacos.
     NacosService = "Nacos service",
+    /// A VirtualService of Istio.
+    VirtualService = "VirtualService",
+    /// A Gateway of Istio.
+    IstioGateway = "Gateway",
+    /// A Service that may expose a Gateway of Istio.
+    IstioService = "Service",
+    /// A Route of OpenShift.
+    OpenShiftRoute = "Route",
+    /// An IngressRoute of Traefik.
+    IngressRoute = "IngressRoute",
 
     /// Says that the objects of a member have been listed, even if there are none. It has no name.
     Member = "member",
@@ -169,8 +179,28 @@ impl ResourceKind {
         self.is_attached() && !matches!(self, Self::TrafficPolicy | Self::Drain)
     }
 
+    /// Whether it is discovered, and its annotations apply to the names of a workload.
+    pub fn asks_for_names(self) -> bool {
+        matches!(
+            self,
+            Self::DiscoveredService
+                | Self::DiscoveredIngress
+                | Self::HttpRoute
+                | Self::GrpcRoute
+                | Self::TlsRoute
+                | Self::ServiceExport
+                | Self::KarmadaService
+                | Self::KarmadaIngress
+                | Self::FlomeshExport
+                | Self::FlomeshImport
+                | Self::VirtualService
+                | Self::OpenShiftRoute
+                | Self::IngressRoute
+        )
+    }
+
     /// Whether it is read for discovery.
     pub fn is_discovered(self) -> bool {
-        (Self::DiscoveredService..=Self::NacosService).contains(&self)
+        (Self::DiscoveredService..Self::Member).contains(&self)
     }
 }

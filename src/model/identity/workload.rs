@@ -24,6 +24,12 @@ pub enum WorkloadKind {
     GrpcRoute,
     /// A TLSRoute.
     TlsRoute,
+    /// A VirtualService of Istio.
+    VirtualService,
+    /// A Route of OpenShift.
+    OpenShiftRoute,
+    /// An IngressRoute of Traefik.
+    IngressRoute,
 }
 
 /// A discovered workload. Objects of equal kind, namespace and name are one workload in all clusters and sources.
@@ -37,6 +43,18 @@ pub struct WorkloadRef {
 
 impl WorkloadKind {
     /// All kinds.
+    pub const KNOWN: &'static [Self] = &[
+        Self::Service,
+        Self::Ingress,
+        Self::HttpRoute,
+        Self::GrpcRoute,
+        Self::TlsRoute,
+        Self::VirtualService,
+        Self::OpenShiftRoute,
+        Self::IngressRoute,
+    ];
+
+    /// The first five of [`WorkloadKind::KNOWN`]. The length is part of its released type.
     pub const ALL: [Self; 5] = [Self::Service, Self::Ingress, Self::HttpRoute, Self::GrpcRoute, Self::TlsRoute];
 
     /// The Kubernetes kind.
@@ -47,12 +65,15 @@ impl WorkloadKind {
             Self::HttpRoute => "HTTPRoute",
             Self::GrpcRoute => "GRPCRoute",
             Self::TlsRoute => "TLSRoute",
+            Self::VirtualService => "VirtualService",
+            Self::OpenShiftRoute => "Route",
+            Self::IngressRoute => "IngressRoute",
         }
     }
 
     /// Parses a Kubernetes kind.
     pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str() == text)
+        Self::KNOWN.iter().copied().find(|kind| kind.as_str() == text)
     }
 }
 
@@ -74,7 +95,7 @@ impl WorkloadRef {
             endpoint
         };
         let (kind, rest) = text.strip_prefix("mcdns.")?.split_once('.')?;
-        let kind = WorkloadKind::ALL.into_iter().find(|other| other.as_str().eq_ignore_ascii_case(kind))?;
+        let kind = WorkloadKind::KNOWN.iter().copied().find(|other| other.as_str().eq_ignore_ascii_case(kind))?;
         let (namespace, name) = rest.split_once('.')?;
         Some(Self { kind, name: NamespacedName::new(namespace, name) })
     }

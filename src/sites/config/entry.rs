@@ -85,7 +85,9 @@ impl Entry {
                 LocalChange::EditedInPlace
             }
             Some(before) if before.uid == after.uid => {
-                if after.object_generation <= before.object_generation {
+                // The API server starts no new generation for an annotation.
+                let has_new_views = after.object_generation == before.object_generation && after.views != before.views;
+                if after.object_generation <= before.object_generation && !has_new_views {
                     LocalChange::Undated
                 } else if after.stamp() == before.stamp() {
                     LocalChange::EditedInPlace
@@ -261,7 +263,7 @@ fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, no
 
 /// Returns the winning spec as the engine gets it: with the identity of the local copy, which carries its status.
 fn in_force(winner: &SiteCopy, site: Option<&SiteName>, local: Option<Content>) -> Content {
-    let (mut object, mut rules) = (Object::new(winner.content.object.resource.clone()), winner.content.rules.clone());
+    let (mut object, mut rules) = (winner.content.object.spec(), winner.content.rules.clone());
     if let Some(local) = &local {
         if site.is_none() && local.is_valid() == winner.content.is_valid() {
             return local.clone();

@@ -245,6 +245,23 @@ fn the_copy_of_a_joining_site_yields() {
 }
 
 #[test]
+fn a_change_of_the_views_is_an_edit_without_a_new_generation() {
+    let mut servers = linked();
+    servers[0].apply(10);
+    servers[1].apply(10);
+    settle(&mut servers, &ALL);
+    servers[0].clock += 1_000_000;
+    for (site, annotation) in [(0, "internal"), (1, "vpn"), (1, ""), (0, "public")] {
+        let views = mcdns_model::view::parse_annotation(annotation);
+        let object = Object { views: views.clone(), ..Object::clone(&servers[site].host[&key("web")]) };
+        servers[site].observe(vec![Observation { key: key("web"), object: Some(object.into()) }]);
+        settle(&mut servers, &ALL);
+        servers[2].restart(true);
+        assert!(servers.iter().all(|one| one.web().unwrap().views == views), "{annotation}");
+    }
+}
+
+#[test]
 fn a_later_edit_wins_at_once_whatever_the_clocks_say() {
     let mut servers = linked();
     servers[0].clock += 1_000_000;

@@ -31,6 +31,7 @@ mod stamp;
 pub(crate) mod traffic;
 mod ttl;
 mod unknown;
+mod views;
 mod wire;
 mod yaml;
 

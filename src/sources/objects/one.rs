@@ -20,7 +20,7 @@ use super::{
     field::{FieldError, Node},
     is_leaving, part, read_file, stamp,
     traffic::status,
-    ttl, wire,
+    ttl, views, wire,
 };
 use crate::internal::RecoveredObjects;
 
@@ -105,9 +105,19 @@ pub(crate) fn read_one(
             last_valid.map(|(fact, _)| fact)
         });
         let ttl = ttl::annotated(key.kind, &meta, &mut minor);
+        let views = views::annotated(key.kind, &meta, &mut minor);
         let sharing = key.is_shared(&key.namespace).then(|| stamp::annotated(&meta, metadata)).flatten();
         object = fact.map(|resource| {
-            Arc::new(Object { resource, created, object_generation, uid: uid.clone(), origin: None, ttl, sharing })
+            Arc::new(Object {
+                resource,
+                created,
+                object_generation,
+                uid: uid.clone(),
+                origin: None,
+                ttl,
+                views,
+                sharing,
+            })
         });
         let wanted = resource.companion.as_ref().filter(|one| host_only || one.reading != Reading::IfHostOnly);
         let parsed = wanted.map_or(Ok(None), |wanted| (wanted.parser)(Node(text))).unwrap_or_else(|error| {

@@ -277,6 +277,7 @@ impl Reader<'_> {
                         uid: meta.uid.as_ref().map(|uid| uid.as_str().into()),
                         origin: Some(Origin { file: self.context.file.clone(), line }),
                         ttl: super::ttl::annotated(key.kind, &meta, &mut minor),
+                        views: super::views::annotated(key.kind, &meta, &mut minor),
                         sharing: None,
                     };
                     // Files need not have a valid spec for an Ingress or a Node.

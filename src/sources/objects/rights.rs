@@ -9,17 +9,6 @@ use super::{discovery_resources, kinds::group_of};
 /// The name of the Argo CD inventory among those of the sources.
 const ARGO_CD: &str = "argocd";
 
-const KINDS: [SourceKind; 8] = [
-    SourceKind::Labels,
-    SourceKind::Annotations,
-    SourceKind::GatewayRoutes,
-    SourceKind::ServiceExports,
-    SourceKind::Flomesh,
-    SourceKind::ClusterSet,
-    SourceKind::Karmada,
-    SourceKind::Nacos,
-];
-
 /// What some sources read with `get`, `list` and `watch`: the names of resources by API group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -36,7 +25,7 @@ impl Rights {
     /// Returns the rights of the sources with these names. Unknown names need none.
     pub fn of(sources: &[impl AsRef<str>]) -> Self {
         let has = |name: &str| sources.iter().any(|source| source.as_ref() == name);
-        let sources = KINDS.into_iter().filter(|kind| has(kind.as_str())).collect();
+        let sources = SourceKind::OPTIONAL.iter().copied().filter(|kind| has(kind.as_str())).collect();
         let mut options = DiscoveryOptions { sources, ..DiscoveryOptions::default() };
         options.inventories.argocd_namespace = has(ARGO_CD).then(|| ARGO_CD.into());
         let mut rights = Self { identity: has(ARGO_CD), ..Self::default() };
@@ -52,7 +41,7 @@ impl Rights {
 
 /// Returns the names of all sources, as in the settings.
 pub fn source_names() -> impl Iterator<Item = &'static str> {
-    KINDS.into_iter().map(SourceKind::as_str).chain([ARGO_CD])
+    SourceKind::OPTIONAL.iter().copied().map(SourceKind::as_str).chain([ARGO_CD])
 }
 
 /// Returns the names of the enabled sources.

@@ -45,7 +45,7 @@ pub(super) const METADATA: Shape = Only(&[
         "labels",
         Including(&[("kubefed.io/managed", Any), ("kubernetes.io/service-name", Any), ("mcdns.io/publish", Any)]),
     ),
-    ("annotations", Including(&[("mcdns.io/cordon", Any), ("mcdns.io/release", Any)])),
+    ("annotations", Including(&[("mcdns.io/cordon", Any), ("mcdns.io/release", Any), ("mcdns.io/view", Any)])),
     ("clusterName", Any),
     ("creationTimestamp", Any),
     ("deletionGracePeriodSeconds", Any),

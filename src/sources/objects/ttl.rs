@@ -28,16 +28,7 @@ pub(super) fn annotated(kind: ResourceKind, meta: &wire::Meta<'_>, warnings: &mu
     let field = format!("metadata.annotations[{TTL_ANNOTATION}]");
     let ignored = |help| FieldError::new(Reason::IgnoredAnnotation, &field, "has no effect on this kind").help(help);
     let warning = match kind {
-        Kind::DiscoveredService
-        | Kind::DiscoveredIngress
-        | Kind::HttpRoute
-        | Kind::GrpcRoute
-        | Kind::TlsRoute
-        | Kind::ServiceExport
-        | Kind::KarmadaService
-        | Kind::KarmadaIngress
-        | Kind::FlomeshExport
-        | Kind::FlomeshImport => {
+        _ if kind.asks_for_names() => {
             let time = text.trim().parse().ok().map(|TimeSpan(time)| time).filter(|time| time.subsec_nanos() == 0);
             let ttl = time.and_then(|time| time.as_secs().try_into().ok()).filter(|ttl| (1..=MAX_TTL).contains(ttl));
             if ttl.is_some() {
@@ -47,7 +38,7 @@ pub(super) fn annotated(kind: ResourceKind, meta: &wire::Meta<'_>, warnings: &mu
             let help = format!("write 1 to {MAX_TTL} seconds, or a duration such as 1m30s");
             FieldError::new(Reason::InvalidAnnotation, &field, message).help(help)
         }
-        Kind::Gateway | Kind::ListenerSet => ignored("move it to the routes"),
+        Kind::Gateway | Kind::ListenerSet | Kind::IstioGateway => ignored("move it to the routes"),
         Kind::ServiceRecord | Kind::IngressRecord => ignored("set spec.recordTTL instead"),
         Kind::TrafficPolicy => ignored("set spec.ttl instead"),
         _ => return None,

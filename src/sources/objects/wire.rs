@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, fmt, net::IpAddr};
 
-use mcdns_model::{discovery::TTL_ANNOTATION, site::config::STAMP_ANNOTATION};
+use mcdns_model::{discovery::TTL_ANNOTATION, site::config::STAMP_ANNOTATION, view::VIEW_ANNOTATION};
 use serde::{
     Deserialize, Deserializer,
     de::{self, IgnoredAny, MapAccess, Visitor},
@@ -134,6 +134,8 @@ pub(super) struct Annotations {
     pub(super) cordon: Option<String>,
     /// `mcdns.io/ttl`.
     pub(super) ttl: Option<String>,
+    /// `mcdns.io/view`.
+    pub(super) view: Option<String>,
     /// `mcdns.io/in-cluster`.
     pub(super) in_cluster: Option<String>,
     /// `mcdns.io/version`.
@@ -159,6 +161,10 @@ impl<'de> Deserialize<'de> for Annotations {
                         "mcdns.io/cordon" => &mut annotations.cordon,
                         TTL_ANNOTATION => {
                             annotations.ttl = any_as_text(map.next_value()?);
+                            continue;
+                        }
+                        VIEW_ANNOTATION => {
+                            annotations.view = any_as_text(map.next_value()?);
                             continue;
                         }
                         STAMP_ANNOTATION => {

@@ -79,7 +79,8 @@ fn three_commands_give_a_first_name() {
 #[test]
 fn the_chart_grants_in_the_host_what_join_grants_in_a_member() {
     let kubeconfig = programs::repository().join("tests/kubeconfigs/eksctl.yaml");
-    let listed = ["labels", "annotations", "gatewayRoutes", "serviceExports", "flomesh"];
+    let listed =
+        ["labels", "annotations", "gatewayRoutes", "istio", "openshiftRoutes", "traefik", "serviceExports", "flomesh"];
     let listed = listed.map(|source| (source, format!("settings.sources.discovery.from[0]={source}")));
     let sections = [
         ("none", "replicas=2"),

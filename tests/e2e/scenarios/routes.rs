@@ -1,6 +1,11 @@
-//! Gateway API routes and annotations, beside the real Traefik and the real external-dns.
+//! Routes and annotations, beside the real Traefik and the real external-dns.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    io::{self, Write},
+    net::{SocketAddr, TcpStream},
+    time::Duration,
+};
 
 use e2e::{
     Api, Mcdns, World,
@@ -11,11 +16,11 @@ use e2e::{
     mcdns::Wanted,
     objects::{SYSTEM, domain, merge},
     server::ADMINISTRATOR,
-    traefik::{Traefik, apply_gateway_object, gateway_kind},
+    traefik::{INGRESS_ROUTE, Traefik, apply_gateway_object, gateway_kind},
     until_equal, wait_for,
 };
 use serde_json::{Value, json};
-use support::external_dns;
+use support::{external_dns, free_address};
 
 use crate::common::{ONE, TWO};
 
@@ -30,6 +35,10 @@ fn start(world: &World, sources: &[&str]) -> Mcdns {
 }
 
 pub(crate) fn grant_gateway_api(api: &Api) {
+    grant(api, "gateway.networking.k8s.io", "*");
+}
+
+fn grant(api: &Api, group: &str, resources: &str) {
     let rule = |group, resources| json!({"apiGroups": [group], "resources": [resources], "verbs": ["list", "watch"]});
     let object = |kind: &str, more: Value| {
         let mut object =
@@ -37,7 +46,7 @@ pub(crate) fn grant_gateway_api(api: &Api) {
         merge(&mut object, &more);
         object
     };
-    let rules = json!({"rules": [rule("gateway.networking.k8s.io", "*"), rule("", "namespaces")]});
+    let rules = json!({"rules": [rule(group, resources), rule("", "namespaces")]});
     api.apply(kinds::CLUSTER_ROLE, &object("ClusterRole", rules));
     let binding = json!({"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": ROLE},
         "subjects": [{"kind": "ServiceAccount", "name": MEMBER_ACCOUNT, "namespace": SYSTEM}]});
@@ -121,6 +130,67 @@ fn routes_and_ingresses_follow_the_status_that_traefik_writes() {
         api.delete(kinds::CLUSTER_ROLE_BINDING, ROLE);
         api.delete(kinds::CLUSTER_ROLE, ROLE);
     }
+}
+
+/// Returns Traefik's response for a host. At the host of its API, that lists the endpoints which it would forward to.
+fn ask_traefik(address: SocketAddr, host: &str) -> io::Result<String> {
+    let mut stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+    write!(stream, "GET /api/http/services HTTP/1.0\r\nHost: {host}\r\n\r\n")?;
+    io::read_to_string(stream)
+}
+
+#[test]
+fn an_ingress_route_gives_the_hosts_that_traefik_serves() {
+    let (world, listen) = (World::joined(1), free_address());
+    let (api, traefik) = (world.api(1), Traefik::start_with_own_kinds(&world, 1, listen));
+    grant(api, "traefik.io", "ingressroutes");
+    api.service("shop/web");
+    api.slice("shop/web", &["192.0.2.80"], true);
+    let internal = |rule: &str, name: &str| json!({"kind": "Rule", "match": rule, "services": [{"kind": "TraefikService", "name": name}]});
+    let routes = json!([
+        {"kind": "Rule", "match": "Host(`web.example.com`)", "services": [{"name": "web", "port": 80}]},
+        internal("Host(`api.example.com`)", "api@internal"),
+        internal("(Host(`A.example.com`) || host(\"b.example.com\")) && !Host(`negated.example.com`)", "noop@internal"),
+        internal("Host(`malformed.example.com`", "noop@internal"),
+    ]);
+    let annotations = json!({format!("{OLD}target"): format!("{ONE},2001:db8::1"), format!("{OLD}ttl"): "1m"});
+    let route = json!({"apiVersion": "traefik.io/v1alpha1", "kind": "IngressRoute", "spec": {"routes": routes},
+        "metadata": {"name": "web", "namespace": "shop", "annotations": annotations}});
+    api.apply(INGRESS_ROUTE, &route);
+    let until_response = |host: &str, words: &str, is_expected: bool| {
+        wait_for(&format!("Traefik's response for {host} has `{words}`: {is_expected}"), || {
+            let response = ask_traefik(listen, host).map_err(|error| error.to_string())?;
+            (response.contains(words) == is_expected).then_some(()).ok_or(response)
+        });
+    };
+
+    let mcdns = start(&world, &["traefik"]);
+    for host in ["a.example.com", "b.example.com"] {
+        until_response(host, "HTTP/1.0 418", true);
+        mcdns.until_data(host, &[ONE]);
+    }
+    for host in ["negated.example.com", "malformed.example.com"] {
+        until_response(host, "HTTP/1.0 404", true);
+        mcdns.until_code(host, "NXDOMAIN");
+    }
+    until_response("api.example.com", "192.0.2.80", true);
+    let is_web = |record: &String| record.starts_with("web.");
+    let expected: BTreeSet<_> =
+        records_of_external_dns(&world, OLD, &["traefik-proxy"]).into_iter().filter(is_web).collect();
+    assert_eq!(expected.len(), 2, "{expected:?}");
+    until_equal("mcdns has the records of external-dns", &Ok(expected), || {
+        Ok::<BTreeSet<_>, String>(dns::transfer(mcdns.server, "example.com")?.into_iter().filter(is_web).collect())
+    });
+    api.slice("shop/web", &["192.0.2.80"], false);
+    until_response("api.example.com", "192.0.2.80", false);
+    mcdns.until_code("web.example.com", "NXDOMAIN");
+    mcdns.until_data("a.example.com", &[ONE]);
+
+    drop(mcdns);
+    traefik.uninstall(api);
+    api.delete(kinds::CLUSTER_ROLE_BINDING, ROLE);
+    api.delete(kinds::CLUSTER_ROLE, ROLE);
 }
 
 /// Creates a Service `shop/NAME` for the pods of `web`, with the host `NAME.example.com` and more annotations.

@@ -17,7 +17,9 @@ impl Discovery {
         let mut findings = Vec::from_iter(self.selector_finding(model));
         for (key, derived) in self.derived.iter().filter(|(_, derived)| !derived.findings.is_empty()) {
             let routes = self.readers.get(&Dependency::Object(key.kind, key.scope.clone(), key.namespaced_name()));
-            let routes = routes.filter(|_| matches!(key.kind, ResourceKind::Gateway | ResourceKind::ListenerSet));
+            let routes = routes.filter(|_| {
+                matches!(key.kind, ResourceKind::Gateway | ResourceKind::ListenerSet | ResourceKind::IstioGateway)
+            });
             let mut hosts = routes.into_iter().flatten().chain([key]).flat_map(|key| self.hosts(key, model)).peekable();
             let is_ours = hosts.peek().is_none() || !hosts.all(|host| is_foreign(&host));
             // Three-level names are always ours, but the annotations of external-dns are about hosts.
@@ -47,6 +49,10 @@ impl Discovery {
                 });
                 (object.annotations(), &object.details.mislabelled)
             }
+            Some((_, Resource::Router(object))) => {
+                hosts.extend(object.fact.hosts().into_iter().cloned());
+                (&object.annotations, &object.mislabelled)
+            }
             _ => return hosts,
         };
         for written in [annotations, &Annotations(labels.clone())] {
@@ -63,12 +69,14 @@ impl Discovery {
             Resource::Ingress(ingress) => matches(&ingress.fact.labels),
             // Other routes are not read.
             Resource::Gateway(object) => matches!(*object.fact, GatewayFact::Route(_)),
+            Resource::Router(object) => object.fact.is_route(),
             _ => false,
         };
         let is_all_read =
             !model.members.is_empty() && model.reported.lists.is_empty() && model.reported.unknown.is_empty();
-        let (message, help) = if !self.options.has_any(&[SourceKind::Annotations, SourceKind::GatewayRoutes]) {
-            ("has no effect", "it applies only to the sources `annotations` and `gatewayRoutes`")
+        let (message, help) = if !self.options.has(SourceKind::Annotations) && !self.options.has_any(SourceKind::ROUTES)
+        {
+            ("has no effect", "it applies only to the source `annotations` and to those of routes")
         } else if is_all_read && !model.generic_objects().any(|(.., object)| is_selected(&object.resource)) {
             (
                 "matches no route, Ingress or annotated Service",

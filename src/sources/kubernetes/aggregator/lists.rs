@@ -270,6 +270,10 @@ mod tests {
     #[case::slices(SourceKind::Labels, ResourceKind::DiscoveredService, "/endpointslices")]
     #[case::nodes(SourceKind::Annotations, ResourceKind::DiscoveredService, "/nodes")]
     #[case::gateways(SourceKind::GatewayRoutes, ResourceKind::HttpRoute, "/gateways")]
+    #[case::istio_gateways(SourceKind::Istio, ResourceKind::VirtualService, "/gateways")]
+    #[case::istio_services(SourceKind::Istio, ResourceKind::VirtualService, "/services")]
+    #[case::openshift(SourceKind::OpenShiftRoutes, ResourceKind::OpenShiftRoute, "/endpointslices")]
+    #[case::traefik(SourceKind::Traefik, ResourceKind::IngressRoute, "/services")]
     #[tokio::test(start_paused = true)]
     async fn a_list_is_unread_until_its_inputs_are_read(
         #[case] source: SourceKind,
@@ -279,6 +283,9 @@ mod tests {
         let (host, ohio) = (ApiServer::host(), ApiServer::member());
         for (kind, plural) in [("Gateway", "gateways"), ("HTTPRoute", "httproutes")] {
             ohio.add_resource(Resource { api_version: "gateway.networking.k8s.io/v1", kind, plural });
+        }
+        for (kind, plural) in [("Gateway", "gateways"), ("VirtualService", "virtualservices")] {
+            ohio.add_resource(Resource { api_version: "networking.istio.io/v1", kind, plural });
         }
         ohio.fail(input, Fault::Status(403));
         let (sender, mut batches) = mpsc::channel(1);

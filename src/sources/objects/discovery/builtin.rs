@@ -13,6 +13,7 @@ use mcdns_model::{
         NodeAddresses, PUBLISH_LABEL, ServiceFact, ServiceType, SliceFact, SourceKind, TTL_ANNOTATION,
         UNREADY_ANNOTATION, normal_host,
     },
+    view::VIEW_ANNOTATION,
 };
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -55,7 +56,10 @@ pub(super) static ROWS: &[ResourceType] = &[
         "ingresses",
         INGRESS_VERSIONS,
         ingress,
-        labelled_or_annotated,
+        // A Gateway of Istio can take its addresses from any Ingress.
+        |options| {
+            options.has(SourceKind::Istio).then(LabelSelector::default).or_else(|| labelled_or_annotated(options))
+        },
     ),
     ResourceType {
         location: Location::MemberClusterScoped,
@@ -102,9 +106,12 @@ impl Metadata<'_> {
     /// Warns of the annotations of mcdns that are not among `keys`, and that nothing else checks.
     pub(super) fn report_unknown(&self, keys: &[&str], warnings: &mut Vec<FieldError>) {
         let all = self.annotations.iter().flatten().map(|(key, _)| key.as_str());
-        for key in all.filter(|key| key.starts_with("mcdns.io/") && *key != TTL_ANNOTATION && !keys.contains(key)) {
+        let is_known = |key: &str| [TTL_ANNOTATION, VIEW_ANNOTATION].contains(&key) || keys.contains(&key);
+        for key in all.filter(|key| key.starts_with("mcdns.io/") && !is_known(key)) {
             let field = format!("metadata.annotations[{}]", shorten(key));
-            let help = format!("Services take {TTL_ANNOTATION}; Ingresses and routes also take {UNREADY_ANNOTATION}");
+            let help = format!(
+                "Services take {TTL_ANNOTATION} and {VIEW_ANNOTATION}; Ingresses and routes also {UNREADY_ANNOTATION}"
+            );
             warnings.push(FieldError::new(Reason::IgnoredAnnotation, field, "has no effect on this kind").help(help));
         }
     }
@@ -121,13 +128,19 @@ pub(super) fn labels(input: &Input<'_>) -> BTreeMap<String, String> {
     labels.map(|(key, value)| (key.as_str().to_owned(), value.as_str().to_owned())).collect()
 }
 
+/// Returns the labels that have the key of an annotation of external-dns.
+pub(super) fn mislabelled(input: &Input<'_>) -> BTreeMap<String, String> {
+    labels(input).into_iter().filter(|(key, _)| Annotations::short_key(key).is_some()).collect()
+}
+
 /// Selects all Services and slices, because those behind an Ingress need not have its labels.
 fn services(options: &DiscoveryOptions) -> Option<LabelSelector> {
     (needs_all_services(options) || labelled_or_annotated(options).is_some()).then(LabelSelector::default)
 }
 
 fn needs_all_services(options: &DiscoveryOptions) -> bool {
-    options.has_any(&[SourceKind::GatewayRoutes, SourceKind::ServiceExports, SourceKind::Flomesh, SourceKind::Karmada])
+    options.has_any(SourceKind::ROUTES)
+        || options.has_any(&[SourceKind::ServiceExports, SourceKind::Flomesh, SourceKind::Karmada])
 }
 
 /// A selector cannot express a union, so with both sources all objects are read and the adapters select.

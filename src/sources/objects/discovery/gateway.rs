@@ -2,21 +2,21 @@
 
 mod status;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     LabelSelector, NamespacedName, Resource, ResourceKind,
     check::shorten,
     discovery::{
-        Acceptance, Annotations, DiscoveryOptions, Gateway, GatewayDetails, GatewayFact, GatewayObject, Listener,
-        ListenerSet, NAMESPACE_NAME_LABEL, Parent, ParentRef, Route, RouteNamespaces, RouteRules, SourceKind,
+        Acceptance, DiscoveryOptions, Gateway, GatewayDetails, GatewayFact, GatewayObject, Listener, ListenerSet,
+        NAMESPACE_NAME_LABEL, Parent, ParentRef, Route, RouteBackends, RouteNamespaces, RouteRules, SourceKind,
         UNREADY_ANNOTATION, normal_host,
     },
 };
 use serde::Deserialize;
 
 use self::status::{ListenersStatus, RouteStatus};
-use super::builtin::{Metadata, is_acme_solver, labels};
+use super::builtin::{Metadata, is_acme_solver, labels, mislabelled};
 use crate::objects::{
     Location, ResourceType,
     facts::{Input, Parsed},
@@ -198,15 +198,13 @@ fn route(input: &mut Input<'_>) -> Parsed {
     let references = || spec.parent_refs.iter().flatten();
     let parents: Vec<ParentRef> = references().filter_map(|reference| reference.parent(input)).collect();
     let judged = |one: &ParentRef| Parent { reference: one.clone(), status: status.acceptance(input, one, &parents) };
-    let backends = || spec.rules.iter().flatten().flat_map(|rule| rule.backend_refs.iter().flatten());
-    let (services, others): (Vec<&Reference>, Vec<_>) =
-        backends().filter(|one| one.weight != Some(0)).partition(|one| one.is_service());
-    let services: BTreeSet<_> = services.iter().map(|one| one.target(input)).collect();
-    let is_counted = !services.is_empty() || others.is_empty() && backends().next().is_some();
+    let backends = spec.rules.iter().flatten().flat_map(|rule| rule.backend_refs.iter().flatten());
+    let RouteBackends { services, has_others } =
+        backends.map(|one| (one.is_service().then(|| one.target(input)), one.weight != Some(0))).collect();
     let fact = Route {
         rules: RouteRules {
             hostnames: spec.hostnames.iter().flatten().map(|host| normal_host(host)).collect(),
-            backends: (is_counted && !is_acme_solver(input)).then(|| services.into_iter().collect()),
+            backends: services.filter(|_| !is_acme_solver(input)),
         },
         parents: parents.iter().map(judged).collect(),
         earlier: Vec::new(),
@@ -214,7 +212,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
     };
     let unsupported = references().enumerate().filter_map(|(index, one)| Some((index, one.unsupported_kind(input)?)));
     let details = GatewayDetails {
-        allows_unready: allows_unready || !others.is_empty(),
+        allows_unready: allows_unready || has_others,
         unsupported_parents: unsupported.collect(),
         ..details(input)
     };
@@ -270,9 +268,7 @@ fn listener(index: usize, spec: ListenerSpec<'_>) -> Result<Listener, FieldError
 
 /// Returns the details that all kinds have.
 fn details(input: &Input<'_>) -> GatewayDetails {
-    let mut mislabelled = labels(input);
-    mislabelled.retain(|key, _| Annotations::short_key(key).is_some());
-    GatewayDetails { mislabelled, ..GatewayDetails::default() }
+    GatewayDetails { mislabelled: mislabelled(input), ..GatewayDetails::default() }
 }
 
 fn wrap(fact: GatewayFact, details: GatewayDetails) -> Resource {

@@ -43,12 +43,15 @@ pub(super) static ROWS: &[ResourceType] = &[
 ];
 
 /// The groups and kinds whose bindings matter.
-const BOUND: [(&str, &[&str]); 5] = [
+const BOUND: [(&str, &[&str]); 8] = [
     ("", &["Service"]),
     ("apps", &["Deployment", "StatefulSet"]),
     ("networking.k8s.io", &["Ingress"]),
     ("extensions", &["Ingress"]),
     ("gateway.networking.k8s.io", &["HTTPRoute", "GRPCRoute", "TLSRoute"]),
+    ("networking.istio.io", &["VirtualService"]),
+    ("route.openshift.io", &["Route"]),
+    ("traefik.io", &["IngressRoute"]),
 ];
 
 const fn row(

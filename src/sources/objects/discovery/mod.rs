@@ -7,8 +7,12 @@ mod argocd;
 mod builtin;
 mod flomesh;
 mod gateway;
+mod istio;
 mod karmada;
 mod mcs;
+mod openshift;
+mod router;
+mod traefik;
 
 use mcdns_model::{LabelSelector, discovery::DiscoveryOptions};
 
@@ -26,8 +30,19 @@ pub struct DiscoveryResource {
 
 /// Returns the resources that the enabled sources need.
 pub fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource> {
-    let rows =
-        [builtin::ROWS, gateway::ROWS, mcs::ROWS, karmada::ROWS, flomesh::ROWS, argocd::ROWS].into_iter().flatten();
-    rows.filter_map(|resource| Some(DiscoveryResource { resource, selector: (resource.selection?)(options)? }))
+    let rows = [
+        builtin::ROWS,
+        gateway::ROWS,
+        istio::ROWS,
+        openshift::ROWS,
+        traefik::ROWS,
+        mcs::ROWS,
+        karmada::ROWS,
+        flomesh::ROWS,
+        argocd::ROWS,
+    ];
+    rows.into_iter()
+        .flatten()
+        .filter_map(|resource| Some(DiscoveryResource { resource, selector: (resource.selection?)(options)? }))
         .collect()
 }

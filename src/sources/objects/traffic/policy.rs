@@ -81,8 +81,10 @@ pub(super) fn record_id(
     host: Option<&str>,
 ) -> Result<RecordId, FieldError> {
     let objects = [RecordKind::Service, RecordKind::Ingress].map(|kind| RecordId::object(kind, name.clone()));
-    let workloads =
-        WorkloadKind::ALL.map(|kind| RecordId::of_workload(&WorkloadRef { kind, name: name.clone() }, host));
+    let workloads: Vec<_> = WorkloadKind::KNOWN
+        .iter()
+        .map(|&kind| RecordId::of_workload(&WorkloadRef { kind, name: name.clone() }, host))
+        .collect();
     let kinds: Vec<_> = objects.iter().chain(&workloads).map(|record| (record.kind_name(), record)).collect();
     one_of(field, kind, &kinds).cloned()
 }

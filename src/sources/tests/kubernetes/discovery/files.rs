@@ -31,10 +31,16 @@ impl Files {
         Self::with_views(sources, &[])
     }
 
-    /// Like [`Self::new`], with views that have all addresses.
+    /// Like [`Self::new`], with views that have all addresses, unless they are called `public` or `private`.
     pub(super) fn with_views(sources: &[SourceKind], names: &[&str]) -> Self {
-        let views: Vec<_> =
-            names.iter().map(|&name| View { name: name.into(), clients: None, addresses: None }).collect();
+        let views: Vec<_> = names
+            .iter()
+            .map(|&name| View {
+                name: name.into(),
+                clients: None,
+                addresses: name.parse().ok().map(|range| vec![range]),
+            })
+            .collect();
         let sources = sources.iter().copied().collect();
         Self::open(DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() }, &views)
     }

@@ -14,5 +14,8 @@ mod karmada;
 mod labels;
 mod nacos;
 mod policies;
+mod routers;
 mod sharing;
 mod suite;
+mod view_annotation;
+mod views;

@@ -20,7 +20,10 @@ use rstest::rstest;
 use serde_json::json;
 use support::api_server::{ApiServer, Fault};
 
-use self::fixtures::{ANNOTATIONS, CLUSTER_SET, FLOMESH, Fixture, GATEWAY_ROUTES, KARMADA, LABELS, SERVICE_EXPORTS};
+use self::fixtures::{
+    ANNOTATIONS, CLUSTER_SET, FLOMESH, Fixture, GATEWAY_ROUTES, ISTIO, KARMADA, LABELS, OPENSHIFT, SERVICE_EXPORTS,
+    TRAEFIK,
+};
 use crate::world::{SYSTEM, View, World, service};
 
 const FIRST: &str = "192.0.2.1";
@@ -43,10 +46,10 @@ macro_rules! run {
 }
 
 run!(every_source: add_change_delete, outage, comes_back_empty, malformed_object, missing_permission, disabled
-    => (LABELS, ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA));
+    => (LABELS, ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK));
 // Every cluster serves Services, the kind of `LABELS`.
 run!(optional_kinds: crd_installed_late, crd_removed
-    => (ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA));
+    => (ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK));
 
 async fn add_change_delete(clusters: Clusters) {
     let mut view = clusters.start().await;
@@ -177,7 +180,7 @@ async fn each_watch_has_a_name_of_its_own_and_a_disabled_source_makes_no_request
     assert_eq!(ohio.requests("mcdns.io/publish=true"), 1, "the backends of an Ingress need no label");
     assert_eq!(ohio.requests("k8s.io/v1alpha") + ohio.requests("gateway.") + ohio.requests("multicluster."), 0);
     drop(view);
-    let all = [ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA];
+    let all = [ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK];
     clusters.world.discovery.sources.extend(all.map(|fixture| fixture.source));
     let report = clusters.start().await.report("members are watched", |report| report.members.len() == 2).await;
     for cluster in report.members.values().chain([&report.host]) {

@@ -69,6 +69,45 @@ pub(super) const GATEWAY_ROUTES: Fixture = Fixture {
     ..LABELS
 };
 
+pub(super) const ISTIO: Fixture = Fixture {
+    source: SourceKind::Istio,
+    resource: resource("networking.istio.io/v1beta1", "VirtualService", "virtualservices"),
+    parsed_field: "spec",
+    other_resources: &[resource("networking.istio.io/v1beta1", "Gateway", "gateways")],
+    in_member: &[
+        SLICE,
+        "{apiVersion: v1, kind: Service, metadata: {name: NAME, namespace: shop},
+          spec: {type: LoadBalancer, selector: {istio: NAME}}, status: {loadBalancer: {ingress: [{ip: ADDRESS}]}}}",
+        "{apiVersion: networking.istio.io/v1beta1, kind: Gateway, metadata: {name: NAME, namespace: shop},
+          spec: {selector: {istio: NAME}, servers: [{hosts: ['*']}]}}",
+        "{apiVersion: networking.istio.io/v1beta1, kind: VirtualService, metadata: {name: NAME, namespace: shop},
+          spec: {hosts: [NAME.example.com], gateways: [NAME]}}",
+    ],
+    ..ANNOTATIONS
+};
+
+pub(super) const OPENSHIFT: Fixture = Fixture {
+    source: SourceKind::OpenShiftRoutes,
+    resource: resource("route.openshift.io/v1", "Route", "routes"),
+    in_member: &[
+        SLICE,
+        "{apiVersion: route.openshift.io/v1, kind: Route, metadata: {name: NAME, namespace: shop},
+          spec: {to: {name: NAME}}, status: {ingress: [{host: NAME.example.com, routerCanonicalHostname: ADDRESS,
+            conditions: [{type: Admitted, status: 'True'}]}]}}",
+    ],
+    ..ANNOTATIONS
+};
+
+pub(super) const TRAEFIK: Fixture = Fixture {
+    source: SourceKind::Traefik,
+    resource: resource("traefik.io/v1alpha1", "IngressRoute", "ingressroutes"),
+    parsed_field: "spec",
+    in_member: &["{apiVersion: traefik.io/v1alpha1, kind: IngressRoute,
+        metadata: {name: NAME, namespace: shop, annotations: {external-dns.kubernetes.io/target: ADDRESS}},
+        spec: {routes: [{match: 'Host(`NAME.example.com`)'}]}}"],
+    ..ANNOTATIONS
+};
+
 /// In the older of the two versions, as Karmada installs it.
 pub(super) const SERVICE_EXPORTS: Fixture = Fixture {
     source: SourceKind::ServiceExports,

@@ -1,0 +1,5 @@
+version: 1
+sources:
+  directory: .
+  discovery:
+    from: [traefik]

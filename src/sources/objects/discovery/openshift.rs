@@ -1,0 +1,83 @@
+//! The Routes of OpenShift.
+
+use mcdns_model::{
+    ResourceKind,
+    discovery::{OpenShiftRoute, RouterFact, RouterVerdict, SourceKind, normal_host},
+};
+use serde::Deserialize;
+
+use super::{
+    builtin::is_acme_solver,
+    router::{parse, reference},
+};
+use crate::objects::{ResourceType, facts::Input, kinds::discovery_row};
+
+pub(super) static ROWS: &[ResourceType] = &[discovery_row(
+    ResourceKind::OpenShiftRoute,
+    "openshift-route",
+    "routes",
+    &["route.openshift.io/v1"],
+    |input| parse(input, route),
+    |options| options.has(SourceKind::OpenShiftRoutes).then(|| options.selector.clone()),
+)];
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Spec {
+    host: Option<String>,
+    to: Backend,
+    alternate_backends: Option<Vec<Backend>>,
+}
+
+/// OpenShift allows only Services.
+#[derive(Deserialize)]
+struct Backend {
+    name: String,
+    weight: Option<u32>,
+}
+
+#[derive(Default, Deserialize)]
+struct Status {
+    ingress: Option<Vec<Ingress>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Ingress {
+    host: Option<String>,
+    router_name: Option<String>,
+    router_canonical_hostname: Option<String>,
+    conditions: Option<Vec<Condition>>,
+}
+
+#[derive(Deserialize)]
+struct Condition {
+    #[serde(rename = "type")]
+    kind: String,
+    status: String,
+    reason: Option<String>,
+}
+
+fn route(input: &mut Input<'_>, spec: Spec, status: Status) -> RouterFact {
+    let backends = spec.alternate_backends.iter().flatten().chain([&spec.to]).filter(|_| !is_acme_solver(input));
+    RouterFact::OpenShiftRoute(OpenShiftRoute {
+        backends: backends.map(|one| (Some(reference(input, None, &one.name)), one.weight != Some(0))).collect(),
+        host: host(spec.host),
+        routers: status.ingress.into_iter().flatten().filter_map(verdict).collect(),
+    })
+}
+
+fn verdict(entry: Ingress) -> Option<RouterVerdict> {
+    let admitted = entry.conditions?.into_iter().find(|condition| condition.kind == "Admitted")?;
+    let refusal = match admitted.status.as_str() {
+        "True" => None,
+        "False" => Some(admitted.reason.unwrap_or_else(|| "no reason given".to_owned())),
+        _ => return None,
+    };
+    let (name, target) = (entry.router_name.unwrap_or_default(), host(entry.router_canonical_hostname));
+    Some(RouterVerdict { name, host: host(entry.host)?, target, refusal })
+}
+
+fn host(text: Option<String>) -> Option<String> {
+    text.filter(|text| !text.is_empty()).map(|text| normal_host(&text))
+}

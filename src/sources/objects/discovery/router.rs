@@ -1,0 +1,40 @@
+//! What the parsers of Istio, OpenShift and Traefik share.
+
+use mcdns_model::{
+    NamespacedName, Resource,
+    discovery::{RouterFact, RouterObject, UNREADY_ANNOTATION},
+};
+use serde::{Deserialize, de::DeserializeOwned};
+
+use super::builtin::{Metadata, mislabelled};
+use crate::objects::{
+    facts::{Input, Parsed},
+    field::FieldError,
+};
+
+/// Parses an object whose fact `convert` makes from its spec and its status.
+pub(super) fn parse<Spec: DeserializeOwned, Status: DeserializeOwned + Default>(
+    input: &mut Input<'_>,
+    convert: fn(&mut Input<'_>, Spec, Status) -> RouterFact,
+) -> Parsed {
+    #[derive(Deserialize)]
+    struct Object<'a, Spec, Status> {
+        #[serde(borrow)]
+        metadata: Option<Metadata<'a>>,
+        spec: Option<Spec>,
+        status: Option<Status>,
+    }
+    let Object::<Spec, Status> { metadata, spec, status } = input.body.read("")?;
+    let fact = convert(input, spec.ok_or_else(|| FieldError::missing("spec"))?, status.unwrap_or_default());
+    let metadata = metadata.unwrap_or_default();
+    metadata.report_unknown(fact.is_route().then_some(UNREADY_ANNOTATION).as_slice(), input.warnings);
+    let (annotations, allows_unready) = (metadata.external_dns()?, metadata.allows_unready(input.warnings));
+    Ok(Some(Resource::Router(
+        RouterObject { fact, annotations, mislabelled: mislabelled(input), allows_unready }.into(),
+    )))
+}
+
+/// Resolves a reference, whose namespace is by default that of the object.
+pub(super) fn reference(input: &Input<'_>, namespace: Option<&str>, name: &str) -> NamespacedName {
+    NamespacedName::new(namespace.filter(|one| !matches!(*one, "" | ".")).unwrap_or(input.namespace), name)
+}

@@ -1,0 +1,126 @@
+//! The IngressRoute of Traefik.
+
+use mcdns_model::{
+    ResourceKind,
+    discovery::{RouterFact, SourceKind, TraefikRule, normal_host},
+};
+use serde::{Deserialize, de::IgnoredAny};
+
+use super::router::{parse, reference};
+use crate::objects::{ResourceType, facts::Input, field::FieldError, kinds::discovery_row};
+
+pub(super) static ROWS: &[ResourceType] = &[discovery_row(
+    ResourceKind::IngressRoute,
+    "ingress-route",
+    "ingressroutes",
+    &["traefik.io/v1alpha1"],
+    |input| parse(input, route),
+    |options| options.has(SourceKind::Traefik).then(|| options.selector.clone()),
+)];
+
+#[derive(Deserialize)]
+struct Spec {
+    routes: Vec<Rule>,
+}
+
+#[derive(Deserialize)]
+struct Rule {
+    #[serde(rename = "match")]
+    expression: String,
+    services: Option<Vec<Backend>>,
+}
+
+#[derive(Deserialize)]
+struct Backend {
+    kind: Option<String>,
+    namespace: Option<String>,
+    name: String,
+    weight: Option<u32>,
+}
+
+fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterFact {
+    let rules = spec.routes.into_iter().enumerate().map(|(index, Rule { expression, services })| {
+        // Traefik also skips such a rule, and serves the others.
+        let Some(rule) = read_hosts(&expression) else {
+            let message = "has unbalanced quotes or parentheses, or single quotes, and is ignored";
+            let error = FieldError::about(format!("spec.routes[{index}].match"), message);
+            input.warnings.push(error.help("write it like Host(`www.example.com`)"));
+            return TraefikRule::default();
+        };
+        let all = services.unwrap_or_default();
+        // `noop@internal` is the placeholder in redirects. The weight of a single backend has no effect.
+        let backends = all.iter().filter(|one| one.name != "noop@internal").map(|one| {
+            let is_service = matches!(one.kind.as_deref(), None | Some("" | "Service")) && !one.name.contains('@');
+            let service = is_service.then(|| reference(input, one.namespace.as_deref(), &one.name));
+            (service, all.len() == 1 || one.weight != Some(0))
+        });
+        TraefikRule { backends: backends.collect(), ..rule }
+    });
+    RouterFact::IngressRoute(rules.collect())
+}
+
+/// Finds the host matchers that are not negated in an expression; `None` if it is malformed.
+fn read_hosts(expression: &str) -> Option<TraefikRule> {
+    let (mut rule, mut letters) = (TraefikRule::default(), expression.chars());
+    // For each open parenthesis: the matcher before it, and whether its contents are negated.
+    let mut open: Vec<(String, bool)> = Vec::new();
+    let (mut word, mut negates) = (String::new(), false);
+    while let Some(letter) = letters.next() {
+        match letter {
+            '!' => negates = !negates,
+            '(' => {
+                let is_negated = std::mem::take(&mut negates) != open.last().is_some_and(|(_, outer)| *outer);
+                open.push((std::mem::take(&mut word), is_negated));
+            }
+            ')' => {
+                open.pop()?;
+            }
+            '`' | '"' => {
+                let (text, (matcher, is_negated)) = (read_string(&mut letters, letter)?, open.last()?);
+                rule.has_pattern |= !is_negated && matcher == "hostregexp";
+                if !is_negated && matches!(&**matcher, "host" | "hostheader") && !matches!(&*text, "" | "*") {
+                    rule.hosts.insert(normal_host(&text));
+                }
+            }
+            '\'' => return None,
+            _ if letter.is_ascii_alphabetic() => word.push(letter.to_ascii_lowercase()),
+            _ if letter.is_whitespace() => {}
+            _ => word.clear(),
+        }
+    }
+    open.is_empty().then_some(rule)
+}
+
+/// Reads the rest of a string literal of Go.
+fn read_string(letters: &mut std::str::Chars<'_>, quote: char) -> Option<String> {
+    let mut text = String::new();
+    loop {
+        match letters.next()? {
+            letter if letter == quote => return Some(text),
+            '\\' if quote == '"' => text.push(letters.next()?),
+            letter => text.push(letter),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::read_hosts;
+
+    #[test]
+    fn only_hosts_that_a_rule_asks_for_are_found() {
+        for (expression, expected) in [
+            ("Host(`A.test.`) && PathPrefix(`/b`)", Some("a.test")),
+            ("(host (\"a\") ||\n HostHeader(`b`, `c`))", Some("a b c")),
+            ("!Host(`a`) && !(Host(`b`) || !Host(`c`)) && Host(`d`)", Some("c d")),
+            (r#"Header("Host", "\" Host(`a`)") || PathRegexp(`(\`) || Host(`*`) || HostRegexp(`b`)"#, Some("")),
+            ("Host(`a`", None),
+            ("Host(`a)", None),
+            ("Host(`a`))", None),
+            ("Host('a')", None),
+        ] {
+            let hosts = read_hosts(expression).map(|rule| Vec::from_iter(rule.hosts).join(" "));
+            assert_eq!(hosts.as_deref(), expected, "{expression}");
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! The annotation `mcdns.io/view`, from files through the stored form to the names in each view.
+
+use mcdns_core::{discovery::SourceKind, dns::OwnerName};
+use rstest::rstest;
+
+use super::{
+    files::{Files, slice},
+    routers::{ISTIO, OPENSHIFT, TRAEFIK},
+};
+
+const HOST: &str = "www.example.com";
+const GLOBAL: &str = "web.shop.galactic.svc.example.com";
+const MEMBER: &str = "members/ohio/web.yaml";
+const EXPORTED: &str = "
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop}, spec: {externalIPs: [192.0.2.1]}}
+---
+{apiVersion: multicluster.x-k8s.io/v1alpha1, kind: ServiceExport, metadata: {name: web, namespace: shop}}";
+const INGRESS: &str = "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web, namespace: shop},
+ spec: {rules: [{host: www.example.com}]}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}";
+const ENDPOINT: &str = "{apiVersion: externaldns.k8s.io/v1alpha1, kind: DNSEndpoint, metadata: {name: web},
+ spec: {endpoints: [{dnsName: www.example.com, recordType: A, targets: [192.0.2.1]}]}}";
+const KARMADA: &str = "
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop}, spec: {type: LoadBalancer}}
+---
+{apiVersion: work.karmada.io/v1alpha2, kind: ResourceBinding, metadata: {name: web, namespace: shop},
+ spec: {resource: {apiVersion: v1, kind: Service, namespace: shop, name: web}, clusters: [{name: ohio}]},
+ status: {aggregatedStatus: [{clusterName: ohio, applied: true, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}]}}";
+
+const VIEWS: [&str; 2] = ["internal", "public"];
+
+/// Annotates the first object.
+fn annotated(objects: &str, value: &str) -> String {
+    let objects = if objects.contains("annotations") {
+        objects.to_owned()
+    } else {
+        objects.replacen("metadata: {", "metadata: {annotations: {}, ", 1)
+    };
+    objects.replacen("annotations: {", &format!("annotations: {{mcdns.io/view: {value}, "), 1)
+}
+
+fn views_with(files: &Files, name: &str) -> Vec<&'static str> {
+    let name = OwnerName::parse(name).expect("a name");
+    let has_name = |view: &&str| {
+        files.engine.in_view(Some(view)).expect("a view").snapshot().zones().any(|zone| zone.entry(&name).is_some())
+    };
+    VIEWS.into_iter().filter(has_name).collect()
+}
+
+#[rstest]
+#[case::istio(SourceKind::Istio, MEMBER, ISTIO, HOST)]
+#[case::openshift(SourceKind::OpenShiftRoutes, MEMBER, OPENSHIFT, HOST)]
+#[case::traefik(SourceKind::Traefik, MEMBER, TRAEFIK, HOST)]
+#[case::ingress(SourceKind::Annotations, MEMBER, INGRESS, HOST)]
+#[case::export(SourceKind::ServiceExports, MEMBER, EXPORTED, GLOBAL)]
+#[case::template(SourceKind::Karmada, "host/web.yaml", KARMADA, GLOBAL)]
+#[case::endpoint(SourceKind::Labels, "host/web.yaml", ENDPOINT, HOST)]
+fn the_annotation_confines_names(
+    #[case] source: SourceKind,
+    #[case] path: &str,
+    #[case] objects: &str,
+    #[case] name: &str,
+) {
+    let mut files = Files::with_views(&[source], &VIEWS);
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    for (value, expected) in
+        [("''", &VIEWS[..]), ("internal", &VIEWS[..1]), ("'public, internal'", &VIEWS), ("[internal]", &[])]
+    {
+        files.put(path, &annotated(objects, value));
+        assert_eq!(views_with(&files, name), expected, "{value}: {}", files.findings());
+    }
+}
+
+#[test]
+fn each_view_gets_the_first_router_that_is_in_it() {
+    let mut files = Files::with_views(&[SourceKind::OpenShiftRoutes], &VIEWS);
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    let private = "ingress: [{host: www.example.com, routerCanonicalHostname: 10.0.0.9,
+        conditions: [{type: Admitted, status: 'True'}]}, ";
+    files.put(MEMBER, &OPENSHIFT.replace("ingress: [", private));
+    assert_eq!(files.addresses(HOST), ["10.0.0.9"]);
+    assert_eq!(views_with(&files, HOST), VIEWS);
+}
+
+#[test]
+fn a_binding_stays_confined_after_its_template_is_deleted() {
+    let mut files = Files::with_views(&[SourceKind::Karmada], &VIEWS);
+    files.put("host/web.yaml", &annotated(KARMADA, "internal"));
+    files.put("host/web.yaml", KARMADA.split_once("---").unwrap().1);
+    assert_eq!(views_with(&files, GLOBAL), ["internal"]);
+}
+
+#[rstest]
+#[case("name: edge", "annotations: {mcdns.io/view: internal}", "move it to the routes")]
+#[case("name: web", "labels: {mcdns.io/view: internal}", "move it under `annotations`")]
+#[case("name: web", "annotations: {mcdns.io/views: internal}", "did you mean `mcdns.io/view`?")]
+fn a_misplaced_annotation_is_reported(#[case] object: &str, #[case] added: &str, #[case] words: &str) {
+    let mut files = Files::new(&[SourceKind::Istio]);
+    files.put(MEMBER, &ISTIO.replacen(object, &format!("{object}, {added}"), 1));
+    assert!(files.findings().contains(words), "{}", files.findings());
+}
