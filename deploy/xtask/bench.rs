@@ -64,6 +64,8 @@ pub(crate) enum Benchmark {
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
     Route53,
+    /// How soon a change reaches BIND by dynamic update, and what a restart writes.
+    Rfc2136,
     /// Steered answers against gdnsd and Knot.
     Traffic,
     /// The time to fail over, and probes at scale against gdnsd.

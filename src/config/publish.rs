@@ -1,6 +1,6 @@
 //! `publish`: which systems records are published to, and under which name.
 //!
-//! The mapping under the name of a provider (`etcd`, `route53`, `webhook`) is read by that provider: it is handed over
+//! The mapping under the name of a provider (`etcd`, `route53`, `rfc2136`, `webhook`) is read by that provider: it is handed over
 //! unread, with its place for error messages.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -12,6 +12,7 @@ use mcdns_plan::{ManagerId, PlanOptions};
 use serde_json::Value;
 
 use super::{
+    Settings,
     field::Field,
     layers::{Layers, Origin, Setting, join},
     parse::{self, Misfit},
@@ -19,7 +20,7 @@ use super::{
     tree::{Content, Node},
 };
 
-/// Keys that a provider's own settings are written under.
+/// Keys that a provider's own settings are written under, except `rfc2136`: the length is part of the released type.
 pub const PROVIDERS: [&str; 4] = ["etcd", "route53", "webhook", "memory"];
 
 /// `publish`; nothing is published if `to` is empty.
@@ -36,7 +37,7 @@ pub struct PublishSettings {
 pub struct DestinationSettings {
     /// Its name in logs, metrics, conditions and for `plan --to`.
     pub name: String,
-    /// Apexes of the zones that go there.
+    /// Apexes of the zones that go there; empty if the entry only delegates.
     pub zones: Vec<OwnerName>,
     /// `policy` and `adopt`.
     pub options: PlanOptions,
@@ -46,10 +47,32 @@ pub struct DestinationSettings {
     pub provider: ProviderSection,
 }
 
+/// The settings of an entry that the released [`DestinationSettings`] has no fields for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct DestinationScope {
+    view: Option<String>,
+    delegate: Vec<OwnerName>,
+}
+
+/// The scope of each entry, by its name.
+pub(super) type DestinationScopes = BTreeMap<String, DestinationScope>;
+
+impl Settings {
+    /// `view` of the entry of `publish.to` with this name.
+    pub fn publisher_view(&self, name: &str) -> Option<&str> {
+        self.publish_scopes.get(name)?.view.as_deref()
+    }
+
+    /// `delegate` of the entry of `publish.to` with this name.
+    pub fn delegated_zones(&self, name: &str) -> &[OwnerName] {
+        self.publish_scopes.get(name).map_or(&[], |scope| &scope.delegate)
+    }
+}
+
 /// A provider's own settings. Where they stand makes no difference between two of them.
 #[derive(Debug, Clone)]
 pub struct ProviderSection {
-    /// One of [`PROVIDERS`].
+    /// One of [`PROVIDERS`], or `rfc2136`.
     pub word: &'static str,
     /// The mapping as written: whole numbers, `true` and `false` without quotes are parsed, everything else is text.
     pub value: Value,
@@ -72,7 +95,11 @@ impl PartialEq for ProviderSection {
 impl Eq for ProviderSection {}
 
 /// Reads `publish`; entries with faults are reported and left out.
-pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Publish>) -> Setting<PublishSettings> {
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    section: &Field<schema::Publish>,
+    scopes: &mut DestinationScopes,
+) -> Setting<PublishSettings> {
     let mut settings = PublishSettings { manager: layers.file_value(&section.manager), to: Vec::new() };
     if !section.to.is_empty() && !layers.has(&section.manager) {
         let help = "name this installation, the same in all its replicas and in no other installation: manager: prod";
@@ -80,41 +107,61 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Publish>) ->
     }
     for entry in section.to.iter() {
         let rows = layers.rows.len();
-        let Some(destination) = read_destination(layers, entry) else {
+        let Some((destination, scope)) = read_destination(layers, entry) else {
             layers.rows.truncate(rows);
             continue;
         };
         if settings.to.iter().any(|other| other.name == destination.name) {
             layers.refuse_at(&entry.name, entry, Misfit::new("is used twice", "give each entry its own name"));
         } else {
+            scopes.insert(destination.name.clone(), scope);
             settings.to.push(destination);
         }
     }
     Setting { value: settings, origin: if layers.has(section) { layers.origin(section) } else { Origin::Default } }
 }
 
-fn read_destination(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Option<DestinationSettings> {
+fn read_destination(
+    layers: &mut Layers<'_>,
+    entry: &Field<schema::Destination>,
+) -> Option<(DestinationSettings, DestinationScope)> {
     if !layers.is_mapping(entry) {
         return None;
     }
     if !layers.has(&entry.name) {
         layers.refuse(&entry.name, "is missing", "write a word: name: coredns");
     }
-    if !layers.has(&entry.zones) {
+    let needs_zones = !entry.delegate.items().iter().any(|zone| layers.has(zone));
+    if needs_zones && !layers.has(&entry.zones) {
         layers.refuse(&entry.zones, "is missing", "write the apexes: zones: [example.com]");
-    } else if !entry.zones.items().iter().any(|zone| layers.has(zone)) && !layers.is_mapping(&entry.zones) {
+    } else if needs_zones
+        && !entry.zones.items().iter().any(|zone| layers.has(zone))
+        && !layers.is_mapping(&entry.zones)
+    {
         layers.refuse(&entry.zones, "is empty", "write the apexes, or take the entry out");
     }
     let name = layers.file_value(&entry.name);
     let zones = layers.parse_list(&entry.zones, parse::apex).unwrap_or_default();
     layers.row_at(&entry.zones, entry, join(&zones, ToString::to_string));
+    let view = layers.file_value(&entry.view);
+    let delegate = layers.parse_list(&entry.delegate, parse::apex).unwrap_or_default();
+    if !delegate.is_empty() {
+        layers.row(&entry.delegate, join(&delegate, ToString::to_string));
+    }
     let policy = layers.parse(&entry.policy).unwrap_or_default();
     layers.row_at(&entry.policy, entry, policy.to_string());
     let adopt = layers.parse(&entry.adopt).unwrap_or_default();
     layers.row(&entry.adopt, adopt.to_string());
     let empty_levels = layers.file_value(&entry.empty_levels);
     let (provider, options) = (read_provider(layers, entry)?, PlanOptions { policy, adopt });
-    (!zones.is_empty()).then_some(DestinationSettings { name: name?, zones, options, empty_levels, provider })
+    if !delegate.is_empty() && !matches!(provider.word, "route53" | "rfc2136") {
+        let message = format!("is not supported by the provider {}", provider.word);
+        layers.refuse(&entry.delegate, &message, "delegate in an entry with route53 or rfc2136");
+        return None;
+    }
+    let has_work = !zones.is_empty() || !delegate.is_empty();
+    let destination = DestinationSettings { name: name?, zones, options, empty_levels, provider };
+    has_work.then_some((destination, DestinationScope { view, delegate }))
 }
 
 /// Notes what a provider is told, as it was written. Secrets stand in files of their own, unless one is in a URL.
@@ -133,11 +180,16 @@ fn show(layers: &mut Layers<'_>, path: &str, node: &Node) {
 }
 
 fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Option<ProviderSection> {
-    let fields: [_; PROVIDERS.len()] = [&entry.etcd, &entry.route53, &entry.webhook, &entry.memory];
-    let mut found =
-        fields.into_iter().zip(PROVIDERS).filter_map(|(field, word)| Some((field, word, layers.node(field)?)));
+    let fields = [
+        (&entry.etcd, "etcd"),
+        (&entry.route53, "route53"),
+        (&entry.rfc2136, "rfc2136"),
+        (&entry.webhook, "webhook"),
+        (&entry.memory, "memory"),
+    ];
+    let mut found = fields.into_iter().filter_map(|(field, word)| Some((field, word, layers.node(field)?)));
     let Some((field, word, node)) = found.next() else {
-        layers.refuse(entry, "names no provider", &format!("add one of {}", PROVIDERS.join(", ")));
+        layers.refuse(entry, "names no provider", &format!("add one of {}", fields.map(|(_, word)| word).join(", ")));
         return None;
     };
     if let Some((second, ..)) = found.next() {

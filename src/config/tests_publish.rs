@@ -62,6 +62,17 @@ fn a_line_that_moves_is_no_change_of_a_provider() {
 }
 
 #[test]
+fn a_changed_delegation_waits_for_the_next_start() {
+    let [running, mut changed] = ["a", "b"].map(|label| {
+        accepted(&format!(
+            "version: 1\npublish: {{manager: m, to: [{{name: p, delegate: {label}.x.test, rfc2136: {{}}}}]}}"
+        ))
+    });
+    assert_eq!(changed.keep_fixed(&running).iter().map(|fixed| fixed.path).collect::<Vec<_>>(), ["publish"]);
+    assert_eq!(changed.delegated_zones("p"), [OwnerName::parse("a.x.test").expect("a name")]);
+}
+
+#[test]
 fn every_fault_is_told_with_its_place() {
     let to = |entry: &str| format!("version: 1\npublish:\n  manager: prod\n  to:\n    - {entry}\n");
     let rows = [
@@ -70,6 +81,8 @@ fn every_fault_is_told_with_its_place() {
         (to("{zones: [a.test], etcd: {}}"), "publish.to[0].name: is missing"),
         (to("{name: a, etcd: {}}"), "publish.to[0].zones: is missing"),
         (to("{name: a, zones: [], etcd: {}}"), "publish.to[0].zones: is empty"),
+        (to("{name: a, delegate: [], rfc2136: {}}"), "publish.to[0].zones: is missing"),
+        (to("{name: a, delegate: [b.a.test], etcd: {}}"), "delegate: is not supported by the provider etcd"),
         (to("{name: a b, zones: [a.test], etcd: {}}"), "`a b` is not a valid name"),
         (to("{name: a, zones: [a.test], policy: all, etcd: {}}"), "publish.to[0].policy"),
         (to("{name: a, zones: [a.test], polcy: sync, etcd: {}}"), "did you mean `policy`?"),

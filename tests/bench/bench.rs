@@ -51,7 +51,7 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic`, `probes`, `dnssec`, `discovery`, `site-report`, `sites`, `route53`, `memory` and `console`
+    /// Run `traffic`, `probes`, `dnssec`, `discovery`, `site-report`, `sites`, `route53`, `rfc2136`, `memory` and `console`
     /// with few records, to check that they work.
     #[arg(long)]
     small: bool,
@@ -122,6 +122,8 @@ enum Benchmark {
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
     Route53,
+    /// How soon a change reaches BIND by dynamic update, and what a restart writes.
+    Rfc2136,
     /// Steered answers against gdnsd and Knot.
     Traffic,
     /// The time to fail over, and probes at scale against gdnsd.
@@ -208,6 +210,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Route53 => publish::outage::measure(&setup, &mut report),
+            Benchmark::Rfc2136 => publish::rfc2136::measure(&setup, &mut report),
             Benchmark::Publish => publish::measure(&setup, &mut report),
             Benchmark::Traffic => {
                 traffic::measure(&setup, &mut report);

@@ -11,6 +11,7 @@ pub mod external_dns;
 pub mod federation;
 pub mod moto;
 mod ports;
+pub mod primary;
 pub mod random;
 pub mod route53;
 pub mod zone;

@@ -103,6 +103,12 @@ impl Key {
         self.algorithm
     }
 
+    /// The secret, for a publisher that signs its own messages.
+    #[doc(hidden)]
+    pub fn secret(&self) -> &[u8] {
+        &self.secret
+    }
+
     /// True if a message with this algorithm may use this key: it must be the same, or the full one if ours truncates.
     /// BIND writes `hmac-sha256` with 16 octets for what its settings call `hmac-sha256-128`, which the IANA registry
     /// lists as a separate algorithm.

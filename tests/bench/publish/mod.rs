@@ -2,6 +2,7 @@
 
 mod etcd;
 pub(crate) mod outage;
+pub(crate) mod rfc2136;
 mod route53;
 mod skydns;
 

@@ -1,0 +1,175 @@
+//! Sends a batch in as few updates as possible. A server does not say which record it objects to, so a failed update is
+//! halved until the name is found.
+
+use std::{collections::HashSet, slice};
+
+use hickory_proto::op::ResponseCode;
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError, lease::Write};
+
+use crate::{
+    Rfc2136,
+    client::status,
+    edit::Edit,
+    wire::{Response, Update},
+};
+
+/// Leaves room in a message of 65,535 octets for the old and the new lease, deletions of signatures, and TSIG.
+const MAX_UPDATE: usize = 48_000;
+
+#[derive(Clone, Copy)]
+enum Task {
+    Send,
+    Confirm,
+}
+
+impl Rfc2136 {
+    pub(crate) async fn apply_batch(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
+        let mut report = ApplyReport::default();
+        let edits = self.edits(batch, &mut report);
+        let mut stack: Vec<_> = messages(&edits).into_iter().rev().map(|edits| (Task::Send, edits)).collect();
+        while let Some((task, edits)) = stack.pop() {
+            let result = match task {
+                Task::Send => self.attempt(batch, edits).await,
+                Task::Confirm => self.confirm(batch, edits).await,
+            };
+            let (first, second) = edits.split_at(edits.len() / 2);
+            match (result, task) {
+                (Ok(None), Task::Send) => stack.push((Task::Confirm, edits)),
+                (Ok(None), Task::Confirm) => note(&mut report, edits, |edit| self.done(&batch.apex, edit)),
+                (Ok(Some(failure)), _) if first.is_empty() => note(&mut report, edits, |_| failure.clone()),
+                (Ok(Some(_)), task) => stack.extend([(task, second), (task, first)]),
+                (Err(error), Task::Send) if report.outcomes.is_empty() => return Err(error),
+                (Err(error), task) => {
+                    stack.push((if error.leaves_doubt() { Task::Confirm } else { task }, edits));
+                    for (task, edits) in stack {
+                        note(&mut report, edits, |_| match task {
+                            Task::Send => Outcome::Left(error.clone()),
+                            Task::Confirm => Outcome::Unknown(error.to_string()),
+                        });
+                    }
+                    break;
+                }
+            }
+        }
+        Ok(report)
+    }
+
+    fn edits(&self, batch: &Batch, report: &mut ApplyReport) -> Vec<Edit> {
+        let (mut seen, mut edits) = (self.seen(), Vec::new());
+        let foreign = &seen.entry(batch.apex.clone()).or_default().foreign;
+        for change in &batch.changes {
+            match Edit::new(&self.registry, &batch.apex, change, foreign) {
+                Ok(edit) => edits.push(edit),
+                Err(why) => _ = report.outcomes.insert(change.owner().clone(), Outcome::Refused(why)),
+            }
+        }
+        edits
+    }
+
+    /// Returns the failure of at least one edit, if none was made.
+    async fn attempt(&self, batch: &Batch, edits: &[Edit]) -> Result<Option<Outcome>, PublishError> {
+        let response = match self.send(batch, edits).await {
+            Err(PublishError::Refused { words, .. }) => return Ok(Some(Outcome::Refused(words))),
+            other => other?,
+        };
+        if response.is_ok() {
+            return Ok(None);
+        }
+        let words = format!("{} answers the update with {}", self.client, status(&response));
+        if response.is_conflict() {
+            let why = "another writer has changed the name or the place of its ownership record";
+            return Ok(Some(Outcome::Unknown(format!("{words}; {why}"))));
+        }
+        // If an empty update fails too, no name is to blame.
+        self.client.holds(&batch.apex, &Update::default()).await?;
+        let words = format!("{words}; see the server's log, its update policy, and its limits and checks of records");
+        let may_pass = response.code() == ResponseCode::ServFail;
+        Ok(Some(if may_pass { Outcome::Unknown(words) } else { Outcome::Refused(words) }))
+    }
+
+    /// Returns a failure unless the server holds the result of all edits.
+    async fn confirm(&self, batch: &Batch, edits: &[Edit]) -> Result<Option<Outcome>, PublishError> {
+        let mut expected = Update::default();
+        for edit in edits {
+            edit.require_result(&mut expected);
+        }
+        if self.client.holds(&batch.apex, &expected).await? {
+            return Ok(None);
+        }
+        if let [edit] = edits
+            && let Some(undo) = edit.undo_ignored_cname()
+        {
+            self.send(batch, slice::from_ref(&undo)).await?;
+        }
+        Ok(Some(Outcome::Unknown(format!("{} accepts the update, but has other records afterwards", self.client))))
+    }
+
+    /// Knot ignores a CNAME unless the update also deletes the name's RRSIG and NSEC records. BIND refuses such an update.
+    async fn send(&self, batch: &Batch, edits: &[Edit]) -> Result<Response, PublishError> {
+        let aliases: Vec<_> = edits.iter().filter(|edit| edit.becomes_cname()).map(Edit::owner).collect();
+        if !aliases.is_empty() && self.client.is_signed(&batch.apex).await? {
+            let response = self.send_fenced(batch, edits, &aliases).await?;
+            if !matches!(response.code(), ResponseCode::Refused | ResponseCode::FormErr | ResponseCode::NotImp) {
+                return Ok(response);
+            }
+        }
+        self.send_fenced(batch, edits, &[]).await
+    }
+
+    /// Sends one update, which fails as a whole if another site holds the lease.
+    async fn send_fenced(
+        &self,
+        batch: &Batch,
+        edits: &[Edit],
+        to_unsign: &[&OwnerName],
+    ) -> Result<Response, PublishError> {
+        if !batch.leadership.holds() {
+            return Err(PublishError::NotLeader);
+        }
+        let write = Write::begin(&*batch.leadership).await?;
+        let mut update = self.fenced(&batch.apex, &write)?;
+        for name in to_unsign {
+            update.delete(name, RecordType::RRSIG);
+            update.delete(name, RecordType::NSEC);
+        }
+        for edit in edits {
+            edit.write(&mut update);
+        }
+        let response = self.client.update(&batch.apex, &update).await?;
+        if response.is_ok() {
+            write.confirm();
+        } else if response.is_conflict() {
+            write.check().await?;
+        }
+        Ok(response)
+    }
+
+    fn done(&self, apex: &OwnerName, Edit { result, .. }: &Edit) -> Outcome {
+        self.seen().entry(apex.clone()).or_default().note(result);
+        Outcome::Done((!result.group.is_empty()).then(|| Box::new(result.clone())))
+    }
+}
+
+fn note(report: &mut ApplyReport, edits: &[Edit], outcome: impl Fn(&Edit) -> Outcome) {
+    report.outcomes.extend(edits.iter().map(|edit| (edit.owner().clone(), outcome(edit))));
+}
+
+/// Splits edits into messages. Two that share a name go into different ones, because a server tests all prerequisites
+/// before the first operation.
+fn messages(edits: &[Edit]) -> Vec<&[Edit]> {
+    let (mut messages, mut names, mut start, mut size) = (Vec::new(), HashSet::new(), 0, 0);
+    for (index, edit) in edits.iter().enumerate() {
+        let mut alone = Update::default();
+        edit.write(&mut alone);
+        if size + alone.size() > MAX_UPDATE || edit.names().any(|name| names.contains(name)) {
+            messages.push(&edits[start..index]);
+            (names, start, size) = (HashSet::new(), index, 0);
+        }
+        size += alone.size();
+        names.extend(edit.names().cloned());
+    }
+    messages.push(&edits[start..]);
+    messages.retain(|edits| !edits.is_empty());
+    messages
+}

@@ -1,0 +1,167 @@
+//! The prerequisites and operations for the change of one name.
+
+use std::{collections::BTreeMap, iter};
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, Group, Mark, Ownership, RecordSet, Standing, type_family};
+use mcdns_publish::ownership::{MarkStep, TxtRegistry, ownable_types};
+
+use crate::wire::{self, Update};
+
+/// The sets of other writers in a zone.
+pub(crate) type ForeignSets = BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>;
+
+/// The RRsets that a change replaces or depends on.
+#[derive(Debug, Clone)]
+pub(crate) struct Edit {
+    /// The name afterwards.
+    pub(crate) result: Standing,
+    rrsets: BTreeMap<(OwnerName, RecordType), Transition>,
+}
+
+/// `None` means that the RRset does not exist.
+#[derive(Debug, Clone, Default)]
+struct Transition {
+    old: Option<RecordSet>,
+    new: Option<RecordSet>,
+}
+
+impl Edit {
+    /// The error says why the change must not be sent.
+    pub(crate) fn new(
+        registry: &TxtRegistry,
+        apex: &OwnerName,
+        change: &Change,
+        foreign: &ForeignSets,
+    ) -> Result<Self, String> {
+        let (owner, before) = (change.owner(), change.before());
+        let [old, new] = [before.map(|one| &one.group), change.after()].map(|group| group.map_or(&[][..], Group::sets));
+        let has = |sets: &[RecordSet], kind| sets.iter().any(|set| set.record_type == kind);
+        let foreign_set = |name: &OwnerName, kind| {
+            foreign.get(name)?.iter().map(|(set, _)| set).find(|set| set.record_type == kind).cloned()
+        };
+        if owner == apex && (has(old, RecordType::NS) || has(new, RecordType::NS) || has(new, RecordType::CNAME)) {
+            return Err("the NS records of the apex belong to the server, and exclude a CNAME".to_owned());
+        }
+        let mut ancestors = iter::successors(owner.parent(), OwnerName::parent).take_while(|_| !new.is_empty());
+        if let Some(name) = ancestors.find(|name| foreign_set(name, RecordType::DNAME).is_some()) {
+            return Err(format!("the DNAME record at {name} would hide the name"));
+        }
+        let ends_delegation = has(old, RecordType::NS) && !has(new, RecordType::NS);
+        if ends_delegation && foreign_set(owner, RecordType::DS).is_some() {
+            return Err(
+                "the server would delete another writer's DS records with the delegation; remove them first".into()
+            );
+        }
+
+        let beside = match before {
+            Some(before) => before.beside.iter().map(|one| (one.set.clone(), one.ownership.clone())).collect(),
+            None => foreign.get(owner).cloned().unwrap_or_default(),
+        };
+        let sets = new.iter().map(|set| (set.clone(), Ownership::Ours)).chain(beside);
+        let mut edit = Self { result: Standing::of_sets(owner.clone(), sets), rrsets: BTreeMap::new() };
+        edit.result.former =
+            before.and_then(|one| Some(one.beside.iter().find_map(|set| one.former_owner(&set.ownership))?.to_owned()));
+        let stored = before.into_iter().flat_map(|before| &before.marks).map(|mark| (&mark.owner, &mark.set));
+        for (name, set) in old.iter().map(|set| (owner, set)).chain(stored) {
+            edit.rrset(name, set.record_type).old = Some(set.clone());
+        }
+        for set in new {
+            edit.put(owner, set);
+        }
+        let MarkStep { write, keep, .. } = registry.step(apex, before, change.after()).map_err(|why| why.0)?;
+        for mark in keep.into_iter().chain(write) {
+            // A marker that shares its RRset with other text stays as it is.
+            if let Some(shared) = foreign_set(&mark.owner, RecordType::TXT).filter(|set| contains(set, &mark)) {
+                *edit.rrset(&mark.owner, RecordType::TXT) = Transition { old: Some(shared.clone()), new: Some(shared) };
+            } else {
+                edit.put(&mark.owner, &mark.set);
+                edit.result.marks.push(mark);
+            }
+        }
+        edit.result.marks.sort_by(|one, other| one.owner.cmp(&other.owner));
+        if ends_delegation {
+            edit.rrset(owner, RecordType::DS);
+        }
+        Ok(edit)
+    }
+
+    pub(crate) fn owner(&self) -> &OwnerName {
+        self.result.group.owner()
+    }
+
+    /// The names of all its RRsets, with repetitions.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.rrsets.keys().map(|(name, _)| name)
+    }
+
+    /// Whether a CNAME takes the place of existing records.
+    pub(crate) fn becomes_cname(&self) -> bool {
+        let mut rrsets = self.rrsets.iter().filter(|((name, _), _)| name == self.owner());
+        rrsets
+            .clone()
+            .any(|((_, kind), rrset)| *kind == RecordType::CNAME && rrset.new.is_some() && rrset.new != rrset.old)
+            && rrsets.any(|(_, rrset)| rrset.old.is_some())
+    }
+
+    /// Adds the change to an update. Deletions come first, so that a CNAME and other types can replace each other.
+    pub(crate) fn write(&self, update: &mut Update) {
+        for ((name, kind), Transition { old, new }) in &self.rrsets {
+            update.require(name, *kind, old.as_ref());
+            if old.is_some() && old != new {
+                update.delete(name, *kind);
+            }
+        }
+        for ((name, _), Transition { old, new }) in &self.rrsets {
+            if let Some(set) = new.as_ref().filter(|_| old != new) {
+                update.add(name, set);
+            }
+        }
+    }
+
+    /// Adds the prerequisites that hold if the server has made the whole change.
+    pub(crate) fn require_result(&self, update: &mut Update) {
+        for ((name, kind), rrset) in self.rrsets.iter().filter(|(_, rrset)| rrset.old != rrset.new) {
+            update.require(name, *kind, rrset.new.as_ref());
+        }
+    }
+
+    /// Restores the old records, if the server has deleted them and ignored the CNAME that was to replace them. No
+    /// prerequisite can say "no other type", so a rare type that was added since the last transfer causes that.
+    pub(crate) fn undo_ignored_cname(&self) -> Option<Self> {
+        let mut undo = self.clone();
+        let cname = undo.rrset(self.owner(), RecordType::CNAME);
+        cname.new.take().filter(|_| cname.old.is_none())?;
+        undo.rrsets.values_mut().for_each(|Transition { old, new }| std::mem::swap(old, new));
+        Some(undo)
+    }
+
+    /// Sets new records, and requires the absence of those that exclude them (RFC 2136 section 3.4.2.2). Call it after
+    /// all old records are known.
+    fn put(&mut self, name: &OwnerName, set: &RecordSet) {
+        let rrset = self.rrset(name, set.record_type);
+        rrset.new = Some(set.clone());
+        if rrset.old.is_some() {
+            return;
+        }
+        let is_in_use = self.rrsets.iter().any(|((other, _), rrset)| other == name && rrset.old.is_some());
+        let excluded = match set.record_type {
+            RecordType::CNAME if is_in_use => ownable_types().collect(),
+            RecordType::CNAME => vec![RecordType::ANY],
+            kind if type_family(kind) == RecordType::A => vec![RecordType::A, RecordType::AAAA, RecordType::CNAME],
+            _ => vec![RecordType::CNAME],
+        };
+        for kind in excluded {
+            self.rrset(name, kind);
+        }
+    }
+
+    /// Makes the edit depend on an RRset; by default, on its absence.
+    fn rrset(&mut self, name: &OwnerName, kind: RecordType) -> &mut Transition {
+        self.rrsets.entry((name.clone(), kind)).or_default()
+    }
+}
+
+fn contains(set: &RecordSet, mark: &Mark) -> bool {
+    wire::data(&mark.set).all(|text| wire::data(set).any(|other| other == text))
+}

@@ -1,0 +1,159 @@
+//! Publishes to a primary name server by dynamic update (RFC 2136), over TCP with TSIG.
+//!
+//! ```text
+//!   read    AXFR                                                the whole zone, or an error
+//!   apply   UPDATE  if the RRsets and the lease are as we knew  replace them, with their ownership records
+//!           UPDATE  if the RRsets are as we wrote               nothing: servers ignore some records with NOERROR
+//! ```
+//!
+//! This crate is internal to mcdns and no interface.
+
+mod apply;
+mod client;
+mod edit;
+mod lease;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod tsig;
+mod wire;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use futures::future::BoxFuture;
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_plan::{CurrentZone, Group, ManagerId, Ownership, RecordSet, Standing, WantedName};
+use mcdns_publish::{
+    ApplyReport, Batch, Capabilities, PublishError, Publisher, Unpublishable, ZoneStore,
+    lease::LeaseStore,
+    ownership::{TxtRegistry, ownable_types},
+};
+use serde_json::Value;
+
+use client::Client;
+pub use settings::{HELP as SETTINGS_HELP, overlap};
+pub use tsig::{Key, Keys};
+
+/// A few messages, so that an urgent change does not wait long for a batch.
+const MAX_GROUPS: usize = 250;
+/// The octets of one name's records. A message must hold the old and the new ones, their markers, and the lease twice.
+const MAX_GROUP_SIZE: usize = 24_000;
+
+/// Creates the publisher, which connects later.
+///
+/// # Errors
+///
+/// `KEY: what is wrong; help: what would be right`, for each invalid setting.
+pub fn publisher(
+    name: &str,
+    zones: &[OwnerName],
+    manager: &ManagerId,
+    section: &Value,
+    keys: Keys,
+) -> Result<Arc<dyn Publisher>, Vec<String>> {
+    let (client, registry) = settings::read(section, manager, keys)?;
+    // The ownership record of a DNAME would lie below it, where no record may be (RFC 6672 section 2.4).
+    let types = ownable_types().filter(|one| *one != RecordType::DNAME);
+    let capabilities = Capabilities { max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
+    let (name, zones) = (name.to_owned(), zones.to_vec());
+    Ok(Arc::new(Rfc2136 { name, zones, capabilities, registry, client, seen: Mutex::default() }))
+}
+
+struct Rfc2136 {
+    name: String,
+    zones: Vec<OwnerName>,
+    capabilities: Capabilities,
+    registry: TxtRegistry,
+    client: Client,
+    seen: Mutex<BTreeMap<OwnerName, Seen>>,
+}
+
+/// What was last read of a zone, and is not part of a change.
+#[derive(Default)]
+struct Seen {
+    foreign: edit::ForeignSets,
+    /// The lease as stored, because a prerequisite must match a damaged one too.
+    lease: Option<RecordSet>,
+}
+
+impl Seen {
+    fn note(&mut self, standing: &Standing) {
+        let foreign = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
+        let foreign: Vec<_> = foreign.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
+        if foreign.is_empty() {
+            self.foreign.remove(standing.group.owner());
+        } else {
+            self.foreign.insert(standing.group.owner().clone(), foreign);
+        }
+    }
+}
+
+impl Rfc2136 {
+    fn seen(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Seen>> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Publisher for Rfc2136 {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
+        let records = wanted.rrsets.iter().flat_map(mcdns_dns::Rrset::data);
+        let size: usize = records.map(|data| wire::COMPRESSED_HEAD + data.len()).sum();
+        if size > MAX_GROUP_SIZE {
+            return Err(Unpublishable(format!("its records have {size} bytes, but an update holds {MAX_GROUP_SIZE}")));
+        }
+        Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets))
+    }
+
+    fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
+        Box::pin(std::future::ready(Ok(self.zones.clone())))
+    }
+
+    fn store<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<ZoneStore, PublishError>> {
+        Box::pin(async move { Ok(ZoneStore { id: self.client.zone(apex).await?.to_string(), private: false }) })
+    }
+
+    fn servers<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<OwnerName>>, PublishError>> {
+        Box::pin(async move {
+            let zone = self.client.zone(apex).await?;
+            let response = self.client.query(&zone, RecordType::NS).await?;
+            let Some(set) = response.answer(&zone, RecordType::NS) else {
+                return Err(self.client.error(apex, "the query for name servers", &response));
+            };
+            Ok(Some(wire::data(&set).filter_map(|data| rdata_target(RecordType::NS, data)).collect()))
+        })
+    }
+
+    fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
+        Box::pin(async move {
+            let zone = self.registry.read(apex, wire::sets(self.client.transfer(apex).await?));
+            let mut seen = self.seen();
+            let seen = seen.entry(apex.clone()).or_default();
+            seen.foreign.clear();
+            zone.names.values().for_each(|standing| seen.note(standing));
+            Ok(zone)
+        })
+    }
+
+    fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
+        Box::pin(self.apply_batch(batch))
+    }
+
+    fn registry(&self) -> Option<&TxtRegistry> {
+        Some(&self.registry)
+    }
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        Some(self)
+    }
+}

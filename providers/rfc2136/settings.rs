@@ -1,0 +1,74 @@
+//! Settings under `rfc2136` in an entry of `publish.to`.
+
+use std::net::SocketAddr;
+
+use mcdns_dns::OwnerName;
+use mcdns_plan::ManagerId;
+use mcdns_publish::{
+    Overlap,
+    ownership::{TxtRegistry, TxtSettings},
+    read_section,
+};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::{
+    client::Client,
+    tsig::{self, Keys},
+};
+
+const SERVER: &str = "the IP address and port of the primary, such as 192.0.2.53:53 or \"[2001:db8::53]:53\"";
+const KEY: &str = "the name of a key in serve.keys";
+
+/// Help texts by key: what to write.
+pub const HELP: [(&str, &str); 3] = [
+    ("server", SERVER),
+    ("key", KEY),
+    ("ownership", "a mapping of prefix, suffix, wildcardReplacement, formerOwners, encrypt and keyFile"),
+];
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Section {
+    server: Option<String>,
+    key: Option<String>,
+    ownership: TxtSettings,
+}
+
+impl Section {
+    fn server(&self) -> Result<SocketAddr, String> {
+        let text = self.server.as_ref().ok_or_else(|| format!("server: is missing; help: write {SERVER}"))?;
+        let is_usable = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified() && !at.ip().is_multicast();
+        let server = text.parse().ok().filter(is_usable);
+        server.ok_or_else(|| format!("server: `{text}` is not the address and port of a server; help: write {SERVER}"))
+    }
+
+    /// Errors do not quote the value, which may be a misplaced secret.
+    fn key(&self) -> Result<OwnerName, String> {
+        let text = self.key.as_ref().ok_or_else(|| format!("key: is missing; help: write {KEY}"))?;
+        OwnerName::parse(text).map_err(|_| format!("key: is not a valid name; help: write {KEY}"))
+    }
+}
+
+/// Whether two sections lead to the same zones. A server may select a view by the key.
+pub fn overlap(one: &Value, other: &Value) -> Overlap {
+    let [one, other] = [one, other].map(|section| read_section::<Section>(section, &HELP).0);
+    match (one.server() == other.server(), one.key() == other.key()) {
+        (true, true) => Overlap::All,
+        (true, false) => Overlap::Perhaps,
+        (false, _) => Overlap::Nothing,
+    }
+}
+
+pub(crate) fn read(section: &Value, manager: &ManagerId, keys: Keys) -> Result<(Client, TxtRegistry), Vec<String>> {
+    let (section, mut errors): (Section, _) = read_section(section, &HELP);
+    let key = section.key().and_then(|key| tsig::signer(&keys, &key).map(|_| key));
+    let registry = section.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"));
+    match (section.server(), key, registry) {
+        (Ok(server), Ok(key), Ok(registry)) if errors.is_empty() => Ok((Client::new(server, key, keys), registry)),
+        (server, key, registry) => {
+            errors.extend([server.err(), key.err(), registry.err()].into_iter().flatten());
+            Err(errors)
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The shared suite, with one zone for each case.
+
+use std::{
+    future::ready,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use futures::future::BoxFuture;
+use mcdns_dns::OwnerName;
+use mcdns_plan::{ManagerId, RecordSet};
+use mcdns_publish::{
+    Publisher,
+    battery::{self, Subject, Trouble, wish},
+};
+use rstest::rstest;
+use support::primary::{Kind, Primary};
+
+use super::{
+    name, open,
+    proxy::{Fault, Proxy},
+};
+
+/// At least the number of cases.
+const ZONES: usize = 32;
+
+struct Zone {
+    apex: String,
+    primary: Arc<Primary>,
+    proxy: Proxy,
+}
+
+impl Subject for Zone {
+    fn apex(&self) -> OwnerName {
+        name(&self.apex)
+    }
+
+    fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
+        open(self.proxy.address, manager)
+    }
+
+    fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {
+        let (kind, ttl) = (set.record_type, set.ttl.unwrap());
+        let added: Vec<_> = set.values().iter().map(|data| format!("add {owner} {ttl} {kind} {data}")).collect();
+        self.primary.update(&self.apex, &format!("delete {owner} {kind}\n{}", added.join("\n")));
+        Box::pin(ready(true))
+    }
+
+    fn sets<'a>(&'a self, owner: &'a OwnerName) -> BoxFuture<'a, Vec<RecordSet>> {
+        let (records, start) = (self.primary.records(&self.apex), format!("{owner}. "));
+        let set = |rest| RecordSet::of_rrset(&wish(owner, &format!("@ {rest}")).unwrap().rrsets[0]);
+        let sets: Vec<_> = records.iter().filter_map(|line| line.strip_prefix(&start)).map(set).collect();
+        Box::pin(ready(sets))
+    }
+
+    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
+        self.proxy.fail(calls, if trouble == Trouble::Crash { Fault::Cut(0) } else { Fault::LoseRequest });
+        true
+    }
+
+    fn many(&self) -> usize {
+        600
+    }
+}
+
+#[rstest]
+#[case::bind(Kind::Bind)]
+#[case::knot(Kind::Knot)]
+#[tokio::test]
+async fn the_battery(#[case] kind: Kind) {
+    let apexes: Vec<_> = (0..ZONES).map(|index| format!("z{index}.example")).collect();
+    let zones: Vec<_> = apexes.iter().map(|apex| (apex.as_str(), "")).collect();
+    let (primary, next) = (Arc::new(Primary::start(kind, &zones)), AtomicUsize::new(0));
+    let outcome = battery::run(&|| {
+        let (apex, primary) = (apexes[next.fetch_add(1, Ordering::Relaxed)].clone(), primary.clone());
+        Box::pin(async {
+            Box::new(Zone { apex, proxy: Proxy::start(primary.address).await, primary }) as Box<dyn Subject>
+        })
+    })
+    .await;
+    outcome.unwrap_or_else(|failures| panic!("{failures}"));
+}
