@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::OwnerName;
-use mcdns_publish::{PublishedCondition, Publishing, ZoneReport};
+use mcdns_engine::Engine;
+use mcdns_publish::{PublishedCondition, Publishing, ZoneHandle, ZoneReport, delegation::Delegation};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -37,6 +38,9 @@ pub struct PublisherSummary {
     pub problems: BTreeMap<String, String>,
     /// The last error, until a call succeeds again.
     pub last_error: Option<String>,
+    /// The zones whose delegations the publisher keeps in this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub delegations: Vec<String>,
 }
 
 /// One name at one publisher.
@@ -60,6 +64,11 @@ pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
         let skipped = report.skipped.iter().map(|one| (one.owner.to_string(), one.why.to_string()));
         let refused = report.quarantined.iter().map(|one| (one.owner.to_string(), one.words.clone()));
         let Publication { publisher, state, message } = publication(&report, report.zone_condition());
+        let delegations = admin.runtime.publishing().into_iter().flat_map(Publishing::delegations);
+        let delegations = delegations
+            .filter(|(name, _, parent)| *name == publisher && parent.report().borrow().zone == report.zone)
+            .map(|(_, zone, _)| zone.to_string())
+            .collect();
         PublisherSummary {
             publisher,
             zone: report.zone.to_string(),
@@ -71,6 +80,7 @@ pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
             held: report.held.iter().map(|held| held.changes.len()).sum(),
             problems: refused.chain(skipped).take(MAX_PROBLEMS).collect(),
             last_error: report.last_error,
+            delegations,
         }
     };
     reports(admin).into_iter().map(summary).collect()
@@ -85,7 +95,28 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
         }
         publication(report, condition)
     };
-    reports(admin).iter().filter(|report| report.zone == *apex).map(at).collect()
+    let Some(publishing) = admin.runtime.publishing() else { return Vec::new() };
+    let delegations = publishing.delegations().filter(|(_, zone, _)| *zone == apex);
+    publishing
+        .reports_of(apex)
+        .iter()
+        .map(at)
+        .chain(delegations.map(|(_, zone, parent)| delegation(zone, parent)))
+        .collect()
+}
+
+/// Describes each delegation that has this name as its apex or as a name server.
+pub(crate) fn delegation_hints(publishing: Option<&Publishing>, engine: &Engine, name: &OwnerName) -> Vec<String> {
+    let Some(publishing) = publishing else { return Vec::new() };
+    let in_view = publishing.delegations().filter(|(publisher, ..)| publishing.views().reads(engine, publisher));
+    in_view.filter_map(|(publisher, zone, _)| Delegation::hint(engine, publisher, zone, name)).collect()
+}
+
+fn delegation(zone: &OwnerName, parent: &ZoneHandle) -> Publication {
+    let report = parent.report().borrow().clone();
+    let own = publication(&report, report.delegation_condition(zone));
+    let separator = if own.message.is_empty() { "" } else { ": " };
+    Publication { message: format!("delegation in {}{separator}{}", report.zone, own.message), ..own }
 }
 
 fn publication(report: &ZoneReport, condition: PublishedCondition) -> Publication {

@@ -12,7 +12,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use serde::{Deserialize, Serialize};
 
 use self::name::NamePlanner;
-use super::{Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
+use super::{Change, Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
 
 /// What one name should hold, in the publisher's form.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -141,6 +141,27 @@ pub fn plan_with_omissions<'a>(
         planner.skipped.into_iter().for_each(skip);
     }
     Plan::new(publisher, zone.clone(), changes, skipped)
+}
+
+/// Plans one name at or below a managed delegation, except for the `frozen` types. Unlike [`plan`], this also adopts
+/// NS records that are already correct.
+pub fn plan_delegated_name(
+    current: &CurrentZone,
+    wanted: &Group,
+    reason: &str,
+    frozen: &[RecordType],
+    options: PlanOptions,
+) -> (Option<Change>, Vec<SkipReason>) {
+    if let Some(words) = current.unreadable.get(wanted.owner()) {
+        return (None, vec![SkipReason::Unreadable(words.clone())]);
+    }
+    let nothing = Standing::new(Group::new(wanted.owner().clone(), []), Ownership::Unowned);
+    let mut planner = NamePlanner::new(current.names.get(wanted.owner()).unwrap_or(&nothing), wanted, reason, options);
+    planner.manages_delegation = true;
+    for &record_type in frozen {
+        planner.omit(record_type);
+    }
+    (planner.plan(), planner.skipped)
 }
 
 /// The delegation at or above a name that another writer made, with its NS set. Resolvers follow it, so they never ask

@@ -32,7 +32,7 @@ mod urgency;
 mod wanted;
 
 pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
-pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_names, plan_with_omissions};
+pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_delegated_name, plan_names, plan_with_omissions};
 pub use group::{Content, Group, RecordSet, type_family};
 pub use guard::{Guard, GuardOptions, World};
 

@@ -82,7 +82,7 @@ pub fn start(
     let (told, report) = watch::channel(ZoneReport::new(&zone));
     let (newest, receipts) = watch::channel(String::new());
     let follower = follow(zone.publisher().clone(), zone.apex().clone(), (newest.clone(), receipts), inbox.clone());
-    let (limitations, lease) = (zone.limitations().clone(), zone.lease().cloned());
+    let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.cuts.clone());
     let driver = Driver {
         zone,
         source,
@@ -112,7 +112,7 @@ pub fn start(
     };
     let span = tracing::debug_span!("publish", publisher = driver.zone.publisher().name(), zone = %driver.zone.apex());
     let task = tokio::spawn(driver.run().instrument(span));
-    ZoneHandle { inbox, report, limitations, lease, _task: Arc::new(Ends(task)) }
+    ZoneHandle { inbox, report, limitations, lease, cuts, _task: Arc::new(Ends(task)) }
 }
 
 struct Driver {

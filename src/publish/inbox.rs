@@ -15,7 +15,11 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{Limitations, PublishError, RoutedName, Step, WantedSource, ZoneReport, lease::ZoneLease};
+use crate::{
+    Limitations, PublishError, RoutedName, Step, WantedSource, ZoneReport,
+    delegation::{Cuts, Delegation},
+    lease::ZoneLease,
+};
 
 /// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
 const VERIFY_AGAIN: Duration = Duration::from_secs(5);
@@ -38,6 +42,7 @@ pub struct ZoneHandle {
     pub(crate) report: watch::Receiver<ZoneReport>,
     pub(crate) limitations: Limitations,
     pub(crate) lease: Option<ZoneLease>,
+    pub(crate) cuts: Cuts,
     pub(crate) _task: Arc<Ends<()>>,
 }
 
@@ -184,6 +189,10 @@ impl WantedSource for Informed {
 
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         self.source.policies_newer_than(version, policies)
+    }
+
+    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
+        self.source.delegation(zone)
     }
 
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use crate::{
     Budget, PublishError, RoutedName, Translation,
     lease::{Fence, LeaseStore},
+    ownership::TxtRegistry,
 };
 
 /// One system that records are published to.
@@ -193,6 +194,12 @@ pub trait Publisher: Send + Sync + 'static {
     /// The lease of linked sites, if the system stores one. Without it, only the coordinator publishes.
     #[doc(hidden)]
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        None
+    }
+
+    /// The registry of ownership records, if the system can hold delegations.
+    #[doc(hidden)]
+    fn registry(&self) -> Option<&TxtRegistry> {
         None
     }
 }

@@ -167,6 +167,15 @@ impl ZoneReport {
         condition("True", "Published", String::new())
     }
 
+    /// The condition of a zone that is delegated from this one.
+    #[doc(hidden)]
+    pub fn delegation_condition(&self, zone: &OwnerName) -> PublishedCondition {
+        if self.last_error.is_some() || !self.leading || self.comparisons == 0 {
+            return self.zone_condition();
+        }
+        self.condition([zone].into_iter().chain(self.troubled().into_iter().filter(|name| name.is_below(zone))))
+    }
+
     /// The names whose own condition is not `True`.
     pub fn troubled(&self) -> BTreeSet<&OwnerName> {
         let held = self.held.iter().flat_map(|held| &held.changes).map(Change::owner);

@@ -12,6 +12,7 @@
 //! * Nothing is planned without a reading, and a failed reading changes nothing.
 //! * Only what was planned from the newest wanted state is applied.
 
+mod delegating;
 mod outdated;
 mod partial;
 mod queue;
@@ -37,6 +38,7 @@ use tokio::time::Instant;
 
 use crate::{
     Applied, Leadership, Limitations, PublishError, Publisher, apply_changes,
+    delegation::Cuts,
     lease::{Fence, Knowledge, ZoneLease},
 };
 
@@ -77,6 +79,7 @@ pub struct PublishedZone {
     apex: OwnerName,
     /// Those below this zone.
     below: Vec<Neighbour>,
+    pub(crate) cuts: Cuts,
     options: PlanOptions,
     leadership: Arc<dyn Leadership>,
     guard: Guard,
@@ -161,6 +164,7 @@ impl PublishedZone {
             manager,
             apex,
             below: Vec::new(),
+            cuts: Cuts::default(),
             options,
             leadership,
             guard: Guard::new(guard),
@@ -235,7 +239,7 @@ impl PublishedZone {
     /// Calls [`Publisher::maintain`] if the state of every name is known. Returns true to be called again at once.
     pub async fn maintain(&self) -> bool {
         // Queued changes go first, and may need health checks that no published set uses.
-        if self.queued() > 0 {
+        if self.queued() > 0 || self.cuts.is_exclusive {
             return false;
         }
         match self.current.as_ref().filter(|_| self.doubtful.is_empty() && self.leadership.holds()) {
@@ -382,7 +386,7 @@ impl PublishedZone {
             let (plan, wishes) = loop {
                 let (plan, wishes) = self.draft(source, Some(&names), current).await?;
                 self.index_referrers(&plan.changes, current);
-                let related = self.related(&plan.changes, current);
+                let related = &self.related(&plan.changes, current) | &wishes.related;
                 if related.is_subset(&names) {
                     break (plan, wishes);
                 }
@@ -520,7 +524,8 @@ impl PublishedZone {
     async fn apply_by_type(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
         let refused = applied.refused.keys().filter_map(|owner| changes.get(owner));
         let mut open: Vec<_> = refused.map(|change| (change, change.changed_families())).collect();
-        open.retain(|(_, families)| families.len() > 1);
+        // The addresses at a zone cut must stay if its NS records are refused.
+        open.retain(|(change, families)| families.len() > 1 && self.cuts.above(change.owner()).is_none());
         while let (false, Some(current)) = (open.is_empty(), &self.current) {
             let parts = open.iter_mut().filter_map(|(change, families)| {
                 change.part(families.pop_first()?, current.names.get(change.owner()), self.options)

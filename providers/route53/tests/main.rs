@@ -5,6 +5,7 @@
 mod battery;
 mod calls;
 mod common;
+mod delegation;
 mod health_checks;
 mod lease;
 mod partial;

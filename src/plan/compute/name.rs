@@ -20,12 +20,21 @@ pub(super) struct NamePlanner<'a> {
     reason: &'a str,
     options: PlanOptions,
     frozen: BTreeSet<RecordType>,
+    pub(super) manages_delegation: bool,
     pub(super) skipped: Vec<SkipReason>,
 }
 
 impl<'a> NamePlanner<'a> {
     pub(super) fn new(standing: &'a Standing, wanted: &'a Group, reason: &'a str, options: PlanOptions) -> Self {
-        Self { standing, wanted, reason, options, frozen: BTreeSet::new(), skipped: Vec::new() }
+        Self {
+            standing,
+            wanted,
+            reason,
+            options,
+            frozen: BTreeSet::new(),
+            manages_delegation: false,
+            skipped: Vec::new(),
+        }
     }
 
     pub(super) fn skip(&mut self, why: SkipReason) {
@@ -179,7 +188,7 @@ impl<'a> NamePlanner<'a> {
 
     /// The change of the types that are not frozen, regardless of the policy.
     fn change(&mut self) -> Option<Change> {
-        if self.is_delegated() {
+        if !self.manages_delegation && self.is_delegated() {
             self.frozen.insert(RecordType::NS);
         }
         self.freeze_blocked();

@@ -304,6 +304,15 @@ impl ZoneLease {
         (status, clusters)
     }
 
+    /// Why the destination may have newer name servers than this site knows.
+    pub(crate) fn doubt_about_servers(&self) -> Option<String> {
+        let election = self.election();
+        if let Some((name, _)) = election.behind().find(|(_, site)| site.is_server) {
+            return Some(format!("site {name} may have newer facts than its last report here"));
+        }
+        election.status().gap.map(|_| "the report or link of a server site is missing here".to_owned())
+    }
+
     pub(crate) fn note_names<'a>(&self, names: impl Iterator<Item = &'a OwnerName>, knowledge: Knowledge) {
         let mut election = self.election();
         if election.view.is_linked() {

@@ -1,6 +1,9 @@
 //! Reading and writing ownership records of a whole zone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::OnceLock,
+};
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
 use mcdns_model::Routing;
@@ -20,6 +23,8 @@ const MARK_TTL: Ttl = 300;
 const MAX_STRING: usize = 255;
 /// Label with the name of the record, if the mark's own name cannot contain it.
 const NAME_LABEL: &str = "mcdns-name";
+/// Label with the zone whose NS records or glue the mark is for.
+const DELEGATION_LABEL: &str = "mcdns-delegation";
 
 /// How marks are written and read.
 #[derive(Debug)]
@@ -32,6 +37,7 @@ pub struct TxtRegistry {
     write_sealed: bool,
     /// Earlier names of this manager, whose records count as ours.
     former: BTreeSet<String>,
+    delegated: OnceLock<Vec<OwnerName>>,
 }
 
 /// The changes to the marks of a name.
@@ -64,6 +70,12 @@ struct Found {
     shared: bool,
 }
 
+impl Found {
+    fn cut(&self) -> Option<OwnerName> {
+        OwnerName::parse(self.labels.as_ref()?.get(DELEGATION_LABEL)?).ok()
+    }
+}
+
 type MarkKey = (OwnerName, Option<String>);
 
 impl TxtRegistry {
@@ -72,7 +84,15 @@ impl TxtRegistry {
         let plain = Naming::new("", "", None).ok();
         let reading = plain.into_iter().collect();
         let writing = Naming::own_label();
-        Self { manager, writing, reading, seal: None, write_sealed: false, former: BTreeSet::new() }
+        Self {
+            manager,
+            writing,
+            reading,
+            seal: None,
+            write_sealed: false,
+            former: BTreeSet::new(),
+            delegated: OnceLock::new(),
+        }
     }
 
     /// The manager whose records count as ours.
@@ -106,6 +126,17 @@ impl TxtRegistry {
     pub fn formerly(mut self, owner: &str) -> Self {
         self.former.insert(owner.to_owned());
         self
+    }
+
+    /// Sets the zones whose delegations are managed; only the first call counts. The marks of their NS records and glue
+    /// lie above the zone cut. Without this setting such marks count as another owner's, so the delegation stays.
+    #[doc(hidden)]
+    pub fn delegate(&self, zones: &[OwnerName]) {
+        self.delegated.get_or_init(|| zones.to_vec());
+    }
+
+    pub(crate) fn delegated(&self) -> &[OwnerName] {
+        self.delegated.get().map_or(&[], Vec::as_slice)
     }
 
     /// The zone with the ownership of each name, from all its record sets.
@@ -200,7 +231,8 @@ impl TxtRegistry {
         let of_type = |record_type: RecordType| {
             place(&self.writing, apex, owner, record_type).or_else(|| hashed_place(apex, owner, record_type))
         };
-        ownable_types().filter_map(of_type).collect()
+        let above_cut = |record_type| Some(place_above_cut(self.delegated(), owner, record_type)?.1);
+        ownable_types().filter_map(of_type).chain(ownable_types().filter_map(above_cut)).collect()
     }
 
     /// The marks of a group as they would be written now.
@@ -215,7 +247,11 @@ impl TxtRegistry {
         }
         let mut labels = BTreeMap::from([("owner".to_owned(), self.manager.to_string())]);
         let mut own_place = place(&self.writing, apex, owner, set.record_type);
-        if own_place.is_none() {
+        if let Some((cut, place)) = place_above_cut(self.delegated(), owner, set.record_type) {
+            labels.insert(NAME_LABEL.to_owned(), owner.to_string());
+            labels.insert(DELEGATION_LABEL.to_owned(), cut.to_string());
+            own_place = Some(place);
+        } else if own_place.is_none() {
             labels.insert(NAME_LABEL.to_owned(), owner.to_string());
             own_place = hashed_place(apex, owner, set.record_type);
         }
@@ -310,10 +346,13 @@ impl TxtRegistry {
         // first.
         let mut used: BTreeMap<MarkKey, usize> = BTreeMap::new();
         let mut owned: BTreeMap<(OwnerName, usize), Vec<(MarkKey, bool)>> = BTreeMap::new();
+        let cuts = Vec::from_iter(marks.values().filter_map(Found::cut).collect::<BTreeSet<_>>());
         for old in [false, true] {
             for (owner, sets) in &records {
                 for (index, set) in sets.iter().enumerate() {
-                    let mut here = Vec::new();
+                    let above = cuts.chunks(1).filter_map(|cut| place_above_cut(cut, owner, set.record_type));
+                    let above = above.map(|(_, place)| ((place, set.identifier.clone()), false));
+                    let mut here: Vec<_> = above.filter(|(key, _)| !old && marks.contains_key(key)).collect();
                     for (rank, key) in self.places(apex, owner, set, old).into_iter().enumerate() {
                         let is_taken = || {
                             let is_used = old && used.contains_key(&key);
@@ -393,6 +432,9 @@ impl TxtRegistry {
         let Some(found) = keys.first().and_then(|(key, _)| marks.get(key)) else { return Ownership::Unowned };
         match &found.labels {
             Some(_) if self.is_ours(found) => Ownership::Ours,
+            Some(labels) if let Some((owner, cut)) = labels.get("owner").zip(found.cut()) => {
+                Ownership::Foreign(format!("{owner}, through `delegate: [{cut}]`"))
+            }
             Some(labels) => Ownership::Foreign(labels.get("owner").cloned().unwrap_or_default()),
             None => Ownership::Foreign(format!("an ownership record at {} that cannot be decrypted", found.mark.owner)),
         }
@@ -401,6 +443,7 @@ impl TxtRegistry {
     fn is_ours(&self, found: &Found) -> bool {
         let owner = found.labels.as_ref().and_then(|labels| labels.get("owner"));
         owner.is_some_and(|owner| owner == self.manager.as_str() || self.former.contains(owner))
+            && found.cut().is_none_or(|cut| self.delegated().contains(&cut))
     }
 
     /// Why the marks of a name should be rewritten.
@@ -418,7 +461,8 @@ impl TxtRegistry {
     fn left_over(&self, apex: &OwnerName, found: &Found, zone: &mut CurrentZone) {
         let Some(labels) = &found.labels else { return };
         let ours = self.is_ours(found);
-        if ours && found.shared {
+        // The mark of a deleted delegation reserves no name.
+        if ours && found.shared || !ours && found.cut().is_some() {
             return;
         }
         let told = labels.get(NAME_LABEL).map(|name| (name.clone(), None));
@@ -452,7 +496,9 @@ impl TxtRegistry {
     /// Handles an ownership record of somebody else without a matching record: an external-dns may use a prefix or suffix
     /// that is not in the settings. Unowned records with a similar name count as owned by it.
     fn suspect(&self, apex: &OwnerName, found: &Found, zone: &mut CurrentZone) {
-        let Some(labels) = found.labels.as_ref().filter(|_| !self.is_ours(found)) else { return };
+        let Some(labels) = found.labels.as_ref().filter(|_| !self.is_ours(found) && found.cut().is_none()) else {
+            return;
+        };
         let who = labels.get("owner").map_or("", String::as_str);
         let foreign = Ownership::Foreign(format!("{who}, judging by the ownership record at {}", found.mark.owner));
         for name in names_within(&found.mark.owner, apex) {
@@ -489,6 +535,17 @@ fn names_within(mark: &OwnerName, apex: &OwnerName) -> Vec<OwnerName> {
 fn place(naming: &Naming, apex: &OwnerName, owner: &OwnerName, record_type: RecordType) -> Option<OwnerName> {
     let place = OwnerName::parse(&naming.encode(&owner.to_string(), record_type)).ok()?;
     place.is_below(apex).then_some(place)
+}
+
+/// The zone cut that these may be the NS records or glue of, and the place of their mark, which the cut does not hide.
+fn place_above_cut<'a>(
+    cuts: &'a [OwnerName],
+    owner: &OwnerName,
+    record_type: RecordType,
+) -> Option<(&'a OwnerName, OwnerName)> {
+    let is_referral = matches!(record_type, RecordType::NS | RecordType::A | RecordType::AAAA);
+    let cut = cuts.iter().find(|cut| is_referral && owner.is_at_or_below(cut))?;
+    Some((cut, hashed_place(&cut.parent()?, owner, record_type)?))
 }
 
 /// The mark's place if the name itself is too long: 64 bits of SHA-256 are enough to keep names of one zone apart.

@@ -42,6 +42,9 @@ pub(super) struct References<'a> {
 impl<'a> References<'a> {
     /// The name that has to change first.
     pub(super) fn blocker(&self, change: &Change) -> Option<OwnerName> {
+        if let Some(cut) = self.zone.cuts.above(change.owner()) {
+            return self.delegation_blocker(cut, change);
+        }
         if is_removal(change) {
             return self.unfinished_referrer(change.owner());
         }
@@ -55,6 +58,9 @@ impl<'a> References<'a> {
         let (mut next, mut unfinished) = (target(from), None);
         for _ in 0..MAX_CHAIN {
             let Some(name) = next.filter(|name| name.is_at_or_below(&self.zone.apex)) else { return Ok(()) };
+            if self.zone.cuts.above(&name).is_some() {
+                return Ok(());
+            }
             if name == *change.owner() {
                 break;
             }
@@ -102,6 +108,9 @@ impl<'a> References<'a> {
 
     /// A change that takes unwanted targets out of a name whose own change has to wait.
     pub(super) fn interim(&self, change: &Change) -> Option<Change> {
+        if self.zone.cuts.above(change.owner()).is_some() {
+            return None;
+        }
         let before = change.before().filter(|one| one.ownership == Ownership::Ours && one.former.is_none())?;
         let after = self.skipping_a_level(change).or_else(|| self.reduced(&before.group, change.after()?))?;
         let reason = format!("{}; the rest of the change waits", change.reason());
@@ -137,11 +146,11 @@ impl<'a> References<'a> {
         before.sets().iter().all(is_covered).then_some(left)
     }
 
-    fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
+    pub(super) fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
         self.current.names.get(name).into_iter().flat_map(Standing::all_sets).map(|(set, _)| set)
     }
 
-    fn is_changing(&self, name: &OwnerName) -> bool {
+    pub(super) fn is_changing(&self, name: &OwnerName) -> bool {
         self.zone.queue.get(name).is_some() || self.zone.quarantine.contains_key(name) || self.held.contains(name)
     }
 

@@ -320,7 +320,10 @@ impl PublishedZone {
         let is_idle = self.next_batch().is_none();
         self.queue.blocked().filter(move |(_, by)| is_idle || !self.is_queued(by)).map(|(owner, by)| Skipped {
             owner: owner.clone(),
-            why: SkipReason::Unsettled(format!("{by} has to change first, or a CNAME or alias would lead nowhere")),
+            why: SkipReason::Unsettled(format!(
+                "{by} has to change first, or {} would lead nowhere",
+                if self.cuts.above(owner).is_some() { "the delegation" } else { "a CNAME or alias" }
+            )),
         })
     }
 

@@ -18,8 +18,8 @@ use super::{
     reading::{is_theirs, others},
 };
 use crate::{
-    Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, lease::record_name,
-    ownership::parse_labels,
+    Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, delegation::Delegation,
+    lease::record_name, ownership::parse_labels,
 };
 
 /// The source of the records that a zone should hold; it is queried afresh each time.
@@ -78,6 +78,13 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
+    /// The delegation of a zone; none if the zone is not served.
+    #[doc(hidden)]
+    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
+        let _ = zone;
+        None
+    }
+
     /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
     /// names: a comparison also finds changes made since it was requested, and the guard must count them under their
     /// cause.
@@ -108,8 +115,10 @@ pub(super) struct Wishes {
     pub(super) zone_known: bool,
     /// Causes of changed names that the zone does not have yet.
     pub(super) causes: BTreeMap<OwnerName, Arc<str>>,
-    /// Names that are deleted because of a health check or a drain.
+    /// Names that are deleted because of a health check, a drain or a delegation.
     pub(super) withdrawn: BTreeSet<OwnerName>,
+    /// Names that have to be planned together with these.
+    pub(super) related: BTreeSet<OwnerName>,
     limitations: BTreeMap<OwnerName, Vec<Limitation>>,
 }
 
@@ -121,7 +130,11 @@ impl PublishedZone {
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
     ) -> Result<(Plan, Wishes), PublishError> {
-        self.draft_as(source, names, current, true).await
+        if self.cuts.zones.is_empty() {
+            self.draft_as(source, names, current, true).await
+        } else {
+            Box::pin(self.draft_with_delegations(source, names, current)).await
+        }
     }
 
     /// Like [`PublishedZone::draft`]. Without `has_checks`, the provider is not asked to run health checks.

@@ -1,0 +1,222 @@
+//! `delegate`: the NS records and glue of `gslb.example.com` in the hosted zone `example.com`.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_core::{
+    dns::OwnerName,
+    model::Timestamp,
+    plan::{GuardOptions, PlanOptions, WantedName},
+    records::EmptyLevels,
+};
+use mcdns_publish::{
+    Destination, PublishedZone, Scope, WantedSource,
+    battery::{TestSite, Wishes},
+    delegation::Delegation,
+};
+use rstest::rstest;
+use serde_json::json;
+use support::{random::Numbers, route53::RecordSet};
+use tokio::sync::watch;
+
+use crate::common::{APEX, Place, Writer, manager, name, wishes};
+
+const ZONE: &str = "gslb.example.com";
+const NS1: &str = "ns1.gslb 60 A 192.0.2.1";
+const NS2: &str = "ns2.gslb 60 AAAA 2001:db8::2";
+const DELEGATED: [&str; 2] = ["gslb.example.com. NS ns1.gslb.example.com.", "ns1.gslb.example.com. A 192.0.2.1"];
+
+/// The delegation, and the names of the parent.
+struct Source(Option<Delegation>, Wishes);
+
+impl WantedSource for Source {
+    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        self.1.wanted_names(apex)
+    }
+
+    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
+        self.1.wanted_name(apex, owner)
+    }
+
+    fn delegation(&self, _: &OwnerName) -> Option<Delegation> {
+        self.0.clone()
+    }
+}
+
+/// Each line is an address record of a server, or only its name.
+fn servers(lines: &[&str]) -> Source {
+    let (glue, bare): (Vec<&str>, Vec<&str>) = lines.iter().partition(|line| line.contains(' '));
+    let mut servers: BTreeMap<_, _> = bare.iter().map(|one| (name(&format!("{one}.{APEX}")), Vec::new())).collect();
+    servers.extend(wishes(&glue).0.into_iter().map(|(owner, wanted)| (owner, wanted.rrsets)));
+    Source(Some(Delegation { ttl: 60, servers, doubt: None }), wishes(&["www 60 A 192.0.2.80"]))
+}
+
+fn destination(place: &Place, zones: &[&str]) -> Destination {
+    let publisher = place.publisher(&json!({"ownership": {"formerOwners": ["old"]}}));
+    publisher.registry().expect("a registry").delegate(&[name(ZONE)]);
+    let zones = zones.iter().map(|zone| name(zone)).collect();
+    Destination {
+        publisher,
+        zones,
+        beside: Vec::new(),
+        options: PlanOptions::default(),
+        empty_levels: EmptyLevels::Climb,
+    }
+}
+
+fn start(place: &Place, zones: &[&str], adopt: bool) -> PublishedZone {
+    let (to, options) = (destination(place, zones), PlanOptions { adopt, ..PlanOptions::default() });
+    let leads = Arc::new(watch::channel(true).1);
+    PublishedZone::new(to.publisher.clone(), manager(), name(APEX), options, GuardOptions::default(), leads)
+        .delegating(&to)
+}
+
+/// Returns the number of changes, and the reasons for skipping others.
+async fn publish(zone: &mut PublishedZone, source: &Source) -> (usize, String) {
+    let step = zone.converge(source, Scope::Names([name(ZONE)].into()), Timestamp(0)).await;
+    assert_eq!(step.error, None);
+    (step.done, zone.last_plan().skipped.iter().map(|one| one.why.to_string()).collect())
+}
+
+fn put(place: &Place, owner: &str, kind: &str, value: &str) {
+    place.service.put_foreign(&place.zone, RecordSet::new(&format!("{owner}.{APEX}."), kind, 60, &[value]));
+}
+
+#[tokio::test]
+async fn a_delegation_outlives_its_zone_and_its_setting() {
+    let place = Place::new();
+    let mut zone = start(&place, &[APEX], false);
+    publish(&mut zone, &servers(&[NS1])).await;
+    assert_eq!(place.lines(), [DELEGATED[0], DELEGATED[1], "www.example.com. A 192.0.2.80"]);
+    assert!(place.marks().iter().all(|mark| !mark.contains("gslb.example.com. TXT")), "{:?}", place.marks());
+    assert_eq!(publish(&mut start(&place, &[], false), &servers(&[NS1])).await, (0, String::new()));
+
+    let mut doubtful = servers(&[NS2]);
+    doubtful.0.as_mut().expect("servers").doubt = Some("unread".to_owned());
+    for (source, why) in [
+        (doubtful, "unread"),
+        (Source(None, Wishes::default()), "not served"),
+        (servers(&["ns1.gslb"]), "no address"),
+        (servers(&["sibling"]), "no address in example.com"),
+    ] {
+        let (done, skipped) = publish(&mut zone, &source).await;
+        assert!(done == 0 && skipped.contains(why), "{skipped}");
+    }
+    place.writer(&json!({})).converge(&Wishes::default()).await;
+    assert_eq!(place.lines(), DELEGATED);
+    assert_eq!(publish(&mut start(&place, &[], false), &servers(&[NS1])).await, (0, String::new()));
+}
+
+#[tokio::test]
+async fn earlier_records_go_only_once_the_delegation_hides_them() {
+    let place = Place::new();
+    let mut lines: Vec<_> = (0..12).map(|index| format!("w{index}.gslb 60 CNAME gslb.example.com.")).collect();
+    lines.push("gslb 60 A 192.0.2.9".to_owned());
+    let earlier = wishes(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+    Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&earlier).await;
+    let before = place.lines();
+    place.service.refuse("gslb.example.com.", Some("not allowed"));
+    publish(&mut start(&place, &[], false), &servers(&[NS1])).await;
+    assert!(before.iter().all(|line| place.lines().contains(line)), "{:?}", place.lines());
+    place.service.refuse("gslb.example.com.", None);
+    publish(&mut start(&place, &[], false), &servers(&[NS1])).await;
+    assert_eq!(place.lines(), DELEGATED);
+    assert_eq!(place.marks().len(), 2);
+}
+
+#[rstest]
+#[case(None, false, false)]
+#[case(None, true, true)]
+#[case(Some("other"), true, false)]
+#[case(Some("old"), false, true)]
+#[tokio::test]
+async fn a_delegation_is_taken_over_only_on_request_and_without_its_ds(
+    #[case] owner: Option<&str>,
+    #[case] adopt: bool,
+    #[case] is_taken: bool,
+) {
+    let (place, ds) = (Place::new(), format!("1 13 2 {}", "AB".repeat(32)));
+    for (kind, value) in [("NS", "ns1.gslb.example.com."), ("DS", &ds)] {
+        put(&place, "gslb", kind, value);
+        if let Some(owner) = owner {
+            let text = format!("\"heritage=external-dns,external-dns/owner={owner}\"");
+            put(&place, &format!("{}-gslb", kind.to_lowercase()), "TXT", &text);
+        }
+    }
+    let (done, skipped) = publish(&mut start(&place, &[], adopt), &servers(&[NS1])).await;
+    assert_eq!((done > 0, skipped.is_empty()), (is_taken, is_taken), "{skipped}");
+    publish(&mut start(&place, &[], false), &servers(&[NS2])).await;
+    assert_eq!(place.lines().contains(&"gslb.example.com. NS ns2.gslb.example.com.".to_owned()), is_taken);
+    assert!(place.service.batches(&place.zone).iter().flatten().all(|change| change.set.kind != "DS"));
+}
+
+#[tokio::test]
+async fn records_of_others_are_not_hidden_and_keep_their_glue() {
+    let place = Place::new();
+    put(&place, "mail.gslb", "A", "192.0.2.25");
+    put(&place, "other", "NS", "ns1.gslb.example.com.");
+    let (done, skipped) = publish(&mut start(&place, &[], false), &servers(&[NS1])).await;
+    assert!(done == 0 && skipped.contains("would hide mail.gslb.example.com"), "{skipped}");
+    let mut zone = start(&place, &[], true);
+    for server in [NS1, NS2] {
+        assert_eq!(publish(&mut zone, &servers(&[server])).await, (2, String::new()));
+    }
+    assert_eq!(place.lines().len(), 5);
+}
+
+#[tokio::test]
+async fn records_of_a_former_owner_wait_for_a_release() {
+    let (place, source) = (Place::new(), servers(&[NS1]));
+    put(&place, "mail.gslb", "A", "192.0.2.25");
+    put(&place, "a-mail.gslb", "TXT", "\"heritage=external-dns,external-dns/owner=old\"");
+    let mut zone = start(&place, &[], false);
+    assert!(publish(&mut zone, &source).await.1.contains("would hide mail.gslb.example.com"));
+    let mut zone = start(&place, &[], true);
+    publish(&mut zone, &source).await;
+    let checksum = zone.last_plan().held[0].checksum.clone();
+    zone.apply_reviewed(&source, &checksum, true, Timestamp(0)).await.expect("a reading");
+    assert_eq!(place.lines(), DELEGATED);
+}
+
+#[tokio::test]
+async fn a_lease_holder_with_an_older_report_changes_nothing() {
+    let place = Place::new();
+    let [mut ohio, mut tokyo] = ["ohio", "tokyo"].map(|site| {
+        let to = destination(&place, &[]);
+        let mut site = TestSite::new(to.publisher.clone(), manager(), name(APEX), site, &["ohio", "tokyo"]);
+        site.zone = site.zone.delegating(&to);
+        site
+    });
+    ohio.view.sites.get_mut("ohio").expect("a site").sequence = 5;
+    assert!(ohio.run(1).await);
+    assert_eq!(ohio.publish(&servers(&[NS1])).await.done, 2);
+    assert!(tokyo.run(60).await);
+    for site in [&mut tokyo, &mut ohio] {
+        assert_eq!(site.publish(&servers(&[NS2])).await.done, 0);
+    }
+    tokyo.view.sites.get_mut("ohio").expect("a site").sequence = 6;
+    assert_eq!(tokyo.publish(&servers(&[NS2])).await.done, 3);
+}
+
+#[tokio::test]
+async fn every_listed_server_has_glue_whatever_is_wanted_or_refused() {
+    let choices = [NS1, NS2, "ns1.gslb 60 AAAA 2001:db8::1", "gslb 60 A 192.0.2.3", "gslb", "ns1.gslb", "ns2.gslb"];
+    let (place, mut random) = (Place::new(), Numbers::from_seed(42));
+    let mut zone = start(&place, &[], false);
+    publish(&mut zone, &servers(&[NS1])).await;
+    for round in 0..80 {
+        let wanted: Vec<_> = choices.into_iter().filter(|_| random.below(3) == 0).collect();
+        let refused = format!("{}{ZONE}.", ["", "ns1.", "ns2.", "none."][random.below(4)]);
+        place.service.refuse(&refused, Some("not allowed"));
+        if random.below(4) == 0 {
+            zone = start(&place, &[], false);
+        }
+        publish(&mut zone, &servers(&wanted)).await;
+        place.service.refuse(&refused, None);
+        let records = place.service.records(&place.zone);
+        let cut = records.iter().find(|set| set.name == "gslb.example.com." && set.kind == "NS").expect("NS records");
+        let has_glue = |server| records.iter().any(|set| &set.name == server && set.kind.starts_with('A'));
+        assert!(cut.values.iter().all(has_glue), "round {round}: {wanted:?}: {:?}", place.lines());
+    }
+    zone.converge(&servers(&[NS1]), Scope::Zone, Timestamp(0).plus_seconds(7200)).await;
+    assert_eq!(place.lines(), DELEGATED);
+}

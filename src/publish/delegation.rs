@@ -1,0 +1,98 @@
+//! The zones of `delegate`: their name servers, and the parent zones that refer to them. This module is no interface.
+//!
+//! A delegation is planned by the task of its parent zone, and shares that zone's reading, queue and lease.
+
+mod plan;
+
+use std::collections::BTreeMap;
+
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
+use mcdns_engine::Engine;
+
+pub(crate) use self::plan::{Planner, addresses, name_servers};
+use crate::{Destination, Publisher, ownership::TxtRegistry};
+
+/// What the parent of a served zone should hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Delegation {
+    /// The TTL of the NS records.
+    pub ttl: Ttl,
+    /// The name servers, with the A and AAAA records of those inside the zone.
+    pub servers: BTreeMap<OwnerName, Vec<Rrset>>,
+    /// Why this may be incomplete or outdated. The parent then stays as it is.
+    pub doubt: Option<String>,
+}
+
+/// The delegations in one zone of a publisher.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Cuts {
+    pub(crate) zones: Vec<OwnerName>,
+    /// The parent is not in `zones`, so its other names are left alone.
+    pub(crate) is_exclusive: bool,
+}
+
+impl Delegation {
+    /// The delegation of a zone; `None` if it is not served. `unread` names a source that may have more addresses.
+    pub fn of(engine: &Engine, zone: &OwnerName, unread: Option<&str>) -> Option<Self> {
+        let apex = engine.wanted_name(zone, zone)?;
+        let rrset = apex.rrset(RecordType::NS)?;
+        let (mut servers, mut doubt) = (BTreeMap::new(), None);
+        for server in rrset.data().iter().filter_map(|data| OwnerName::from_wire(data).ok()) {
+            let mut glue = Vec::new();
+            if server.is_at_or_below(zone)
+                && let Some(wanted) = engine.wanted_name(zone, &server)
+            {
+                let unread = unread.filter(|_| wanted.record.is_some());
+                doubt = doubt.or(wanted.unsettled).or(unread.map(|part| format!("{part} could not be read yet")));
+                glue = wanted.rrsets;
+                glue.retain(|rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA));
+            }
+            servers.insert(server, glue);
+        }
+        Some(Self { ttl: rrset.ttl, servers, doubt })
+    }
+
+    /// The hint of `explain` for the apex of a delegated zone and for its name servers.
+    pub fn hint(engine: &Engine, publisher: &str, zone: &OwnerName, name: &OwnerName) -> Option<String> {
+        let Self { servers, .. } = Self::of(engine, zone, None)?;
+        let list = servers.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        (name == zone || servers.contains_key(name))
+            .then(|| format!("publisher {publisher} delegates {zone} to {list}"))
+    }
+}
+
+impl Cuts {
+    pub(crate) fn of(destination: &Destination, apex: &OwnerName) -> Self {
+        let zones = delegated_by(&*destination.publisher).iter();
+        let zones = zones.filter(|zone| parent(zone, &destination.zones) == *apex).cloned().collect();
+        Self { zones, is_exclusive: !destination.zones.contains(apex) }
+    }
+
+    /// The cut at or above a name.
+    pub(crate) fn above(&self, name: &OwnerName) -> Option<&OwnerName> {
+        self.zones.iter().find(|zone| name.is_at_or_below(zone))
+    }
+}
+
+/// The zones that a publisher delegates.
+pub fn delegated_by(publisher: &dyn Publisher) -> &[OwnerName] {
+    publisher.registry().map_or(&[], TxtRegistry::delegated)
+}
+
+/// The apex under which a delegation is written: the closest published zone above it, or else the next name above.
+pub fn parent(zone: &OwnerName, published: &[OwnerName]) -> OwnerName {
+    let closest = published.iter().filter(|apex| zone.is_below(apex)).max_by_key(|apex| apex.label_count());
+    closest.cloned().or_else(|| zone.parent()).unwrap_or_else(OwnerName::root)
+}
+
+/// The published zones of a destination, then the other parents of its delegations.
+pub fn written_zones(destination: &Destination) -> Vec<OwnerName> {
+    let mut apexes = destination.zones.clone();
+    for zone in delegated_by(&*destination.publisher) {
+        let parent = parent(zone, &destination.zones);
+        if !apexes.contains(&parent) {
+            apexes.push(parent);
+        }
+    }
+    apexes
+}

@@ -1,0 +1,206 @@
+//! Plans all names at and below one zone cut; pure.
+//!
+//! The NS records change only if one of the wanted servers has its address afterwards. Other records of ours are
+//! deleted only if the cut hides them and no NS record needs them.
+
+use std::{collections::BTreeSet, iter};
+
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_plan::{
+    Change, Content, CurrentZone, Group, Infrastructure, Ownership, PlanOptions, RecordSet, SkipReason, Standing,
+    WantedName, plan_delegated_name,
+};
+
+use super::{Cuts, Delegation};
+use crate::{Publisher, lease::is_lease_label};
+
+/// The changes, and why others are left out.
+type Planned = (Vec<Change>, Vec<SkipReason>);
+
+pub(crate) struct Planner<'a> {
+    pub(crate) publisher: &'a dyn Publisher,
+    pub(crate) apex: &'a OwnerName,
+    pub(crate) cuts: &'a Cuts,
+    pub(crate) cut: &'a OwnerName,
+    pub(crate) current: &'a CurrentZone,
+    pub(crate) options: PlanOptions,
+    /// The DS sets that a published parent itself defines at the cut; `None` leaves the existing ones.
+    pub(crate) ds: Option<Vec<RecordSet>>,
+}
+
+impl Planner<'_> {
+    pub(crate) fn plan(&self, wanted: &Delegation) -> Planned {
+        let planned = self.check().and_then(|()| self.changes(wanted)).unwrap_or_else(|why| (Vec::new(), vec![why]));
+        match &wanted.doubt {
+            Some(why) if !planned.0.is_empty() => (Vec::new(), vec![SkipReason::Unsettled(why.clone())]),
+            _ => planned,
+        }
+    }
+
+    /// Fails if the delegation is another writer's, would be hidden, or would break records that are in use.
+    fn check(&self) -> Result<(), SkipReason> {
+        if let Some(above) = self.cut.parent().and_then(|parent| self.existing_cut(parent)) {
+            return Err(SkipReason::occluded(&above));
+        }
+        let is_foreign = |standing: &Standing, ownership: &Ownership| match ownership {
+            Ownership::Ours => false,
+            Ownership::Unowned => !self.options.adopt,
+            Ownership::Foreign(_) => standing.former_owner(ownership).is_none(),
+        };
+        if let Some(standing) = self.current.names.get(self.cut)
+            && let Some((_, ownership)) = standing.all_sets().find(|(set, _)| set.record_type == RecordType::NS)
+        {
+            return if is_foreign(standing, ownership) { Err(SkipReason::NotOurs(ownership.clone())) } else { Ok(()) };
+        }
+        if let Some((name, words)) = self.current.unreadable.iter().find(|(name, _)| name.is_at_or_below(self.cut)) {
+            return Err(SkipReason::Unreadable(format!("{name}: {words}")));
+        }
+        for (name, standing) in &self.current.names {
+            let is_hidden = name.is_at_or_below(self.cut);
+            for (set, ownership) in standing.all_sets().filter(|(set, _)| set.record_type != RecordType::DS) {
+                let is_inherited = standing.former_owner(ownership).is_some() && !self.options.adopt;
+                let is_in_use = (is_inherited || is_foreign(standing, ownership)) && !name.labels().any(is_lease_label);
+                let why = if is_hidden && is_in_use {
+                    let whose =
+                        standing.former_owner(ownership).map_or(ownership.to_string(), |one| format!("owned by {one}"));
+                    format!(
+                        "the delegation would hide {name} {}, which is {whose}; move it into the zone",
+                        set.record_type
+                    )
+                } else if !is_hidden && matches!(&set.content, Content::Alias(to) if to.is_at_or_below(self.cut)) {
+                    format!("the alias at {name} cannot follow the delegation; replace it")
+                } else {
+                    continue;
+                };
+                return Err(SkipReason::Unpublishable(why));
+            }
+        }
+        Ok(())
+    }
+
+    fn changes(&self, wanted: &Delegation) -> Result<Planned, SkipReason> {
+        let (mut changes, mut skipped) = (Vec::new(), Vec::new());
+        let mut reachable = BTreeSet::new();
+        for (server, glue) in &wanted.servers {
+            let problem = if !server.is_at_or_below(self.cut) {
+                self.lacks_address(server).then(|| format!("it has no address in {}; add one there", self.apex))
+            } else if glue.is_empty() {
+                Some("it has no address; set serve.advertise, or its addresses in nameServers".to_owned())
+            } else {
+                let group = self.translate(server, glue.clone())?;
+                let (change, reasons) = self.plan_name(&group, "glue for", &[RecordType::NS, RecordType::DS]);
+                let after = addresses(self.sets_after(server, change.as_ref()));
+                if !after.is_disjoint(&addresses(group.sets())) {
+                    reachable.insert(server.clone());
+                }
+                // The addresses at the cut are written with its NS records.
+                changes.extend(change.filter(|_| server != self.cut));
+                reasons.first().map(ToString::to_string)
+            };
+            match problem {
+                Some(why) => skipped.push(SkipReason::Unpublishable(format!("name server {server}: {why}"))),
+                None => _ = reachable.insert(server.clone()),
+            }
+        }
+        if reachable.is_empty() {
+            return Ok((Vec::new(), skipped));
+        }
+        let (change, reasons) = self.plan_cut(wanted, &reachable)?;
+        let listed = name_servers(self.sets_after(self.cut, change.as_ref()));
+        changes.extend(change);
+        skipped.extend(reasons);
+        if !listed.is_disjoint(&reachable) {
+            changes.extend(self.deletions(|name| listed.contains(name) || wanted.servers.contains_key(name)));
+        }
+        Ok((changes, skipped))
+    }
+
+    fn plan_cut(
+        &self,
+        wanted: &Delegation,
+        reachable: &BTreeSet<OwnerName>,
+    ) -> Result<(Option<Change>, Vec<SkipReason>), SkipReason> {
+        // A listed server whose addresses are unknown stays, with its glue.
+        let eligible = reachable | &name_servers(self.sets_after(self.cut, None));
+        let servers = wanted.servers.keys().filter(|server| eligible.contains(*server));
+        let mut rrsets = wanted.servers.get(self.cut).cloned().unwrap_or_default();
+        let mut frozen = Vec::from_iter(self.ds.is_none().then_some(RecordType::DS));
+        frozen.extend((rrsets.is_empty() && wanted.servers.contains_key(self.cut)).then_some(RecordType::A));
+        rrsets.push(Rrset::new(RecordType::NS, wanted.ttl, servers.map(|server| server.as_wire().into()).collect()));
+        let group = self.translate(self.cut, rrsets)?;
+        let group = Group::new(self.cut.clone(), group.sets().iter().chain(self.ds.iter().flatten()).cloned());
+        Ok(self.plan_name(&group, "delegation of", &frozen))
+    }
+
+    /// Deletes our records below the cut, except the glue of this and of other delegations.
+    fn deletions(&self, is_glue: impl Fn(&OwnerName) -> bool) -> Vec<Change> {
+        let outside = self.current.names.iter().filter(|(name, _)| !name.is_at_or_below(self.cut));
+        let of_others = name_servers(outside.flat_map(|(_, standing)| standing.all_sets()).map(|(set, _)| set));
+        let hidden = self.current.ours().filter(|name| name.is_below(self.cut));
+        let delete = |name: &OwnerName| {
+            let has_ds = self.sets_after(name, None).iter().any(|set| set.record_type == RecordType::DS);
+            let frozen: &[RecordType] = if has_ds { &[RecordType::NS, RecordType::DS] } else { &[] };
+            self.plan_name(&Group::new(name.clone(), []), "hidden by", frozen).0
+        };
+        hidden.filter(|name| !is_glue(name) && !of_others.contains(*name)).filter_map(delete).collect()
+    }
+
+    /// True if only the parent can have the address of a server, and has none.
+    fn lacks_address(&self, server: &OwnerName) -> bool {
+        let is_address = |set: &&RecordSet| matches!(set.record_type, RecordType::A | RecordType::AAAA);
+        server.is_at_or_below(self.apex)
+            && self.cuts.above(server).is_none()
+            && self.existing_cut(server.clone()).is_none()
+            && !self.sets_after(server, None).iter().any(is_address)
+    }
+
+    /// The closest delegation at or above a name.
+    fn existing_cut(&self, name: OwnerName) -> Option<OwnerName> {
+        let mut above = iter::successors(Some(name), OwnerName::parent).take_while(|name| name.is_below(self.apex));
+        above.find(|name| !name_servers(self.sets_after(name, None)).is_empty())
+    }
+
+    /// The sets of all owners at a name, after its change.
+    fn sets_after<'s>(&'s self, name: &OwnerName, change: Option<&'s Change>) -> Vec<&'s RecordSet> {
+        let existing = self.current.names.get(name).into_iter().flat_map(Standing::all_sets).map(|(set, _)| set);
+        let replaced = change.and_then(Change::before).map(|before| before.group.sets()).unwrap_or_default();
+        let written = change.and_then(Change::after).map(Group::sets).unwrap_or_default();
+        existing.filter(|set| !replaced.contains(set)).chain(written).collect()
+    }
+
+    fn plan_name(&self, group: &Group, role: &str, frozen: &[RecordType]) -> (Option<Change>, Vec<SkipReason>) {
+        plan_delegated_name(self.current, group, &format!("{role} {}", self.cut), frozen, self.options)
+    }
+
+    fn translate(&self, owner: &OwnerName, mut rrsets: Vec<Rrset>) -> Result<Group, SkipReason> {
+        rrsets.sort_by_key(|rrset| rrset.record_type);
+        let wanted = WantedName {
+            owner: owner.clone(),
+            apex: self.apex.clone(),
+            ttl: rrsets.first().map_or(0, |rrset| rrset.ttl),
+            rrsets,
+            targets: Vec::new(),
+            record: None,
+            reason: String::new(),
+            unsettled: None,
+            infrastructure: Some(Infrastructure::Delegation),
+        };
+        self.publisher.translate(&wanted).map_err(|why| SkipReason::Unpublishable(why.0))
+    }
+}
+
+/// The targets of the NS records among these sets.
+pub(crate) fn name_servers<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<OwnerName> {
+    data(sets, &[RecordType::NS]).into_iter().filter_map(|data| OwnerName::from_wire(data).ok()).collect()
+}
+
+/// The data of the A and AAAA records among these sets.
+pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<&'a [u8]> {
+    data(sets, &[RecordType::A, RecordType::AAAA])
+}
+
+fn data<'a>(sets: impl IntoIterator<Item = &'a RecordSet>, types: &[RecordType]) -> BTreeSet<&'a [u8]> {
+    let sets = sets.into_iter().filter(|set| types.contains(&set.record_type));
+    let data = sets.filter_map(|set| if let Content::Data(data) = &set.content { Some(data) } else { None });
+    data.flatten().map(|one| &**one).collect()
+}

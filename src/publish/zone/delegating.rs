@@ -1,0 +1,117 @@
+//! Adds the managed delegations to the plan of their parent, and orders their changes: glue, NS records, deletions.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
+
+use super::{
+    PublishedZone, WantedSource,
+    reading::{is_theirs, others},
+    references::References,
+    wishes::Wishes,
+};
+use crate::{
+    Destination, PublishError,
+    delegation::{Cuts, Delegation, Planner, addresses, name_servers},
+    lease::ZoneLease,
+};
+
+impl PublishedZone {
+    /// Also keeps those delegations of the destination that belong in this zone.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn delegating(self, destination: &Destination) -> Self {
+        Self { cuts: Cuts::of(destination, &self.apex), ..self }
+    }
+
+    /// Like [`PublishedZone::draft`]. The names at and below a cut are planned together, and their problems are reported
+    /// at the cut.
+    pub(super) async fn draft_with_delegations(
+        &self,
+        source: &dyn WantedSource,
+        names: Option<&BTreeSet<OwnerName>>,
+        current: &CurrentZone,
+    ) -> Result<(Plan, Wishes), PublishError> {
+        let (mut changes, mut skipped, mut wishes) = (Vec::new(), Vec::new(), Wishes::default());
+        if self.cuts.is_exclusive {
+            wishes.zone_known = true;
+        } else {
+            (Plan { changes, skipped, .. }, wishes) = self.draft_as(source, names, current, true).await?;
+        }
+        let ordinary: Vec<Change> = changes.extract_if(.., |one| self.cuts.above(one.owner()).is_some()).collect();
+        skipped.retain(|one| self.cuts.above(&one.owner).is_none());
+        let is_in_scope = |name: &OwnerName| names.is_none_or(|names| names.contains(name));
+        let others = others(&*self.publisher, &self.apex, &self.below).await?;
+        for cut in &self.cuts.zones {
+            if names.is_some_and(|names| !names.iter().any(|name| name.is_at_or_below(cut))) {
+                continue;
+            }
+            let (publisher, apex, cuts, options) = (&*self.publisher, &self.apex, &self.cuts, self.options);
+            let planner = Planner { publisher, apex, cuts, cut, current, options, ds: ds(cut, &ordinary, &wishes) };
+            let refusal = |why: &str| (Vec::new(), vec![SkipReason::Unpublishable(why.to_owned())]);
+            let (own, reasons) = match self.delegation(source, cut) {
+                _ if is_theirs(&others, cut) || others.iter().any(|other| other.is_below(cut)) => {
+                    refusal("another entry of publish.to may write these names to the same zone; correct its `zones`")
+                }
+                Some(wanted) => planner.plan(&wanted),
+                None => {
+                    // The parent may define these names. Their conditions and drains must not count them as published.
+                    let waiting =
+                        ordinary.iter().filter(|one| one.owner().is_below(cut) && !one.changed_families().is_empty());
+                    let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
+                    skipped.extend(waiting.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }));
+                    refusal("the zone is not served; add its Domain, or correct `delegate`")
+                }
+            };
+            let left_out = self.last.skipped.iter().map(|one| &one.owner).chain(self.quarantine.keys());
+            let unfinished = self.queue.names().chain(left_out).filter(|name| name.is_below(cut));
+            wishes.related.extend(own.iter().map(Change::owner).chain(unfinished).chain([cut]).cloned());
+            // The delegated zone answers for these names, so none is lost. A takeover is still guarded.
+            let is_ours = |name: &&OwnerName| current.names.get(*name).is_some_and(is_entirely_ours);
+            wishes.withdrawn.extend(own.iter().map(Change::owner).filter(is_ours).cloned());
+            changes.extend(own.into_iter().filter(|change| is_in_scope(change.owner())));
+            let reasons = reasons.into_iter().filter(|_| is_in_scope(cut));
+            skipped.extend(reasons.map(|why| Skipped { owner: cut.clone(), why }));
+        }
+        Ok((Plan::new(self.publisher.name(), self.apex.clone(), changes, skipped), wishes))
+    }
+
+    fn delegation(&self, source: &dyn WantedSource, cut: &OwnerName) -> Option<Delegation> {
+        // Asked twice, because a report may arrive or a link vanish while the source is read.
+        let doubt = || self.lease().and_then(ZoneLease::doubt_about_servers);
+        let (before, wanted) = (doubt(), source.delegation(cut)?);
+        Some(Delegation { doubt: wanted.doubt.or(before).or_else(doubt), ..wanted })
+    }
+}
+
+impl References<'_> {
+    /// The name that has to change before this one, which is at or below a cut.
+    pub(super) fn delegation_blocker(&self, cut: &OwnerName, change: &Change) -> Option<OwnerName> {
+        let after = change.after().map(Group::sets).unwrap_or_default();
+        if change.owner() == cut {
+            let mut inside = name_servers(after).into_iter().filter(|server| server.is_below(cut));
+            return inside.find(|server| self.is_changing(server));
+        }
+        let listed = name_servers(self.sets(cut));
+        let is_needed = listed.is_empty() || listed.contains(change.owner()) || self.is_changing(cut);
+        let is_glue = !addresses(after).is_empty() || change.before().is_none_or(|one| one.group.is_empty());
+        let keeps_glue =
+            change.before().is_some_and(|one| !addresses(one.beside.iter().map(|one| &one.set)).is_empty());
+        (is_needed && !is_glue && !keeps_glue).then(|| cut.clone())
+    }
+}
+
+fn is_entirely_ours(standing: &Standing) -> bool {
+    standing.former.is_none()
+        && standing
+            .all_sets()
+            .all(|(set, ownership)| *ownership == Ownership::Ours || set.record_type == RecordType::DS)
+}
+
+/// The DS sets at a cut, if the published parent's own records change them.
+fn ds(cut: &OwnerName, ordinary: &[Change], wishes: &Wishes) -> Option<Vec<RecordSet>> {
+    let change = ordinary.iter().find(|change| change.owner() == cut)?;
+    let sets = change.after()?.sets_of(RecordType::DS).cloned().collect();
+    (wishes.zone_known && change.changed_families().contains(&RecordType::DS)).then_some(sets)
+}

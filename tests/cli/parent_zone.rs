@@ -1,0 +1,65 @@
+//! `delegate` with a directory and a BIND parent: what the commands and the console show.
+
+use std::fs;
+
+use support::primary::{KEY_SETTINGS, Kind, Primary};
+
+use crate::program::{Program, Scratch, edit, eventually, run, text};
+
+const PARENT: &str = "example.com";
+const ZONE: &str = "gslb.eu.example.com";
+
+#[track_caller]
+fn until_page_has(program: &Program, path: &str, part: &str) {
+    eventually(part, || match program.page(path).1 {
+        body if body.contains(part) => Ok(()),
+        body => Err(body),
+    });
+}
+
+#[test]
+fn a_manual_delegation_is_reported_adopted_and_followed() {
+    let bind = Primary::start(Kind::Bind, &[(PARENT, "gslb.eu NS ns1.gslb.eu\nns1.gslb.eu A 127.0.0.9\n")]);
+    let scratch = Scratch::new();
+    let (directory, file) = (scratch.path("federation"), scratch.path("settings.yaml"));
+    let domain = directory.join("host/domain.yaml");
+    fs::create_dir_all(directory.join("host")).expect("a directory");
+    let object = format!(
+        "apiVersion: multiclusterdns.kubefed.io/v1alpha1\nkind: Domain\n\
+         metadata: {{name: galactic, namespace: kube-federation-system}}\ndomain: {ZONE}\nnameServer: ns1.{ZONE}\n"
+    );
+    fs::write(&domain, object).expect("written");
+    let settings = format!(
+        "version: 1\nserve: {{advertise: [127.0.0.53, '::1'], keys: [{KEY_SETTINGS}]}}\n\
+         publish: {{manager: prod, to: [{{name: bind, delegate: [{ZONE}], adopt: false, rfc2136: {}}}]}}\n",
+        bind.section()
+    );
+    fs::write(&file, settings).expect("written");
+    let (arguments, explain) = ([text(&directory), "--settings", text(&file)], format!("/explain?name={ZONE}"));
+
+    let (serial, program) = (bind.serial(PARENT), Program::run_with(&arguments));
+    until_page_has(&program, "/findings", "set `adopt: true`");
+    until_page_has(&program, &explain, "NotOurs");
+    program.stop();
+    edit(&file, "adopt: false", "adopt: true");
+    for (command, part) in [(&["plan"][..], "glue for gslb"), (&["explain", ZONE], "publisher bind delegates")] {
+        let output = run(&[command, &arguments].concat());
+        assert!(output.stdout.contains(part), "{}", output.told());
+    }
+    assert_eq!(bind.serial(PARENT), serial);
+
+    let program = Program::run_with(&arguments);
+    until_page_has(&program, &explain, "Published");
+    until_page_has(&program, "/ui/publishers", "Delegation of");
+    edit(&domain, "ns1.", "ns2.");
+    eventually("the old glue is gone", || {
+        bind.data(PARENT, &format!("ns1.{ZONE}"), "A").is_empty().then_some(()).ok_or("no")
+    });
+    assert_eq!(bind.data(PARENT, ZONE, "NS"), [format!("ns2.{ZONE}.")]);
+    assert_eq!(["A", "AAAA"].map(|kind| bind.data(PARENT, &format!("ns2.{ZONE}"), kind)), [["127.0.0.53"], ["::1"]]);
+    program.stop();
+
+    let serial = bind.serial(PARENT);
+    until_page_has(&Program::run_with(&arguments), &explain, "Published");
+    assert_eq!(bind.serial(PARENT), serial);
+}
