@@ -1,5 +1,7 @@
 //! Makes a batch of changes, in one call if possible.
 
+mod confirm;
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     time::{Duration, Instant},
@@ -36,6 +38,7 @@ struct Held {
 }
 
 /// The set at a place before and after a change, with the labels to send.
+#[derive(Clone)]
 struct Edit {
     before: Option<Endpoint>,
     after: Option<(OwnerName, RecordSet, Endpoint)>,
@@ -212,13 +215,14 @@ impl Webhook {
         }
         let held = self.held(&batch.apex, self.begin_request(batch).await?);
         let mut outcomes = BTreeMap::new();
-        let (mut edited, mut sent) = (Vec::new(), Vec::new());
+        let (mut edited, mut sent, mut by_name) = (Vec::new(), Vec::new(), confirm::Edits::new());
         for change in changes_of {
             let owner = change.owner().clone();
             match self.edits(&batch.apex, &held, change) {
                 Ok(edits) => {
                     outcomes.insert(owner, self.done(&batch.apex, &held, change, &edits));
                     sent.push(change.clone());
+                    by_name.insert(change.owner().clone(), edits.clone());
                     edited.extend(edits.into_iter().map(|(place, edit)| (place.0 != *change.owner(), edit)));
                 }
                 Err(outcome) => {
@@ -234,6 +238,13 @@ impl Webhook {
         }
         let answer = self.post_changes(&changes(edited)).await?;
         let answer = if answer.status == StatusCode::NO_CONTENT { Ok(()) } else { Err(Self::refusal(&answer)) };
+        if answer.is_ok() {
+            let (names, words) = match self.unconfirmed(batch, by_name).await {
+                Ok(names) => (names, "the peer answered 204, but lists other records; see its log".to_owned()),
+                Err(error) => (sent.iter().map(|change| change.owner().clone()).collect(), error.to_string()),
+            };
+            outcomes.extend(names.into_iter().map(|owner| (owner, Outcome::Unknown(words.clone()))));
+        }
         Ok(Attempt { outcomes, sent, answer })
     }
 

@@ -6,6 +6,7 @@
 //!   prepare    POST /adjustendpoints  the form in which the peer will hold what is wanted
 //!   apply      GET /records           does it still stand as the plan was made for?
 //!              POST /records          one call for a batch: creates, updates in pairs, deletes
+//!              GET /records           were the changes made?
 //! ```
 //!
 //! The peer is not trusted: its answers have limits in time and size, one invalid endpoint affects only its own name,

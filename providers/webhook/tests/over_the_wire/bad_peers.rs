@@ -44,6 +44,23 @@ fn batch(lines: &[&str]) -> Batch {
     Batch { apex: apex(), manager: "prod".parse().expect("a manager"), changes, leadership: leads() }
 }
 
+#[tokio::test]
+async fn an_ignored_change_is_not_done_and_leaves_no_record_unowned() {
+    let peer = Peer::start(Manners::default()).await;
+    let (publisher, manager) = (publisher(&json!({"url": peer.url()})), "prod".parse().expect("a manager"));
+    let (guard, now) = (mcdns_core::plan::GuardOptions::default(), mcdns_core::model::Timestamp(0));
+    let mut zone = PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, leads());
+    for lines in [&["www 60 A 192.0.2.1"][..], &["www 60 A 192.0.2.2"], &[]] {
+        let wishes = Wishes::of(&apex(), lines).expect("wishes");
+        for (ignored, done) in [("A", 0), ("", 1)] {
+            peer.ignore_type(ignored);
+            let step = zone.converge(&wishes, Scope::Zone, now).await;
+            assert_eq!((step.done, step.again.len()), (done, 1 - done), "{lines:?}: {step:?}");
+        }
+    }
+    assert!(peer.store().is_empty());
+}
+
 /// A server that answers whatever it is asked with these octets, and then waits or closes.
 async fn parrot(answer: Vec<u8>, closes: bool) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");

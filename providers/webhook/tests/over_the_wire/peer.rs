@@ -69,6 +69,8 @@ struct Inner {
     away: bool,
     /// Stores only the first target of each endpoint.
     truncates: bool,
+    /// Changes of this type are dropped without an error.
+    ignored_type: String,
     filter: Value,
     /// Bodies of the changes that were made.
     log: Vec<Value>,
@@ -114,6 +116,10 @@ impl Peer {
 
     pub(crate) fn set_truncates(&self, truncates: bool) {
         self.lock().truncates = truncates;
+    }
+
+    pub(crate) fn ignore_type(&self, record_type: &str) {
+        record_type.clone_into(&mut self.lock().ignored_type);
     }
 
     pub(crate) fn calls(&self) -> usize {
@@ -208,7 +214,10 @@ impl Inner {
 
     fn change(&mut self, body: &[u8], fault: Option<Fault>) -> Result<(), String> {
         let body: Value = serde_json::from_slice(body).map_err(|error| error.to_string())?;
-        let list = |key: &str| body[key].as_array().cloned().unwrap_or_default();
+        let list = |key: &str| {
+            let all = body[key].as_array().into_iter().flatten();
+            all.filter(|endpoint| endpoint["recordType"] != *self.ignored_type).cloned().collect::<Vec<_>>()
+        };
         let (old, new) = (list("updateOld"), list("updateNew"));
         if old.len() != new.len() {
             return Err("updates are no pairs".to_owned());

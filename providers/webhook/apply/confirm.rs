@@ -1,0 +1,73 @@
+//! Reads changes back, because 204 does not mean that they were made.
+//!
+//! In external-dns 0.21, the Azure provider only logs failed writes. The RFC 2136 provider creates before it deletes, so
+//! the server ignores a CNAME that replaces addresses (RFC 2136 section 3.4.2.2), and the name ends up empty.
+
+use std::collections::{BTreeMap, HashSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Content, Group};
+use mcdns_publish::{Batch, PublishError};
+
+use super::{Edit, Place, place};
+use crate::{
+    Webhook,
+    wire::{Changes, Endpoint, Listing},
+};
+
+/// The edits of a call, by the name that they change.
+pub(super) type Edits = BTreeMap<OwnerName, BTreeMap<Place, Edit>>;
+/// Only the data is compared: a peer may change TTLs and properties without announcing it.
+type Contents = BTreeMap<Place, Content>;
+
+impl Webhook {
+    /// Returns the names whose edits the peer has not made. Missing records are first sent once more.
+    pub(super) async fn unconfirmed(&self, batch: &Batch, mut edits: Edits) -> Result<Vec<OwnerName>, PublishError> {
+        let names: HashSet<_> = edits.values().flat_map(BTreeMap::keys).map(|place| place.0.clone()).collect();
+        let contents = |listing| contents(listing, &names);
+        drop_made(&mut edits, &contents(self.listing().await?));
+        if edits.is_empty() {
+            return Ok(Vec::new());
+        }
+        let stored = contents(self.begin_request(batch).await?);
+        drop_made(&mut edits, &stored);
+        let create: Vec<_> = edits.iter().flat_map(|(owner, edits)| missing(owner, edits, &stored)).collect();
+        if !create.is_empty() && batch.leadership.holds() {
+            self.post_changes(&Changes { create, ..Changes::default() }).await?;
+            drop_made(&mut edits, &contents(self.listing().await?));
+        }
+        Ok(edits.into_keys().collect())
+    }
+}
+
+fn drop_made(edits: &mut Edits, stored: &Contents) {
+    edits.retain(|_, edits| {
+        edits.iter().any(|(place, edit)| stored.get(place) != edit.after.as_ref().map(|(_, set, _)| &set.content))
+    });
+}
+
+/// The new records that do not exist, and the deleted ownership records of records that still do.
+fn missing(owner: &OwnerName, edits: &BTreeMap<Place, Edit>, stored: &Contents) -> Vec<Endpoint> {
+    let remains =
+        edits.iter().any(|(place, edit)| place.0 == *owner && edit.after.is_none() && stored.contains_key(place));
+    let mut absent: Vec<_> = edits.iter().filter(|(place, _)| !stored.contains_key(place)).collect();
+    absent.sort_by_key(|(place, _)| place.0 == *owner);
+    let endpoints = absent.into_iter().filter_map(|(place, edit)| match &edit.after {
+        Some((_, _, endpoint)) => Some(endpoint),
+        None => edit.before.as_ref().filter(|_| remains && place.0 != *owner),
+    });
+    endpoints.cloned().collect()
+}
+
+/// A peer may list each record as an endpoint of its own.
+fn contents(listing: Listing, edited: &HashSet<OwnerName>) -> Contents {
+    let mut names = BTreeMap::<_, Vec<_>>::new();
+    for (owner, set, _) in listing.sets.into_iter().filter(|(owner, ..)| edited.contains(owner)) {
+        names.entry(owner).or_default().push(set);
+    }
+    let mut contents = Contents::new();
+    for group in names.into_iter().map(|(owner, sets)| Group::new(owner, sets)) {
+        contents.extend(group.sets().iter().map(|set| (place(group.owner(), set), set.content.clone())));
+    }
+    contents
+}

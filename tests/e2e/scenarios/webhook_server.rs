@@ -1,0 +1,73 @@
+//! The webhook publisher writes to BIND through the real `external-dns --webhook-server`. Its port is fixed, so the test
+//! has a network namespace of its own.
+
+use std::{fs, net::TcpStream, process::Command};
+
+use e2e::{
+    keeper::{Kept, Scratch},
+    manifests::parse,
+    mcdns::Wanted,
+    network::isolated,
+    programs, until_equal, wait_for,
+};
+use serde_json::{Value, json};
+use support::primary::{KEY_NAME, Kind, Primary, SECRET_BASE64};
+
+const APEX: &str = "example.com";
+
+#[test]
+fn the_chart_example_publishes_through_external_dns() {
+    let program = support::external_dns::program();
+    isolated(0, |_| {
+        let (bind, scratch) = (Primary::start(Kind::Bind, &[(APEX, "mail A 192.0.2.25\n")]), Scratch::new("sidecar"));
+        let foreign = bind.records(APEX);
+        let example = programs::repository().join("deploy/chart/examples/cloudflare.yaml");
+        let mut values = parse(&fs::read_to_string(example).expect("the example")).remove(0);
+        let arguments =
+            values["extraContainers"][0]["args"].as_array().expect("arguments").iter().filter_map(Value::as_str);
+        let provider = format!(
+            "--provider=rfc2136 --rfc2136-host=127.0.0.1 --rfc2136-port={} --rfc2136-zone={APEX} --rfc2136-tsig-axfr \
+             --rfc2136-tsig-keyname={KEY_NAME} --rfc2136-tsig-secret-alg=hmac-sha256 --rfc2136-tsig-secret={SECRET_BASE64}",
+            bind.address.port(),
+        );
+        let arguments = arguments.filter(|one| !one.starts_with("--provider=")).chain(provider.split(' '));
+        let _sidecar = Kept::start(Command::new(program).env_clear().args(arguments));
+        wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
+
+        let zone = |serial: usize, records: &str| {
+            let file = scratch.file(&format!("{serial}.zone"));
+            let head =
+                format!("$ORIGIN {APEX}.\n$TTL 60\n@ SOA ns.test. admin {serial} 3600 600 86400 60\n@ NS ns.test.");
+            fs::write(&file, format!("{head}\n{records}\n")).expect("a writable file");
+            json!({"serve": {"zones": [{"apex": APEX, "file": file}]}})
+        };
+        values["settings"]["publish"]["to"][0]["policy"] = json!("sync");
+        values["settings"]["sources"] = json!({"kubernetes": {"enabled": false}});
+        fs::create_dir_all(scratch.file("empty/host")).expect("a directory");
+        let wanted =
+            Wanted::without_kubernetes(scratch.file("mcdns")).settings(&values["settings"]).settings(&zone(1, ""));
+        let mut mcdns = wanted.argument(&scratch.file("empty").to_string_lossy()).start();
+        mcdns.until_ready();
+        let steps = [
+            "*.w 60 A 192.0.2.3\nwww 60 A 192.0.2.1\nwww 60 A 192.0.2.2\nwww 60 AAAA 2001:db8::1",
+            "text 60 TXT \"a\"\nwww 30 A 192.0.2.2",
+            "www 60 CNAME other.test.",
+            "www 60 A 192.0.2.1",
+        ];
+        for (index, records) in steps.into_iter().enumerate() {
+            mcdns.reload(&zone(index + 2, records));
+            until_equal("the records in BIND", &records.to_owned(), || {
+                let ours =
+                    bind.records(APEX).into_iter().filter(|one| !foreign.contains(one) && !one.starts_with("_owner"));
+                ours.collect::<Vec<_>>().join("\n").replace(".example.com.", "")
+            });
+        }
+        let serial = bind.serial(APEX);
+        mcdns.stop();
+        mcdns.revive();
+        until_equal("a comparison", &Some(1.0), || mcdns.metric("mcdns_publish_in_sync", ""));
+        assert_eq!(bind.serial(APEX), serial);
+        mcdns.reload(&zone(9, ""));
+        until_equal("only the other writer's records", &foreign, || bind.records(APEX));
+    });
+}
