@@ -48,7 +48,7 @@ fn the_parent_follows_the_linked_sites() {
         ohio.mcdns.stop();
         ohio.api().delete(kinds::SITE_REPORT, "mcdns-site-tokyo/report");
         ohio.replace_pod();
-        ohio.mcdns.until_page("/api/v1/findings", |_, body| body.contains("delegation-blocked"));
+        ohio.mcdns.until_page("/plan", |_, body| body.contains("the report of a server site is missing"));
         assert_eq!(delegation(), both);
 
         sites.run("unlink tokyo --context ohio --force");
