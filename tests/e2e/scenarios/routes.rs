@@ -182,7 +182,7 @@ fn an_ingress_route_gives_the_hosts_that_traefik_serves() {
     until_equal("mcdns has the records of external-dns", &Ok(expected), || {
         Ok::<BTreeSet<_>, String>(dns::transfer(mcdns.server, "example.com")?.into_iter().filter(is_web).collect())
     });
-    api.slice("shop/web", &["192.0.2.80"], false);
+    api.slice("shop/web", &[], false);
     until_response("api.example.com", "192.0.2.80", false);
     mcdns.until_code("web.example.com", "NXDOMAIN");
     mcdns.until_data("a.example.com", &[ONE]);
