@@ -6,7 +6,7 @@
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{Annotations, IstioGateway, RouterFact, RouterObject, SourceKind, VirtualService},
+    discovery::{Annotations, IstioGateway, RouteBackends, RouterFact, RouterObject, SourceKind, VirtualService},
 };
 
 use super::{
@@ -21,6 +21,8 @@ struct Parent<'a> {
     name: &'a NamespacedName,
     gateway: &'a IstioGateway,
     annotations: &'a Annotations,
+    /// Set if it applies only some rules of the route.
+    backends: Option<&'a RouteBackends>,
     /// The addresses of its Services or its Ingress; `None` if it has neither.
     load_balancers: Option<Vec<LoadBalancerItem>>,
 }
@@ -54,10 +56,16 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
         if has_targets || serving.iter().any(|one| one.load_balancers.is_some() || one.annotations.targets().is_some())
         {
             let served = hosts.entry(host).or_default();
-            for parent in serving {
-                parent.add_to(served);
+            if serving.is_empty() {
+                add_backends(view, route, served);
             }
-            add_backends(view, route, served);
+            for parent in without_idle(view, serving, object.allows_unready) {
+                parent.add_to(served);
+                match parent.backends {
+                    Some(backends) => served.add_backends(backends),
+                    None => add_backends(view, route, served),
+                }
+            }
         } else if serving.is_empty() && !parents.is_empty() {
             let message = format!("{} is omitted: no server of the route's Gateways admits it", shorten(&host));
             let help = "add the host to spec.servers[].hosts of a Gateway, for the namespace of the route";
@@ -65,6 +73,23 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
         }
     }
     view.export_route(SourceKind::Istio, object, FIELD, hosts);
+}
+
+/// Leaves out the Gateways whose own rules have no ready backend, unless that is so for all.
+fn without_idle<'p, 'a>(
+    view: &mut View<'_>,
+    parents: Vec<&'p Parent<'a>>,
+    allows_unready: bool,
+) -> Vec<&'p Parent<'a>> {
+    let mut live = parents.clone();
+    live.retain(|parent| {
+        let counted =
+            parent.backends.filter(|own| !own.has_others && !allows_unready).and_then(|own| own.services.as_ref());
+        counted.is_none_or(|all| {
+            all.iter().any(|name| view.is_external_name(name) || view.endpoints(&view.key.scope, name).ready > 0)
+        })
+    });
+    if live.is_empty() { parents } else { live }
 }
 
 impl<'a> Parent<'a> {
@@ -93,7 +118,7 @@ impl<'a> Parent<'a> {
 /// Returns a Gateway that can see the route; `None` after a finding.
 fn parent<'a, 'v: 'a>(
     view: &mut View<'v>,
-    route: &VirtualService,
+    route: &'a VirtualService,
     name: &'a NamespacedName,
     has_targets: bool,
 ) -> Option<Parent<'a>> {
@@ -120,7 +145,8 @@ fn parent<'a, 'v: 'a>(
         let help = "check its pods and its load balancer; without one, annotate the Gateway with a target";
         view.report(finding.field("spec.gateways").help(help));
     }
-    Some(Parent { name, gateway, annotations, load_balancers })
+    let backends = route.by_gateway.iter().find(|(other, _)| other == name).map(|(_, backends)| backends);
+    Some(Parent { name, gateway, annotations, backends, load_balancers })
 }
 
 /// Returns the addresses of the Ingress in front of a Gateway, and what it means if there are none.
@@ -155,6 +181,11 @@ fn of_services(
     names.retain(|name| name.namespace == first.namespace);
     let (mut addresses, mut why_none) = (Vec::new(), "its Service has no ready endpoint");
     for name in names {
+        let service = view.model.resource(ResourceKind::IstioService, &view.key.scope, name);
+        if view.object.views.is_none() && service.is_some_and(|(object, _)| object.views.is_some()) {
+            let message = format!("the annotation mcdns.io/view of Service {name} does not confine this route");
+            view.report(Diagnostic::new(Reason::IgnoredAnnotation, message).help("annotate the route"));
+        }
         if let Some(RouterFact::IstioService(service)) =
             get(view, ResourceKind::IstioService, name).map(|one| &one.fact)
             && view.endpoints(&view.key.scope, name).ready > 0

@@ -61,6 +61,9 @@ pub struct VirtualService {
     pub export_to: Vec<String>,
     /// The destinations of its rules, except for those that only sidecars apply.
     pub backends: RouteBackends,
+    /// The destinations for each Gateway that applies only some of those rules, and none that delegates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub by_gateway: Vec<(NamespacedName, RouteBackends)>,
     /// The objects that those rules delegate to.
     pub delegates: BTreeSet<NamespacedName>,
 }

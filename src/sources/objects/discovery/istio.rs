@@ -1,11 +1,11 @@
 //! The kinds of Istio, and the Services of its gateways.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     LabelSelector, NamespacedName, Resource, ResourceKind,
     discovery::{
-        Annotations, DiscoveryOptions, IstioGateway, IstioService, RouterFact, RouterObject, SourceKind,
+        Annotations, DiscoveryOptions, IstioGateway, IstioService, RouteBackends, RouterFact, RouterObject, SourceKind,
         VirtualService, normal_host, targets,
     },
 };
@@ -96,6 +96,11 @@ struct Server {
 }
 
 impl Rule {
+    fn applies_to(&self, input: &Input<'_>, gateway: &NamespacedName) -> bool {
+        let lists = self.matches.iter().flatten().map(|one| one.gateways.as_deref().unwrap_or_default());
+        lists.map(|list| list.is_empty() || gateways(input, list).contains(gateway)).max() != Some(false)
+    }
+
     fn is_for_sidecars(&self) -> bool {
         let matches = self.matches.as_deref().unwrap_or_default();
         !matches.is_empty() && matches.iter().all(|one| one.gateways.as_ref().is_some_and(|all| *all == [MESH]))
@@ -110,25 +115,39 @@ fn route(input: &mut Input<'_>, spec: RouteSpec, _: IgnoredAny) -> RouterFact {
     let input = &*input;
     let rules = [spec.http, spec.tls, spec.tcp].into_iter().flatten().flatten();
     let rules: Vec<Rule> = rules.filter(|rule| !rule.is_for_sidecars()).collect();
-    // A single destination gets all traffic, whatever its weight.
-    let backends = rules.iter().filter_map(|rule| rule.route.as_ref()).flat_map(|all| {
-        all.iter().map(move |one| (local_name(input, &one.destination.host), all.len() == 1 || one.weight > Some(0)))
-    });
     let delegates = rules.iter().filter_map(|rule| rule.delegate.as_ref());
     let hosts = spec.hosts.iter().flatten().map(|host| normal_host(split(host).1));
-    let gateways = spec.gateways.iter().flatten().filter(|text| !["", MESH].contains(&text.as_str()));
-    let gateways = gateways.map(|text| match split(text) {
-        (None, name) if let Some(name) = local_name(input, name) => name,
-        (namespace, name) => reference(input, namespace, name),
+    let gateways = gateways(input, spec.gateways.as_deref().unwrap_or_default());
+    let by_gateway = gateways.iter().filter_map(|gateway| {
+        let own: Vec<_> = rules.iter().filter(|rule| rule.applies_to(input, gateway)).collect();
+        let is_narrower = !own.is_empty() && own.len() < rules.len() && own.iter().all(|rule| rule.delegate.is_none());
+        is_narrower.then(|| (gateway.clone(), backends(input, own)))
     });
     let export_to: Option<_> = spec.export_to.iter().flatten().map(|text| one_namespace(input, text)).collect();
     RouterFact::VirtualService(VirtualService {
         hosts: hosts.filter(|host| host.contains('.') && !host.ends_with(".svc.cluster.local")).collect(),
-        gateways: gateways.collect(),
+        by_gateway: by_gateway.collect(),
+        gateways,
         export_to: export_to.unwrap_or_default(),
-        backends: backends.collect(),
+        backends: backends(input, &rules),
         delegates: delegates.map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect(),
     })
+}
+
+fn backends<'r>(input: &Input<'_>, rules: impl IntoIterator<Item = &'r Rule>) -> RouteBackends {
+    // A single destination gets all traffic, whatever its weight.
+    let backends = rules.into_iter().filter_map(|rule| rule.route.as_ref()).flat_map(|all| {
+        all.iter().map(move |one| (local_name(input, &one.destination.host), all.len() == 1 || one.weight > Some(0)))
+    });
+    backends.collect()
+}
+
+fn gateways(input: &Input<'_>, written: &[String]) -> BTreeSet<NamespacedName> {
+    let names = written.iter().filter(|text| !["", MESH].contains(&text.as_str())).map(|text| match split(text) {
+        (None, name) if let Some(name) = local_name(input, name) => name,
+        (namespace, name) => reference(input, namespace, name),
+    });
+    names.collect()
 }
 
 fn gateway(input: &mut Input<'_>, spec: GatewaySpec, _: IgnoredAny) -> RouterFact {

@@ -89,10 +89,25 @@ fn a_virtual_service_gets_the_addresses_of_the_gateways_that_serve_it() {
             ("name: edge", "name: edge, annotations: {dns/target: 192.0.2.6}", "6", ""),
             ("name: edge", "name: edge, annotations: {dns/ingress: alb}", "7", ""),
             ("name: edge", "name: edge, annotations: {dns/ingress: shop/alb}", "", "the Ingress in its annotation"),
+            ("name: proxy,", "name: proxy, annotations: {mcdns.io/view: a},", "1", "does not confine this route"),
             ("name: web", "name: web, annotations: {dns/target: 192.0.2.8}", "8", ""),
             ("name: web", "name: web, annotations: {dns/controller: other}", "", ""),
         ],
     );
+}
+
+#[test]
+fn a_gateway_counts_only_the_backends_of_its_own_rules() {
+    let side = "{apiVersion: networking.istio.io/v1, kind: Gateway, spec: {servers: [{hosts: ['*']}]},
+        metadata: {name: side, namespace: shop, annotations: {external-dns.kubernetes.io/target: 192.0.2.2}}}";
+    let rules = "side], http: [{match: [{gateways: [side]}], route: [{destination: {host: api}}]},
+        {match: [{gateways: [infra/edge]}], ";
+    let mut files = files(&format!("{side}\n---{}", ISTIO.replacen("], http: [{", &format!(", {rules}"), 1)));
+    assert_eq!(octets(&files), "1");
+    files.put("members/ohio/api.yaml", &slice("api", true));
+    assert_eq!(octets(&files), "1 2");
+    files.put("members/ohio/slice.yaml", &slice("web", false));
+    assert_eq!(octets(&files), "2");
 }
 
 #[test]
