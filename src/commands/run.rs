@@ -208,7 +208,8 @@ fn print_summary(facts: &[(&str, String)], state: &State, server: &DnsServer, hi
     let mut lines: Vec<String> = facts.iter().map(|(word, fact)| format!("{word:>7} {fact}")).collect();
     lines[0] = lines[0].replacen("serving", &output.paint(Paint::Strong, "serving"), 1);
     if let Some(address) = server.server().addresses().first() {
-        let digs = state.engine().example_names();
+        let local = state.engine().served().find(|one| one.view().is_none_or(|view| view.has_client(address.ip())));
+        let digs = local.map(|engine| engine.example_names()).unwrap_or_default();
         if !digs.is_empty() {
             lines.push("try:".to_owned());
         }

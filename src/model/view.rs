@@ -9,7 +9,7 @@ use crate::check::shorten;
 /// The annotation that confines an object to the views that it lists.
 pub const VIEW_ANNOTATION: &str = "mcdns.io/view";
 
-/// The views that an object is confined to. Never empty.
+/// The views that an object is confined to.
 pub type ViewNames = Arc<BTreeSet<Arc<str>>>;
 
 /// One entry of `serve.views`.

@@ -282,7 +282,7 @@ pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
     }
     let lacks_views = status["views"].is_array() && stored.is_object() && stored["views"].is_null();
     if let Some(conditions) = status["conditions"].as_array_mut().filter(|_| lacks_views) {
-        let message = "the CRD drops status.views, so a view may fail back early; apply the current CRDs";
+        let message = "the CRD drops status.views, so a new replica may fail back early; apply the current CRDs";
         conditions.push(json!(unmet("ViewsShared", "OutdatedCRD", message)));
     }
     status

@@ -42,9 +42,11 @@ impl<'a> View<'a> {
     }
 
     /// A binding outlasts its deleted template for a moment, in which its names must not appear in other views.
+    /// If the template was never seen, they are in none.
     fn views_without_template(&self) -> Option<ViewNames> {
         let (record, _) = self.output.exports.first().filter(|_| self.key.kind == ResourceKind::KarmadaBinding)?;
-        self.model.discovered.get(record)?.exports().find(|one| one.key == *self.key)?.export.views.clone()
+        let previous = self.model.discovered.get(record).and_then(|all| all.exports().find(|one| one.key == *self.key));
+        previous.map_or_else(|| Some(ViewNames::default()), |one| one.export.views.clone())
     }
 
     /// Returns the Service or Ingress that a ServiceExport or a binding stands for.

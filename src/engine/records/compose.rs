@@ -10,7 +10,7 @@ use mcdns_answer::Entry;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::check::Reason;
 
-use super::{claims::Claimant, compute::Wanted, engine::Published, zones::ZoneInfo};
+use super::{claims::Claimant, compute::Wanted, engine::Published, views::Presence, zones::ZoneInfo};
 
 /// The part of a name that has one owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +46,16 @@ pub(crate) enum Holder<'a> {
 }
 
 impl Holder<'_> {
+    /// Whether it is a record without an address in the view.
+    pub(crate) fn is_absent(self) -> bool {
+        matches!(self, Self::Record(claimant) if claimant.presence != Presence::Present)
+    }
+
+    /// Whether it leaves its slot to the DNSEndpoints of a namespace.
+    pub(crate) fn yields_to(self, namespace: &str) -> bool {
+        self.is_absent() && matches!(self, Self::Record(claimant) if *claimant.key().name.namespace == *namespace)
+    }
+
     /// The reason of a finding about a name that this holds.
     pub(crate) fn reason(self) -> Reason {
         if matches!(self, Self::Zone) { Reason::NameReserved } else { Reason::NameClaimed }

@@ -136,7 +136,9 @@ impl Engine {
     fn explain_name(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
         let zone = self.zones.zone_of(name).map(|index| &self.zones.list[index]);
         let published = self.published();
-        let winner = published.winner(name);
+        let winner = published
+            .winner(name)
+            .filter(|one| self.is_present(&one.claimant().key()) || self.endpoints_at(name).is_none());
         let losers = self.losers(name, winner.as_ref());
         let apex = zone.map(|zone| zone.apex.clone());
         let mut explanation = Explanation {

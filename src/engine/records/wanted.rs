@@ -197,7 +197,7 @@ impl Engine {
         if let Some(winner) = published.winner(owner) {
             let family = matches!(winner, Winner::Family(_));
             let key = winner.claimant().key();
-            if !has_addresses {
+            if !has_addresses || !self.is_present(&key) {
                 let what = if family { "empty level" } else { "alias" };
                 let reason = endpoints.unwrap_or_else(|| format!("{key}: {what}"));
                 return (Some(key), Vec::new(), reason);

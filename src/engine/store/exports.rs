@@ -43,13 +43,6 @@ pub(crate) struct SharedHost {
     pub(crate) pooled: Discovered,
 }
 
-impl Exported {
-    /// The export that counts among those of one cluster: one that is not placed, else the first that has addresses.
-    pub(super) fn first<'a>(exports: impl Iterator<Item = &'a Self>) -> Option<&'a Self> {
-        exports.min_by_key(|Self { export, .. }| (export.is_placed, export.addresses.is_empty()))
-    }
-}
-
 impl Discovered {
     pub(crate) fn exports(&self) -> impl Iterator<Item = &Exported> {
         self.clusters.values().flatten()
@@ -65,9 +58,10 @@ impl Discovered {
         self.exports().map(|one| one.export.ttl).filter(|ttl| *ttl != 0).min().unwrap_or(0)
     }
 
-    /// The export that counts in a cluster.
+    /// The export that counts in a cluster: one that is not placed, else the first that has addresses.
     pub(crate) fn in_cluster(&self, cluster: &ClusterName) -> Option<&Exported> {
-        Exported::first(self.clusters.get(cluster)?.iter())
+        let exports = self.clusters.get(cluster)?.iter();
+        exports.min_by_key(|Exported { export, .. }| (export.is_placed, export.addresses.is_empty()))
     }
 
     pub(crate) fn insert(&mut self, exported: Exported) {

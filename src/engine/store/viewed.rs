@@ -14,7 +14,7 @@ use mcdns_model::{
     view::{View, ViewNames},
 };
 
-use super::{Discovered, Exported, Model, SharedHost};
+use super::{Discovered, Exported, Lookup, Model, SharedHost};
 use crate::shared::Shared;
 
 /// The model, with the view that its workloads are read in.
@@ -63,8 +63,22 @@ impl ViewedModel {
 
     /// Like [`Discovered::in_cluster`], among the exports in the view.
     pub(crate) fn export_of<'d>(&self, discovered: &'d Discovered, cluster: &ClusterName) -> Option<&'d Exported> {
+        if self.view.is_none() {
+            return discovered.in_cluster(cluster);
+        }
         let exports = discovered.clusters.get(cluster).filter(|exports| self.admits_all(exports))?.iter();
-        Exported::first(exports.filter(|one| !one.export.is_placed || !self.excludes(&one.export.addresses)))
+        let exports = exports.filter(|one| !one.export.is_placed || !self.excludes(&one.export.addresses));
+        // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
+        exports.min_by_key(|Exported { export, .. }| {
+            let is_inside = self.has_any(&export.addresses) == Some(true);
+            let may_be_inside = is_inside || Target::all_in(&export.addresses).iter().any(|one| self.is_unread(one));
+            (export.is_placed, !is_inside, !may_be_inside, export.addresses.is_empty())
+        })
+    }
+
+    /// Whether a target is a host name that no resolver has answered for.
+    pub(crate) fn is_unread(&self, target: &Target) -> bool {
+        matches!(target, Target::HostName(host) if self.addresses_of(host) == Lookup::Unread)
     }
 
     /// Removes the addresses outside the view from an RRset; `None` if no record is left.

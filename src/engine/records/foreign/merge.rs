@@ -60,7 +60,8 @@ pub(super) fn merge<'a>(
         let (entry, slot) = (&declared.entry, super::slot_of(&declared.entry));
         let is_cname_alias = entry.is_alias && entry.written_type == RecordType::CNAME;
         let set = (if is_cname_alias { RecordType::A } else { entry.written_type }, &*entry.routing.set_identifier);
-        let taken = taken.iter().find(|(other, _)| other.excludes(slot)).map(|(_, holder)| Note::Taken(*holder));
+        let mut taken = taken.iter().filter(|(_, holder)| !holder.yields_to(&declared.object.name.namespace));
+        let taken = taken.find(|(other, _)| other.excludes(slot)).map(|(_, holder)| Note::Taken(*holder));
         let beside_cname = || {
             let first = merged
                 .accepted
@@ -78,7 +79,7 @@ pub(super) fn merge<'a>(
         slots.entry(slot).or_default().push(declared);
         merged.accepted.push(declared);
     }
-    let is_shared = !taken.is_empty() || slots.len() > 1;
+    let is_shared = taken.iter().any(|(_, holder)| !holder.is_absent()) || slots.len() > 1;
     for entries in slots.into_values() {
         merged.serve(&fits, entries, is_shared);
     }

@@ -49,7 +49,7 @@ impl Engine {
     /// For `explain`: the DNSEndpoints that share `name` with something else, and why entries for it are not served.
     pub(in crate::records) fn endpoint_hints(&self, name: &OwnerName) -> Vec<String> {
         let published = self.published();
-        let is_shared = published.is_reserved(name) || published.winner(name).is_some();
+        let is_shared = published.is_reserved(name) || self.owner_of(name).is_some_and(|owner| self.is_present(&owner));
         let sharing = self.endpoints_at(name).filter(|_| is_shared);
         let own = self.foreign.objects.values().flat_map(|object| &object.findings);
         let own = own.filter(|(about, _)| about.as_ref() == Some(name)).map(|(_, finding)| finding.clone());
@@ -93,6 +93,10 @@ fn describe(name: &OwnerName, declared: &Declaration, note: Note<'_>) -> Diagnos
     let finding = |reason: Reason, severity, message: String| Diagnostic::new(reason, message).with_severity(severity);
     let for_publishers = "Route 53 and webhook publishers get the entry as it is written";
     match note {
+        Note::Taken(holder) if holder.is_absent() => {
+            Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}"))
+                .help("confine that object to its own views with the annotation mcdns.io/view")
+        }
         Note::Taken(holder) => Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}"))
             .help("static records come first, then records, then DNSEndpoints; A and AAAA have one owner, and a CNAME excludes other types"),
         Note::Overridden(first, why) if first.object == declared.object => {

@@ -67,6 +67,8 @@ pub(crate) struct Evaluation {
     pub(super) backends: BTreeSet<NamespacedName>,
     /// Whether a level that has lost one address family takes it from the level above.
     pub(super) falls_back: bool,
+    /// Whether a view may have left out pools.
+    pub(super) is_partial: bool,
     /// When the result changes without any input.
     pub(super) deadline: Option<Timestamp>,
 }
@@ -108,6 +110,13 @@ impl Evaluation {
     /// This server's decision for the answers that drains have not moved.
     pub(crate) fn own(&self) -> &Decision {
         self.stages.last().map_or(&self.published, |(_, decision)| decision)
+    }
+
+    /// Whether a tier other than the first is active. Tiers that have no pool in a view have not failed there.
+    pub(super) fn is_failed_over(&self) -> bool {
+        let mut active = self.view.all_tiers().filter_map(|tiers| tiers.active);
+        self.view.is_failed_over(&self.pools)
+            && (!self.is_partial || active.any(|(_, last)| self.pools.iter().any(|pool| pool.tier < last)))
     }
 
     /// Warns of an address family that only standbys have. Clients that prefer it never reach the preferred pools.
@@ -177,6 +186,10 @@ impl<'a> Context<'a> {
         if is_implied {
             self.add_exports(&mut evaluation, workload);
         }
+        let choices = chosen.contributions.iter().map(|one| one.choice);
+        let mut choices = choices.chain(evaluation.pools.iter().map(|pool| pool.eligibility.choice));
+        evaluation.is_partial = self.model.view.is_some()
+            && (workload.shared_host().is_some() || choices.any(|choice| choice == Choice::NotPlaced));
         evaluation.pools.retain(|pool| pool.eligibility.choice != Choice::NotPlaced);
 
         // A standby must not answer only because the primary is unknown. It may if a known primary fails.

@@ -97,7 +97,10 @@ impl<'a> Context<'a> {
             let index = sorted.or_else(|| records.iter().position(|one| one.record == *record));
             index.map(|index| &records[index].view)
         });
-        Some(Governing { name, policy, has_status, published })
+        // An older CRD drops the views. The union's tiers are then only the starting point of this server's own.
+        let lacks_view =
+            status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
+        Some(Governing { name, policy, has_status: has_status && !lacks_view, published })
     }
 
     /// Returns `spec.ttl` of the policy that governs a record.

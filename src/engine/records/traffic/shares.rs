@@ -164,7 +164,7 @@ impl RecordUsage {
             NameState::FailedOpen
         } else if computed.chosen.all_down && !verdicts().any(|verdict| verdict == AddressVerdict::Passing) {
             NameState::AllUnready
-        } else if traffic.is_some_and(|traffic| traffic.view.is_failed_over(&traffic.pools)) {
+        } else if traffic.is_some_and(Evaluation::is_failed_over) {
             NameState::FailedOver
         } else if pools.iter().any(|pool| pool.is_down) {
             NameState::Degraded

@@ -219,13 +219,6 @@ impl Engine {
         }
         // The union of views answers nobody.
         let is_served = self.layers.is_empty();
-        // Tiers that have no pool in a view have not failed there.
-        let lacks_first_tier = self.view().is_some()
-            && evaluation
-                .view
-                .all_tiers()
-                .filter_map(|tiers| tiers.active)
-                .all(|(_, last)| evaluation.pools.iter().all(|pool| pool.tier >= last));
         let (mut probes, mut refused) = (Vec::new(), Vec::new());
         for probe in evaluation.probes() {
             match self.traffic.options.limits.refusal(probe.key.socket_address()) {
@@ -240,7 +233,7 @@ impl Engine {
             kept_failing: evaluation.kept_failing.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
-            failed_over: !lacks_first_tier && evaluation.view.is_failed_over(&evaluation.pools),
+            failed_over: evaluation.is_failed_over(),
             is_notable: evaluation.is_notable(),
             damped: damped.unwrap_or(&evaluation.ready).clone(),
         };

@@ -35,7 +35,6 @@ impl<'a> Context<'a> {
             Lookup::Found(export) => self.model.has_any(export.addresses) == Some(true),
             _ => false,
         };
-        let is_unread = |target: &Target| matches!(target, Target::HostName(host) if self.model.addresses_of(host) == Lookup::Unread);
         if self.model.view.is_none()
             || contributions.iter().any(|one| match one.choice {
                 Choice::NoReadyEndpoint { .. } => is_inside(&one.cluster),
@@ -44,7 +43,7 @@ impl<'a> Context<'a> {
             || computed.traffic.iter().flat_map(|traffic| &traffic.pools).any(|pool| !pool.targets.is_empty())
         {
             Presence::Present
-        } else if contributions.iter().flat_map(|one| &one.targets).any(is_unread) {
+        } else if contributions.iter().flat_map(|one| &one.targets).any(|target| self.model.is_unread(target)) {
             Presence::Unresolved
         } else if contributions.iter().any(|one| one.choice == Choice::NotPlaced) {
             Presence::Elsewhere

@@ -45,10 +45,11 @@ impl Engine {
         all
     }
 
-    /// Returns the findings that exist only because there are views.
+    /// Returns the findings about views and their annotation.
     pub(in crate::records) fn view_findings(&self) -> Vec<Diagnostic> {
         if self.layers.is_empty() {
-            return Vec::new();
+            // An agent only reports the annotation to its servers.
+            return if self.model.reported.is_agent() { Vec::new() } else { self.unknown_view_findings() };
         }
         let mut findings = self.served_findings(|engine| {
             let mut new = Vec::new();
@@ -90,6 +91,12 @@ impl Engine {
         }
         let (known, mut findings) = (|| self.views().iter().map(|view| &*view.name), Vec::new());
         for (key, (object, views)) in annotated {
+            if self.layers.is_empty() && !views.is_empty() {
+                let message = "it has no effect without serve.views, so every client gets these names".to_owned();
+                let finding = at_annotation(Reason::IgnoredAnnotation, message, key, object);
+                findings.push(finding.with_severity(Severity::Warning).help("define the views in the settings"));
+                continue;
+            }
             for name in views.iter().filter(|name| known().all(|other| other != &***name)) {
                 let message = format!("serve.views has no view `{}`", shorten(name));
                 let finding = at_annotation(Reason::InvalidAnnotation, message, key.clone(), object);
@@ -125,7 +132,15 @@ impl Engine {
                 hints.push(if engine.records.contains_key(&key) {
                     format!("{key} has no address in view {view}")
                 } else {
-                    format!("the annotation {VIEW_ANNOTATION} keeps {key} out of view {view}")
+                    let exports = self.model.workload(&key).into_iter().flat_map(Workload::stored_exports);
+                    let own = self.record_object(&key).map(|object| &object.views);
+                    let all = exports.map(|one| &one.export.views).chain(own).flatten();
+                    let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect();
+                    let listed = Vec::from_iter(listed).join(",");
+                    format!(
+                        "the annotation {VIEW_ANNOTATION} keeps {key} out of view {view}; it lists `{}`",
+                        shorten(&listed)
+                    )
                 });
             }
             if let Some(endpoints) = self.endpoints_at(name).filter(|_| !engine.foreign.has(name)) {

@@ -98,3 +98,12 @@ fn a_misplaced_annotation_is_reported(#[case] object: &str, #[case] added: &str,
     files.put(MEMBER, &ISTIO.replacen(object, &format!("{object}, {added}"), 1));
     assert!(files.findings().contains(words), "{}", files.findings());
 }
+
+#[test]
+fn a_binding_is_in_no_view_until_its_template_is_known() {
+    let mut files = Files::with_views(&[SourceKind::Karmada], &VIEWS);
+    files.put("host/web.yaml", KARMADA.split_once("---").expect("two objects").1);
+    assert_eq!(views_with(&files, GLOBAL), [""; 0]);
+    files.put("host/web.yaml", KARMADA);
+    assert_eq!(views_with(&files, GLOBAL), VIEWS);
+}

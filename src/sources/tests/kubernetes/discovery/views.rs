@@ -3,8 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_core::{
-    discovery::SourceKind,
+    discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind},
     dns::{OwnerName, display_rdata},
+    records::{NameServer, Options, ZoneOptions},
 };
 use mcdns_model::{
     HostAddressesFact, NamespacedName, Object, Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
@@ -16,7 +17,7 @@ use proptest::prelude::*;
 use rstest::rstest;
 use serde_json::{Value, json};
 
-use super::files::Files;
+use super::files::{Files, slice};
 
 const HOST: &str = "www.example.com";
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
@@ -218,6 +219,80 @@ fn record_objects_and_endpoints_follow_addresses_and_their_own_annotation() {
     }
     let status = files.engine.status_of(&RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web")));
     assert_eq!(status.expect("a status").conditions[3].message, "1 address in 1 cluster (view internal)");
+}
+
+#[test]
+fn all_names_of_an_import_follow_its_addresses() {
+    let cluster_set = Some(ClusterSetOptions { zone: owner("clusterset.local"), cluster: "ohio".into() });
+    let sources = [SourceKind::ClusterSet].into();
+    let mut files = Files::with(DiscoveryOptions { sources, cluster_set, ..DiscoveryOptions::default() });
+    files.restart(&views());
+    for (address, expected) in [("10.0.0.1", [true, false]), ("192.0.2.1", [false, true])] {
+        let import = json!({
+            "apiVersion": "multicluster.x-k8s.io/v1beta1", "kind": "ServiceImport",
+            "metadata": {"name": "web", "namespace": "shop"},
+            "spec": {"type": "ClusterSetIP", "ips": [address], "ports": [{"name": "http", "port": 80}]},
+        });
+        files.put("members/ohio/web.json", &import.to_string());
+        for name in ["web.shop.svc.clusterset.local", "_http._tcp.web.shop.svc.clusterset.local"].map(owner) {
+            let exists = files.engine.served().map(|one| one.wanted_name(&owner("clusterset.local"), &name).is_some());
+            assert_eq!(exists.collect::<Vec<_>>(), expected, "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_view_lists_its_own_name_servers_or_else_all() {
+    let mut files = world();
+    for (second, expected) in [("192.0.2.2", ["", "192.0.2.2"]), ("10.0.0.2", ["10.0.0.2"; 2])] {
+        let servers = [("a.example.com", "10.0.0.1"), ("b.example.com", second)].map(|(name, address)| NameServer {
+            name: owner(name),
+            addresses: vec![address.parse().expect("an address")],
+        });
+        let zones = vec![ZoneOptions { name_servers: servers.into(), ..ZoneOptions::new(owner("example.com")) }];
+        files.engine.replace_options(Options { zones, ..Options::default() }, Some(files.now));
+        assert_eq!(at(&files, "b.example.com"), expected);
+        assert_eq!(
+            at(&files, "example.com").map(|apex| apex.contains("b.example")),
+            expected.map(|one| !one.is_empty())
+        );
+    }
+}
+
+#[rstest]
+#[case("shop", "cdn.test.")]
+#[case("other", "")]
+fn a_dns_endpoint_of_the_same_namespace_fills_the_other_view(#[case] namespace: &str, #[case] public: &str) {
+    let mut files = world();
+    put(&mut files, &format!("ohio/Service/{namespace}/web"), "10.0.0.1", "");
+    let entries = format!("endpoints: [{{dnsName: {HOST}, recordType: CNAME, targets: [cdn.test]}}]");
+    put_host(&mut files, "externaldns.k8s.io", "DNSEndpoint", "public", &entries);
+    assert_eq!(at(&files, HOST), ["10.0.0.1", public]);
+    assert_finding(&files, "confine that object", public.is_empty());
+    files.restart(&[]);
+    assert_finding(&files, "it has no effect without serve.views", true);
+}
+
+#[test]
+fn a_router_without_addresses_does_not_displace_that_of_another_view() {
+    let mut files = Files::new(&[SourceKind::OpenShiftRoutes]);
+    files.restart(&views());
+    let routers = ["inner", "outer"].map(|name| {
+        json!({
+            "host": HOST, "routerName": name, "routerCanonicalHostname": format!("{name}.lb.test"),
+            "conditions": [{"type": "Admitted", "status": "True"}],
+        })
+    });
+    let route = json!({
+        "apiVersion": "route.openshift.io/v1", "kind": "Route", "metadata": {"name": "web", "namespace": "shop"},
+        "spec": {"host": HOST, "to": {"kind": "Service", "name": "web"}}, "status": {"ingress": routers},
+    });
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    files.put("members/ohio/route.json", &route.to_string());
+    resolve(&mut files, "inner.lb.test", &[]);
+    assert_eq!(at(&files, HOST), ["unsettled"; 2]);
+    resolve(&mut files, "outer.lb.test", &["192.0.2.1"]);
+    assert_eq!(at(&files, HOST), ["", "192.0.2.1"]);
 }
 
 proptest! {
