@@ -220,3 +220,13 @@ async fn every_listed_server_has_glue_whatever_is_wanted_or_refused() {
     zone.converge(&servers(&[NS1]), Scope::Zone, Timestamp(0).plus_seconds(7200)).await;
     assert_eq!(place.lines(), DELEGATED);
 }
+
+#[tokio::test]
+async fn names_of_the_parent_fail_over_until_the_delegated_zone_exists() {
+    let place = Place::new();
+    for data in ["A 192.0.2.1", "A 192.0.2.2", "CNAME www.example.com."] {
+        let source = Source(None, wishes(&[&format!("app.gslb 60 {data}"), "www 60 A 192.0.2.80"]));
+        publish(&mut start(&place, &[APEX], false), &source).await;
+        assert_eq!(place.lines()[0], format!("app.gslb.example.com. {data}"));
+    }
+}

@@ -56,9 +56,15 @@ impl PublishedZone {
                 }
                 Some(wanted) => planner.plan(&wanted),
                 None => {
-                    // The parent may define these names. Their conditions and drains must not count them as published.
+                    // Until there is a cut, the parent answers for its names below it, so they must still fail over.
+                    let existing = current.names.get(cut).into_iter().flat_map(Standing::all_sets);
+                    let is_cut = !name_servers(existing.map(|(set, _)| set)).is_empty();
+                    let below = ordinary.iter().filter(|one| one.owner().is_at_or_below(cut));
+                    let (written, waiting): (Vec<_>, Vec<_>) = below.partition(|one| !is_cut && one.after().is_some());
+                    changes.extend(written.into_iter().cloned());
+                    // Conditions and drains must not count the others as published.
                     let waiting =
-                        ordinary.iter().filter(|one| one.owner().is_below(cut) && !one.changed_families().is_empty());
+                        waiting.into_iter().filter(|one| one.owner() != cut && !one.changed_families().is_empty());
                     let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
                     skipped.extend(waiting.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }));
                     refusal("the zone is not served; add its Domain, or correct `delegate`")

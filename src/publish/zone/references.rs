@@ -42,7 +42,8 @@ pub(super) struct References<'a> {
 impl<'a> References<'a> {
     /// The name that has to change first.
     pub(super) fn blocker(&self, change: &Change) -> Option<OwnerName> {
-        if let Some(cut) = self.zone.cuts.above(change.owner()) {
+        // A delegation writes no references.
+        if let Some(cut) = self.zone.cuts.above(change.owner()).filter(|_| new_references(change).next().is_none()) {
             return self.delegation_blocker(cut, change);
         }
         if is_removal(change) {
