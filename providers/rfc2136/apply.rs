@@ -129,6 +129,7 @@ impl Rfc2136 {
         }
         let write = Write::begin(&*batch.leadership).await?;
         let mut update = self.fenced(&batch.apex, &write)?;
+        self.require_claim(&batch.apex, &mut update).await?;
         for name in to_unsign {
             update.delete(name, RecordType::RRSIG);
             update.delete(name, RecordType::NSEC);
@@ -140,6 +141,7 @@ impl Rfc2136 {
         if response.is_ok() {
             write.confirm();
         } else if response.is_conflict() {
+            self.doubt_claim(&batch.apex);
             write.check().await?;
         }
         Ok(response)

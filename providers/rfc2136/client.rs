@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_TRANSFER: usize = 512 << 20;
 
 pub(crate) struct Client {
-    server: SocketAddr,
+    pub(crate) server: SocketAddr,
     key: OwnerName,
     keys: Keys,
     /// The server's zone for each published apex, which may lie below the zone's own.

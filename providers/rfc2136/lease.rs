@@ -76,10 +76,13 @@ impl LeaseStore for Rfc2136 {
         swap: &'a Swap,
     ) -> BoxFuture<'a, Result<Option<String>, PublishError>> {
         Box::pin(async move {
-            let response = self.client.update(apex, &self.swap(apex, swap)?).await?;
+            let mut update = self.swap(apex, swap)?;
+            self.require_claim(apex, &mut update).await?;
+            let response = self.client.update(apex, &update).await?;
             if response.is_ok() {
                 Ok(None)
             } else if response.is_conflict() {
+                self.doubt_claim(apex);
                 Err(PublishError::Conflict { words: "the lease has changed, or its name has a CNAME".to_owned() })
             } else {
                 Err(self.client.error(apex, "the update of the lease", &response))

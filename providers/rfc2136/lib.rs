@@ -9,6 +9,7 @@
 //! This crate is internal to mcdns and no interface.
 
 mod apply;
+mod claim;
 mod client;
 mod edit;
 mod lease;
@@ -33,6 +34,7 @@ use mcdns_publish::{
 };
 use serde_json::Value;
 
+pub use claim::View;
 use client::Client;
 pub use settings::{HELP as SETTINGS_HELP, overlap};
 pub use tsig::{Key, Keys};
@@ -53,13 +55,19 @@ pub fn publisher(
     manager: &ManagerId,
     section: &Value,
     keys: Keys,
+    view: Option<&View<'_>>,
 ) -> Result<Arc<dyn Publisher>, Vec<String>> {
+    let others = view.into_iter().flat_map(|view| &view.others);
+    let mut other_views: Vec<_> = others
+        .filter_map(|(apex, section)| Some((apex.clone(), settings::read(section, manager, keys.clone()).ok()?.0)))
+        .collect();
     let (client, registry) = settings::read(section, manager, keys)?;
+    other_views.retain(|(_, other)| other.server == client.server);
     // The ownership record of a DNAME would lie below it, where no record may be (RFC 6672 section 2.4).
     let types = ownable_types().filter(|one| *one != RecordType::DNAME);
     let capabilities = Capabilities { max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
-    let (name, zones) = (name.to_owned(), zones.to_vec());
-    Ok(Arc::new(Rfc2136 { name, zones, capabilities, registry, client, seen: Mutex::default() }))
+    let (name, zones, view) = (name.to_owned(), zones.to_vec(), view.map(|view| view.name.to_owned()));
+    Ok(Arc::new(Rfc2136 { name, zones, capabilities, registry, client, view, other_views, seen: Mutex::default() }))
 }
 
 struct Rfc2136 {
@@ -68,6 +76,9 @@ struct Rfc2136 {
     capabilities: Capabilities,
     registry: TxtRegistry,
     client: Client,
+    view: Option<String>,
+    /// How the publishers of other views reach their apexes at this server.
+    other_views: Vec<(OwnerName, Client)>,
     seen: Mutex<BTreeMap<OwnerName, Seen>>,
 }
 
@@ -77,6 +88,7 @@ struct Seen {
     foreign: edit::ForeignSets,
     /// The lease as stored, because a prerequisite must match a damaged one too.
     lease: Option<RecordSet>,
+    is_claimed: bool,
 }
 
 impl Seen {
@@ -136,7 +148,9 @@ impl Publisher for Rfc2136 {
 
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
         Box::pin(async move {
-            let zone = self.registry.read(apex, wire::sets(self.client.transfer(apex).await?));
+            let sets: Vec<_> = wire::sets(self.client.transfer(apex).await?).collect();
+            self.check_claim(apex, &sets).await?;
+            let zone = self.registry.read(apex, sets);
             let mut seen = self.seen();
             let seen = seen.entry(apex.clone()).or_default();
             seen.foreign.clear();

@@ -30,6 +30,9 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
         None => ask(arguments, settings)?,
     };
     output.print(&answer.text)?;
+    if arguments.directory.is_none() && !arguments.apply && !settings.publish.value.to.is_empty() {
+        output.say("this plan uses the running server's settings; to review others: mcdns plan DIR --settings FILE");
+    }
     for failed in &answer.failed {
         output.say(failed);
     }

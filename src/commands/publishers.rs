@@ -38,7 +38,7 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
             findings.push(refusal(&one.provider, &why).field(format!("publish.to[{index}].delegate")));
             continue;
         }
-        match publisher(one, manager, keys) {
+        match publisher(one, manager, keys, settings) {
             Ok(publisher) => {
                 if let Some(registry) = publisher.registry() {
                     registry.delegate(settings.delegated_zones(&one.name));
@@ -75,6 +75,7 @@ fn publisher(
     settings: &DestinationSettings,
     manager: &ManagerId,
     keys: &PublisherKeys,
+    all: &Settings,
 ) -> Result<Arc<dyn Publisher>, Vec<String>> {
     match settings.provider.word {
         "memory" => {
@@ -84,11 +85,24 @@ fn publisher(
         "etcd" => mcdns_etcd::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
         "route53" => mcdns_route53::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
         "rfc2136" => {
-            mcdns_rfc2136::publisher(&settings.name, &settings.zones, manager, &settings.provider.value, keys.lookup())
+            let (section, view) = (&settings.provider.value, rfc2136_view(all, &settings.name));
+            mcdns_rfc2136::publisher(&settings.name, &settings.zones, manager, section, keys.lookup(), view.as_ref())
         }
         "webhook" => mcdns_webhook::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
         word => Err(vec![format!("the provider {word} is not available in this version")]),
     }
+}
+
+fn rfc2136_view<'a>(settings: &'a Settings, publisher: &str) -> Option<mcdns_rfc2136::View<'a>> {
+    let (name, mut others) = (settings.publisher_view(publisher)?, Vec::new());
+    for other in &settings.publish.value.to {
+        if other.provider.word == "rfc2136" && settings.publisher_view(&other.name) != Some(name) {
+            let parents = settings.delegated_zones(&other.name).iter().map(|zone| parent(zone, &other.zones));
+            let apexes: BTreeSet<_> = parents.chain(other.zones.iter().cloned()).collect();
+            others.extend(apexes.into_iter().map(|apex| (apex, &other.provider.value)));
+        }
+    }
+    Some(mcdns_rfc2136::View { name, others })
 }
 
 /// Zones of other entries that are published to the same system as this one.

@@ -4,10 +4,11 @@
 
 mod plan;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_engine::Engine;
+use mcdns_model::view::{AddressRange, View};
 
 pub(crate) use self::plan::{Planner, addresses, name_servers};
 use crate::{Destination, Publisher, ownership::TxtRegistry};
@@ -44,8 +45,7 @@ impl Delegation {
             {
                 let unread = unread.filter(|_| wanted.record.is_some());
                 doubt = doubt.or(wanted.unsettled).or(unread.map(|part| format!("{part} could not be read yet")));
-                glue = wanted.rrsets;
-                glue.retain(|rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA));
+                glue.extend(wanted.rrsets.iter().filter_map(|rrset| usable_glue(engine, rrset)));
             }
             servers.insert(server, glue);
         }
@@ -72,6 +72,22 @@ impl Cuts {
     pub(crate) fn above(&self, name: &OwnerName) -> Option<&OwnerName> {
         self.zones.iter().find(|zone| name.is_at_or_below(zone))
     }
+}
+
+/// The addresses of an RRset that the parent's clients can reach. The zone itself falls back to others.
+fn usable_glue(engine: &Engine, rrset: &Rrset) -> Option<Rrset> {
+    let public = View { name: "public".into(), clients: None, addresses: Some(vec![AddressRange::Public]) };
+    let is_usable = |address: IpAddr| {
+        (!address.to_canonical().is_loopback() || engine.traffic_options().limits.allow_loopback)
+            && (public.has_address(address) || engine.view().is_none_or(|view| view.has_address(address)))
+    };
+    let address = |data: &[u8]| match rrset.record_type {
+        RecordType::A => <[u8; 4]>::try_from(data).ok().map(IpAddr::from),
+        RecordType::AAAA => <[u8; 16]>::try_from(data).ok().map(IpAddr::from),
+        _ => None,
+    };
+    let data: Vec<_> = rrset.data().iter().filter(|data| address(data).is_some_and(is_usable)).cloned().collect();
+    (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
 }
 
 /// The zones that a publisher delegates.

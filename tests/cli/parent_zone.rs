@@ -1,6 +1,9 @@
 //! `delegate` with a directory and a BIND parent: what the commands and the console show.
 
-use std::fs;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use support::primary::{KEY_SETTINGS, Kind, Primary};
 
@@ -17,11 +20,7 @@ fn until_page_has(program: &Program, path: &str, part: &str) {
     });
 }
 
-#[test]
-fn a_manual_delegation_is_reported_adopted_and_followed() {
-    let bind = Primary::start(Kind::Bind, &[(PARENT, "gslb.eu NS ns1.gslb.eu\nns1.gslb.eu A 127.0.0.9\n")]);
-    let scratch = Scratch::new();
-    let (directory, file) = (scratch.path("federation"), scratch.path("settings.yaml"));
+fn write_domain(directory: &Path) -> PathBuf {
     let domain = directory.join("host/domain.yaml");
     fs::create_dir_all(directory.join("host")).expect("a directory");
     let object = format!(
@@ -29,8 +28,17 @@ fn a_manual_delegation_is_reported_adopted_and_followed() {
          metadata: {{name: galactic, namespace: kube-federation-system}}\ndomain: {ZONE}\nnameServer: ns1.{ZONE}\n"
     );
     fs::write(&domain, object).expect("written");
+    domain
+}
+
+#[test]
+fn a_manual_delegation_is_reported_adopted_and_followed() {
+    let bind = Primary::start(Kind::Bind, &[(PARENT, "gslb.eu NS ns1.gslb.eu\nns1.gslb.eu A 127.0.0.9\n")]);
+    let scratch = Scratch::new();
+    let (directory, file) = (scratch.path("federation"), scratch.path("settings.yaml"));
+    let domain = write_domain(&directory);
     let settings = format!(
-        "version: 1\nserve: {{advertise: [127.0.0.53, '::1'], keys: [{KEY_SETTINGS}]}}\n\
+        "version: 1\nallowLoopbackTargets: true\nserve: {{advertise: [127.0.0.53, '::1'], keys: [{KEY_SETTINGS}]}}\n\
          publish: {{manager: prod, to: [{{name: bind, delegate: [{ZONE}], adopt: false, rfc2136: {}}}]}}\n",
         bind.section()
     );
@@ -62,4 +70,28 @@ fn a_manual_delegation_is_reported_adopted_and_followed() {
     let serial = bind.serial(PARENT);
     until_page_has(&Program::run_with(&arguments), &explain, "Published");
     assert_eq!(bind.serial(PARENT), serial);
+}
+
+#[test]
+fn unreachable_addresses_do_not_replace_glue() {
+    let bind = Primary::start(Kind::Bind, &[(PARENT, "gslb.eu NS ns1.gslb.eu\nns1.gslb.eu A 192.0.2.9\n")]);
+    let scratch = Scratch::new();
+    let (directory, file) = (scratch.path("federation"), scratch.path("settings.yaml"));
+    write_domain(&directory);
+    for (advertise, view, expected) in [
+        ("127.0.0.1, '::1'", "private", "no address for glue"),
+        ("10.0.0.53, 'fd00::53'", "public", "no address for glue"),
+        ("127.0.0.1, 10.0.0.53", "private", "A 10.0.0.53"),
+        ("192.0.2.53", "private", "A 192.0.2.53"),
+    ] {
+        let settings = format!(
+            "version: 1\nserve: {{advertise: [{advertise}], keys: [{KEY_SETTINGS}], views: [{{name: v, addresses: [{view}]}}]}}\n\
+             publish: {{manager: prod, to: [{{name: bind, delegate: [{ZONE}], view: v, adopt: true, rfc2136: {}}}]}}\n",
+            bind.section()
+        );
+        fs::write(&file, settings).expect("written");
+        let output = run(&["plan", text(&directory), "--settings", text(&file)]);
+        assert!(output.stdout.contains(expected) && !output.stdout.contains("127.0.0.1"), "{}", output.told());
+        assert_eq!(output.stdout.contains("glue for gslb"), expected.starts_with("A "), "{}", output.told());
+    }
 }

@@ -62,7 +62,9 @@ fn what_is_served_is_published_and_what_changes_follows() {
     until_in_sync(&program);
     let names = metric(&program, "mcdns_publish_names").expect("a metric");
     assert!(names > 10.0, "{names}");
-    let plan = fixture.plan(&program, &[]).expect_code(0).stdout;
+    let output = fixture.plan(&program, &[]).expect_code(0);
+    assert!(output.stderr.contains("uses the running server's settings"), "{}", output.told());
+    let plan = output.stdout;
     assert!(plan.contains("0 to create, 0 to replace, 0 to delete"), "{plan}");
     let before = metric(&program, "mcdns_publish_changes_total").expect("a metric");
     edit(&fixture.scratch.path("federation/hosts"), "192.0.2.41 ", "192.0.2.101 ");

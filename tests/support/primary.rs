@@ -24,6 +24,8 @@ pub const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
 pub const SECRET_BASE64: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 /// Its entry in `serve.keys`, as JSON or YAML.
 pub const KEY_SETTINGS: &str = r#"{"name": "publisher", "secret": "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}"#;
+/// BIND also accepts this key, which has the same secret.
+pub const SECOND_KEY: &str = "second";
 /// BIND refuses updates of this label below each apex.
 pub const FORBIDDEN: &str = "forbidden";
 
@@ -49,6 +51,8 @@ pub struct Options {
     pub signed: bool,
     /// BIND and Knot allow no update.
     pub read_only: bool,
+    /// BIND has a view with its own copy of the zones for [`SECOND_KEY`].
+    pub views: bool,
 }
 
 /// A running server, which ends when it is dropped.
@@ -103,12 +107,18 @@ impl Primary {
         let (ip, port, script) =
             (self.address.ip(), self.address.port(), tempfile::NamedTempFile::new().expect("a file"));
         fs::write(&script, format!("server {ip} {port}\nzone {apex}\n{}\nsend\n", lines.trim())).expect("written");
-        output(command(self.folder.path(), "nsupdate", &["-v", "-y", &key()]).arg(script.path())).expect("updated");
+        output(command(self.folder.path(), "nsupdate", &["-v", "-y", &key(KEY_NAME)]).arg(script.path()))
+            .expect("updated");
     }
 
     /// The zone without its SOA, as sorted lines `name. ttl TYPE data`.
     pub fn records(&self, apex: &str) -> Vec<String> {
-        let mut records = self.dig(&["-y", &key(), apex, "AXFR"]);
+        self.records_for(KEY_NAME, apex)
+    }
+
+    /// Like [`Primary::records`], in the view of a key.
+    pub fn records_for(&self, key_name: &str, apex: &str) -> Vec<String> {
+        let mut records = self.dig(&["-y", &key(key_name), apex, "AXFR"]);
         assert!(!records.is_empty(), "no transfer of {apex}: {}", self.log());
         records.retain(|record| record.split(' ').nth(2) != Some("SOA"));
         records.sort();
@@ -150,8 +160,8 @@ impl Drop for Primary {
     }
 }
 
-fn key() -> String {
-    format!("hmac-sha256:{KEY_NAME}:{SECRET_BASE64}")
+fn key(name: &str) -> String {
+    format!("hmac-sha256:{name}:{SECRET_BASE64}")
 }
 
 fn bind(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> Command {
@@ -160,16 +170,25 @@ fn bind(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> 
     let mut text = format!(
         "options {{ pid-file none; session-keyfile none; listen-on{used} port {port} {{ {ip}; }};\n\
          listen-on{unused} {{ none; }}; recursion no; notify no; dnssec-validation no; empty-zones-enable no;\n\
-         check-names primary ignore; check-integrity no; allow-transfer {{ key {KEY_NAME}; }}; }};\n\
-         controls {{ }};\nkey {KEY_NAME} {{ algorithm hmac-sha256; secret \"{SECRET_BASE64}\"; }};\n"
+         check-names primary ignore; check-integrity no; allow-transfer {{ key {KEY_NAME}; key {SECOND_KEY}; }}; }};\n\
+         controls {{ }};\nkey {KEY_NAME} {{ algorithm hmac-sha256; secret \"{SECRET_BASE64}\"; }};\n\
+         key {SECOND_KEY} {{ algorithm hmac-sha256; secret \"{SECRET_BASE64}\"; }};\n"
     );
+    let mut zones = String::new();
     for apex in apexes {
-        let policy =
-            format!("update-policy {{ deny {KEY_NAME} name {FORBIDDEN}.{apex} ANY; grant {KEY_NAME} zonesub ANY; }};");
+        let policy = format!("update-policy {{ deny {KEY_NAME} name {FORBIDDEN}.{apex} ANY; grant * zonesub ANY; }};");
         let policy = if options.read_only { "" } else { &policy };
         let signing = if options.signed { "dnssec-policy default;" } else { "" };
-        let _ = writeln!(text, "zone \"{apex}\" {{ type primary; file \"{apex}.zone\"; {policy} {signing} }};");
+        let _ = writeln!(zones, "zone \"{apex}\" {{ type primary; file \"{apex}.zone\"; {policy} {signing} }};");
     }
+    if options.views {
+        for apex in apexes {
+            fs::copy(home.join(format!("{apex}.zone")), home.join(format!("{apex}.second"))).expect("copied");
+        }
+        let second = zones.replace(".zone\"", ".second\"");
+        zones = format!("view second {{ match-clients {{ key {SECOND_KEY}; }}; {second} }}; view first {{ {zones} }};");
+    }
+    text.push_str(&zones);
     fs::write(home.join("named.conf"), text).expect("written");
     command(home, "named", &["-g", "-n", "1", "-c", "named.conf"])
 }

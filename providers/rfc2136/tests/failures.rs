@@ -30,7 +30,7 @@ fn invalid_settings_are_reported_with_their_key() {
         (json!({"server": "[::1]:53", "key": SECRET_BASE64}), "hmac-sha256", "key: serve.keys has no valid key"),
         (json!({"server": "[::1]:53", "key": KEY_NAME}), "hmac-sha1", "key: hmac-sha1 is not supported"),
     ] {
-        let errors = crate::publisher("a", &[], &manager(), &section, keys(algorithm, SECRET)).err().unwrap();
+        let errors = crate::publisher("a", &[], &manager(), &section, keys(algorithm, SECRET), None).err().unwrap();
         assert!(
             matches!(&errors[..], [one] if one.starts_with(expected) && !one.contains(SECRET_BASE64)),
             "{errors:?}"

@@ -33,5 +33,5 @@ fn keys(algorithm: &'static str, secret: &'static [u8]) -> Keys {
 
 fn open(server: SocketAddr, manager: &ManagerId) -> Arc<dyn Publisher> {
     let section = json!({"server": server, "key": KEY_NAME});
-    crate::publisher("primary", &[], manager, &section, keys("hmac-sha256", SECRET)).expect("a publisher")
+    crate::publisher("primary", &[], manager, &section, keys("hmac-sha256", SECRET), None).expect("a publisher")
 }

@@ -13,10 +13,10 @@ use mcdns_publish::{
     lease::record_name,
 };
 use rstest::rstest;
-use support::primary::{FORBIDDEN, Kind, Options, Primary};
+use support::primary::{FORBIDDEN, Kind, Options, Primary, SECRET};
 use tokio::sync::watch;
 
-use super::{APEX, manager, name, open};
+use super::{APEX, keys, manager, name, open};
 
 /// Plans from its last reading, so that a test can change the zone in between.
 pub(super) struct Writer {
@@ -174,4 +174,32 @@ async fn a_child_zone_is_found_over_ipv6() {
     writer.publish(&["www 60 A 192.0.2.1"]).await;
     assert_eq!(writer.publisher.servers(&writer.apex).await, Ok(Some(vec![name("ns.sub.example.com")])));
     assert_ne!(writer.publisher.store(&writer.apex).await, writer.publisher.store(&name(APEX)).await);
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_zone_holds_one_view_until_its_claim_is_deleted(
+    #[values(Kind::Bind, Kind::Knot, Kind::PowerDns)] kind: Kind,
+) {
+    let server = Primary::start(kind, &[(APEX, "* TXT wild")]);
+    let writer = async |view: &str| {
+        let (view, keys) = (crate::View { name: view, others: Vec::new() }, keys("hmac-sha256", SECRET));
+        let publisher = crate::publisher("primary", &[], &manager(), &server.section(), keys, Some(&view)).unwrap();
+        Writer { current: publisher.read(&name(APEX)).await.unwrap(), publisher, apex: name(APEX) }
+    };
+    let leadership: Arc<dyn Leadership> = Arc::new(watch::channel(true).1);
+    let writes = async |writer: &Writer, line: &str| {
+        let before = server.records(APEX);
+        let _ = apply_changes(&*writer.publisher, &writer.apex, &manager(), &leadership, writer.plan(&[line])).await;
+        server.records(APEX) != before
+    };
+    let (public, other_site, internal) = (writer("public").await, writer("public").await, writer("internal").await);
+    assert!(writes(&public, "a 60 A 192.0.2.1").await && writes(&other_site, "b 60 A 192.0.2.2").await);
+    assert!(!writes(&internal, "c 60 A 10.0.0.1").await);
+    let claim = "_mcdns-lease-6754af96-view.example.com";
+    assert!(internal.publisher.read(&name(APEX)).await.unwrap_err().to_string().contains(claim));
+
+    server.update(APEX, &format!("update delete {claim} TXT"));
+    assert!(writes(&internal, "c 60 A 10.0.0.1").await);
+    assert!(!writes(&public, "d 60 A 192.0.2.3").await);
 }

@@ -85,7 +85,9 @@ impl Planner<'_> {
             let problem = if !server.is_at_or_below(self.cut) {
                 self.lacks_address(server).then(|| format!("it has no address in {}; add one there", self.apex))
             } else if glue.is_empty() {
-                Some("it has no address; set serve.advertise, or its addresses in nameServers".to_owned())
+                let why = "it has no address for glue, which excludes loopback addresses and private ones outside the \
+                           publisher's view; set serve.advertise, or its addresses in nameServers";
+                Some(why.to_owned())
             } else {
                 let group = self.translate(server, glue.clone())?;
                 let (change, reasons) = self.plan_name(&group, "glue for", &[RecordType::NS, RecordType::DS]);

@@ -1,0 +1,104 @@
+//! Keeps two views out of one copy of a zone. A TXT record names the view, and every update requires it.
+//!
+//! The first publisher to claim a zone may be the wrong one, so it also checks that no other view's key sees its claim.
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::RecordSet;
+use mcdns_publish::{
+    PublishError,
+    lease::{no_record_name, record_name, to_txt},
+};
+use serde_json::Value;
+
+use crate::{Rfc2136, wire::Update};
+
+/// The view of a publisher.
+#[derive(Debug)]
+pub struct View<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// The apexes that publishers of other views write to, each with that publisher's `rfc2136` section.
+    pub others: Vec<(OwnerName, &'a Value)>,
+}
+
+impl Rfc2136 {
+    /// Claims the zone if necessary, and makes `update` depend on the claim.
+    pub(crate) async fn require_claim(&self, apex: &OwnerName, update: &mut Update) -> Result<(), PublishError> {
+        let Some((name, claim)) = self.claim(apex)? else { return Ok(()) };
+        update.require(&name, RecordType::TXT, Some(&claim));
+        if self.seen().get(apex).is_some_and(|seen| seen.is_claimed) {
+            return Ok(());
+        }
+        let (mut create, mut exists) = (Update::default(), Update::default());
+        create.require(&name, RecordType::TXT, None);
+        create.add(&name, &claim);
+        exists.require(&name, RecordType::TXT, Some(&claim));
+        let response = self.client.update(apex, &create).await?;
+        if !response.is_ok() && !response.is_conflict() {
+            return Err(self.client.error(apex, &format!("the update of {name}"), &response));
+        }
+        if !self.client.holds(apex, &exists).await? {
+            return Err(self.claimed_by_another(&name));
+        }
+        self.check_other_keys(apex, &name, &claim).await?;
+        self.seen().entry(apex.clone()).or_default().is_claimed = true;
+        Ok(())
+    }
+
+    /// Has the claim checked again before the next update.
+    pub(crate) fn doubt_claim(&self, apex: &OwnerName) {
+        self.seen().entry(apex.clone()).or_default().is_claimed = false;
+    }
+
+    /// Fails if a transferred zone is also another view's. Writes nothing.
+    pub(crate) async fn check_claim(
+        &self,
+        apex: &OwnerName,
+        sets: &[(OwnerName, RecordSet)],
+    ) -> Result<(), PublishError> {
+        let Some((name, claim)) = self.claim(apex)? else { return Ok(()) };
+        self.doubt_claim(apex);
+        match sets.iter().find(|(owner, set)| *owner == name && set.record_type == RecordType::TXT) {
+            Some((_, set)) if set.content == claim.content => self.check_other_keys(apex, &name, &claim).await,
+            Some(_) => Err(self.claimed_by_another(&name)),
+            None => Ok(()),
+        }
+    }
+
+    async fn check_other_keys(
+        &self,
+        apex: &OwnerName,
+        name: &OwnerName,
+        claim: &RecordSet,
+    ) -> Result<(), PublishError> {
+        for (_, other) in self.other_views.iter().filter(|(theirs, _)| theirs == apex) {
+            let seen = other.query(name, RecordType::TXT).await?.answer(name, RecordType::TXT);
+            if seen.is_some_and(|set| set.content == claim.content) {
+                let words = format!(
+                    "{} and {other} reach the same copy of {apex}, but publish different views; give each key its own \
+                     view at the server (BIND: match-clients), then delete the TXT record {name}",
+                    self.client
+                );
+                return Err(PublishError::Denied { words });
+            }
+        }
+        Ok(())
+    }
+
+    /// The label begins like the lease's, so that a delegation may hide it too.
+    fn claim(&self, apex: &OwnerName) -> Result<Option<(OwnerName, RecordSet)>, PublishError> {
+        let Some(view) = &self.view else { return Ok(None) };
+        let name = record_name(self.registry.manager(), apex)
+            .and_then(|lease| apex.child(&[lease.labels().next()?, b"-view".as_slice()].concat()).ok());
+        Ok(Some((name.ok_or_else(|| no_record_name(apex))?, to_txt(view.as_bytes()))))
+    }
+
+    fn claimed_by_another(&self, name: &OwnerName) -> PublishError {
+        let words = format!(
+            "at {}, the TXT record {name} reserves the zone for another view; give each key its own view at the server \
+             (BIND: match-clients), or delete that record if the zone is meant to hold this publisher's view",
+            self.client
+        );
+        PublishError::Denied { words }
+    }
+}
