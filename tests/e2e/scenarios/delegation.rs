@@ -15,8 +15,12 @@ fn the_parent_follows_the_linked_sites() {
             let records = bind.records(PARENT).into_iter().map(|record| record.replace(".example.com.", ""));
             records.filter(|record| record.contains("gslb ") && !record.contains(" DS ")).collect::<Vec<_>>().join("; ")
         };
-        let to = json!({"name": "parent", "delegate": [ZONE], "rfc2136": bind.section()});
-        let settings = json!({"serve": {"keys": parse(KEY_SETTINGS)}, "publish": {"manager": "prod", "to": [to]}});
+        let to = json!({"name": "parent", "delegate": [ZONE], "view": "public", "rfc2136": bind.section()});
+        let settings = json!({
+            "serve": {"keys": parse(KEY_SETTINGS), "views": [{"name": "public"}, {"name": "internal"}]},
+            "dnsEndpoints": {"view": "internal"},
+            "publish": {"manager": "prod", "to": [to]},
+        });
         let mut sites =
             Sites::install(&["ohio", "tokyo"], &[], &json!({"domain": {"zone": ZONE}, "settings": settings}));
         let one = "gslb 3600 NS ns1.gslb; ns1.gslb 3600 A 127.1.0.1".to_owned();
@@ -42,6 +46,10 @@ fn the_parent_follows_the_linked_sites() {
                 domains.iter().filter_map(|domain| domain["status"]["conditions"].as_array()).flatten();
             conditions.any(|one| one["type"] == "Published.parent" && one["status"] == "True")
         });
+
+        let confined = json!({"metadata": {"annotations": {"mcdns.io/view": "internal"}}});
+        sites["ohio"].api().patch(kinds::SERVICE, "shop/web", "", &confined);
+        sites["tokyo"].mcdns.until_code(&web, "NXDOMAIN");
 
         sites["tokyo"].kill();
         let ohio = &mut sites["ohio"];
