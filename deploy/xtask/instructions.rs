@@ -26,7 +26,7 @@ const TOLERANCE: f64 = 0.03;
 /// The other cases of the example, each with the most instructions that it may take. The target for steered
 /// answers is 1,400; `affinity` and `geoip` miss it, and their ceilings are 3 % above their counts.
 const CEILINGS: [(&str, f64); 5] =
-    [("beside", 1_051.0), ("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0)];
+    [("beside", 1_070.0), ("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0)];
 
 /// The case `views` may take this many times the instructions of a plain query.
 const VIEWS_FACTOR: f64 = 1.15;

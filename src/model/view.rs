@@ -73,14 +73,26 @@ impl View {
 
 #[inline]
 fn contains(ranges: Option<&[AddressRange]>, address: IpAddr) -> bool {
-    let address = address.to_canonical();
-    ranges.is_none_or(|ranges| {
-        ranges.iter().any(|range| match range {
-            AddressRange::Network(network) => network.contains(&address),
-            AddressRange::Private => is_private(address),
-            AddressRange::Public => !is_private(address),
-        })
-    })
+    ranges.is_none_or(|ranges| ranges.iter().any(|range| range.contains(&address)))
+}
+
+impl AddressRange {
+    // If it is inlined, every query prepares the address for all kinds of ranges, which takes 200 more instructions.
+    #[inline(never)]
+    fn contains(&self, address: &IpAddr) -> bool {
+        match (self, address) {
+            (_, IpAddr::V6(address)) if let Some(address) = address.to_ipv4_mapped() => self.contains(&address.into()),
+            (Self::Network(IpNet::V4(network)), IpAddr::V4(address)) => {
+                (network.addr().to_bits() ^ address.to_bits()).leading_zeros() >= network.prefix_len().into()
+            }
+            (Self::Network(IpNet::V6(network)), IpAddr::V6(address)) => {
+                (network.addr().to_bits() ^ address.to_bits()).leading_zeros() >= network.prefix_len().into()
+            }
+            (Self::Network(_), _) => false,
+            (Self::Private, _) => is_private(*address),
+            (Self::Public, _) => !is_private(*address),
+        }
+    }
 }
 
 fn is_private(address: IpAddr) -> bool {
@@ -150,6 +162,8 @@ mod tests {
     #[test]
     fn a_network_matches_mapped_addresses_and_must_be_exact() {
         assert!(has("10.0.0.0/8", "::ffff:10.0.0.1") && has("10.0.0.1", "10.0.0.1") && !has("::/0", "10.0.0.1"));
+        assert!(has("10.0.0.0/9", "10.127.0.1") && !has("10.0.0.0/9", "10.128.0.1") && has("0.0.0.0/0", "192.0.2.1"));
+        assert!(has("fd00::/8", "fdff::1") && !has("fd00::/8", "fc00::1") && !has("fd00::1", "fd00::"));
         for text in ["10.0.0.1/8", "::ffff:10.0.0.0/104", "Public", ""] {
             assert!(text.parse::<AddressRange>().is_err(), "{text}");
         }
