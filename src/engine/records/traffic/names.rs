@@ -293,12 +293,7 @@ impl Engine {
                 names.extend(table.names().chain(routed).cloned());
             }
             // A name may have changed hands between two records, of which only one was computed again.
-            Affected::Names(affected) if !table.is_empty() || !self.traffic.layer.tracked.is_empty() => {
-                names.extend(affected.iter().cloned());
-            }
-            Affected::Names(affected) => {
-                names.extend(affected.iter().filter(|name| self.foreign.is_routed(name)).cloned());
-            }
+            Affected::Names(affected) => names.extend(affected.iter().cloned()),
         }
         let changes = names.into_iter().map(|name| (self.steered_at(&name), name));
         changes.filter(|(now, name)| now.as_ref() != table.get(name)).map(|(now, name)| (name, now)).collect()

@@ -246,3 +246,20 @@ fn a_region_without_coordinates_is_reported_where_proximity_needs_a_distance() {
     put_service(&mut files, "ohio", "");
     assert_eq!(warned(&files, &london), "");
 }
+
+#[test]
+fn a_name_that_passes_to_a_drained_workload_is_steered() {
+    let mut files = Files::new(&[SourceKind::Labels]);
+    let record = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: IngressDNSRecord,
+        metadata: {name: old, namespace: shop}, spec: {hosts: [a.example.com]}}";
+    files.put("host/record.yaml", record);
+    put_ingress(&mut files, "ohio", "web", &["a.example.com"], OHIO);
+    files.put(
+        "host/drain.yaml",
+        "{apiVersion: mcdns.io/v1alpha1, kind: Drain, metadata: {name: ohio, namespace: kube-federation-system},
+          spec: {cluster: ohio}}",
+    );
+    assert!(files.engine.snapshot().steering().is_empty());
+    files.put("host/record.yaml", &record.replace("a.example", "b.example"));
+    assert!(!files.engine.snapshot().steering().is_empty());
+}
