@@ -129,7 +129,7 @@ impl Read {
     }
 }
 
-/// Like [`load`], with the conditions that [`explain`] needs.
+/// Like [`load()`], with the conditions that [`explain`] needs.
 pub(super) fn load_with_conditions(
     host: &Host,
     settings: &Settings,
