@@ -114,11 +114,17 @@ async fn waiting_connections_give_way_to_probes_and_to_work_in_progress(#[case] 
     assert_eq!(status(&mut send(address, "GET / HTTP/1.1\r\n\r\n").await).await, 200);
     barrier.wait().await;
     assert_eq!(status(&mut working).await, 200);
-    let is_open = |stream: TcpStream| {
-        let read = std::io::copy(&mut stream.into_std().unwrap(), &mut std::io::sink());
-        read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
-    };
-    assert!(flood.into_iter().map(is_open).filter(|open| *open).count() < MAX_CONNECTIONS);
+    let mut flood: Vec<_> = flood.into_iter().map(|stream| stream.into_std().unwrap()).collect();
+    // A client may see the close late. The clock stands still meanwhile, so that no time limit closes a connection.
+    tokio::time::pause();
+    let began = std::time::Instant::now();
+    while flood.len() >= MAX_CONNECTIONS {
+        assert!(began.elapsed() < TRANSFER_LIMIT, "{} connections stay open", flood.len());
+        flood.retain_mut(|stream| {
+            std::io::copy(stream, &mut std::io::sink()).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+        });
+        tokio::task::yield_now().await;
+    }
 }
 
 #[test]
