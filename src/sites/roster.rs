@@ -125,13 +125,14 @@ impl Roster {
 
     /// The sites that may have published names, and whose reports this server lacks.
     ///
-    /// A site counts from its first accepted report. For a server that joins, those that were there before count at once.
+    /// A site counts from its first accepted report. Those that were linked before this one count at once.
     pub fn unreported(&self) -> impl Iterator<Item = (&SiteName, &Peer)> {
         self.peers.iter().filter(|(name, peer)| {
-            let is_earlier = |own: &Link| peer.link.epoch < own.epoch || self.coordinator() == Some(*name);
+            let is_earlier =
+                |own: &Link| peer.link.epoch < own.epoch || self.has_joined() && self.coordinator() == Some(*name);
             peer.report.is_none()
                 && self.is_server()
-                && (peer.link.has_reported || self.has_joined() && self.own_link().is_some_and(is_earlier))
+                && (peer.link.has_reported || self.own_link().is_some_and(is_earlier))
         })
     }
 

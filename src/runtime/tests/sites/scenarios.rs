@@ -138,3 +138,11 @@ fn a_restored_server_learns_of_later_unlinks_and_links_from_the_others() {
         sites.heal();
     }
 }
+
+#[test]
+fn the_first_server_denies_no_name_when_it_is_linked_again_without_contact() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Unlink(OHIO), Step::Isolate(OHIO), Step::Link(OHIO)]);
+    assert_eq!(sites.query(OHIO, "tokyo"), None);
+    sites.heal();
+}
