@@ -37,7 +37,7 @@ impl<'a> View<'a> {
         let views = self.object.views.clone().or_else(inherited);
         for (_, export) in &mut self.output.exports {
             export.ttl = ttl.map_or(export.ttl, i64::from);
-            export.views.clone_from(&views);
+            export.views = views.clone().or(export.views.take());
         }
     }
 

@@ -3,11 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
-    ClusterName, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind,
+    ClusterName, Inventory, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
     discovery::{FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind, targets},
     export::{ClientPolicy, Export},
     traffic::{Failover, Tier, TrafficPolicy, Weights},
+    view::ViewNames,
 };
 
 use super::view::View;
@@ -45,7 +46,10 @@ fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     }
     let field = "spec.ports[].endpoints[]";
     let Ok(host) = gateway(view, cluster).map_err(|finding| view.report(finding.field(field))) else { return };
-    view.export(&workload, Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host))));
+    let export = Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host)));
+    // The ServiceExport of a member may be confined to views, and an import outlasts it for a moment.
+    let is_member = view.cluster(cluster).is_some_and(|fact| fact.inventory != Some(Inventory::Flomesh));
+    view.export(&workload, Export { views: is_member.then(ViewNames::default), ..export });
     report_path(view, cluster, target.path.as_deref(), field);
 }
 

@@ -35,11 +35,14 @@ impl ViewedModel {
 
     /// Whether the annotations of a workload put it in the view in any cluster.
     pub(crate) fn admits_workload(&self, discovered: &Discovered) -> bool {
-        self.view.is_none() || discovered.clusters.values().any(|exports| self.admits_all(exports))
+        self.view.is_none() || discovered.clusters.values().any(|exports| self.admits_all(exports.iter()))
     }
 
-    fn admits_all(&self, exports: &[Exported]) -> bool {
-        exports.iter().all(|one| self.admits(one.export.views.as_ref()))
+    /// Whether the exports of one cluster are in the view. One whose views are unknown follows the others.
+    pub(crate) fn admits_all<'e>(&self, exports: impl Iterator<Item = &'e Exported> + Clone) -> bool {
+        let all = exports.map(|one| one.export.views.as_ref());
+        let is_unknown = |views: Option<&ViewNames>| views.is_some_and(|views| views.is_empty());
+        all.clone().all(|views| self.admits(views) || is_unknown(views) && !all.clone().all(is_unknown))
     }
 
     pub(crate) fn has_address(&self, address: IpAddr) -> bool {
@@ -66,7 +69,7 @@ impl ViewedModel {
         if self.view.is_none() {
             return discovered.in_cluster(cluster);
         }
-        let exports = discovered.clusters.get(cluster).filter(|exports| self.admits_all(exports))?.iter();
+        let exports = discovered.clusters.get(cluster).filter(|exports| self.admits_all(exports.iter()))?.iter();
         let exports = exports.filter(|one| !one.export.is_placed || !self.excludes(&one.export.addresses));
         // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
         exports.min_by_key(|Exported { export, .. }| {

@@ -16,6 +16,8 @@ use crate::{
     store::Lookup,
 };
 
+const UNKNOWN_VIEWS: &str = "because its ServiceExport or template, which may confine it, is missing or unread";
+
 impl Engine {
     /// Adds the view of this engine, if any, to a message.
     pub(in crate::records) fn with_view_name(&self, message: String) -> String {
@@ -137,10 +139,14 @@ impl Engine {
                     let all = exports.map(|one| &one.export.views).chain(own).flatten();
                     let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect();
                     let listed = Vec::from_iter(listed).join(",");
-                    format!(
-                        "the annotation {VIEW_ANNOTATION} keeps {key} out of view {view}; it lists `{}`",
-                        shorten(&listed)
-                    )
+                    if listed.is_empty() {
+                        format!("{key} is not in view {view}, {UNKNOWN_VIEWS}")
+                    } else {
+                        format!(
+                            "the annotation {VIEW_ANNOTATION} keeps {key} out of view {view}; it lists `{}`",
+                            shorten(&listed)
+                        )
+                    }
                 });
             }
             if let Some(endpoints) = self.endpoints_at(name).filter(|_| !engine.foreign.has(name)) {
@@ -157,7 +163,10 @@ impl Engine {
     pub(in crate::records) fn why_excluded(&self, record: &RecordId, cluster: &ClusterName) -> Option<String> {
         let (view, workload) = (&self.view()?.name, self.model.workload(record)?);
         let stored: Vec<_> = workload.stored_exports().filter(|one| one.export.cluster == *cluster).collect();
-        if !stored.iter().all(|one| self.model.admits(one.export.views.as_ref())) {
+        if !self.model.admits_all(stored.iter().copied()) {
+            if stored.iter().all(|one| one.export.views == Some(ViewNames::default())) {
+                return Some(format!("it is in no view, {UNKNOWN_VIEWS}"));
+            }
             return Some(format!("the annotation {VIEW_ANNOTATION} keeps it out of view {view}"));
         }
         let items = match (stored.first(), workload.export_in(cluster)) {

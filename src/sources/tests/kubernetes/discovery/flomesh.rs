@@ -3,7 +3,10 @@
 use mcdns_core::{discovery::SourceKind, dns::OwnerName};
 use rstest::rstest;
 
-use super::files::{Files, answers, clients, slice};
+use super::{
+    files::{Files, answers, clients, slice},
+    view_annotation::{VIEWS, annotated, views_with},
+};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const ERIECANAL: &str = "flomesh.io";
@@ -200,4 +203,26 @@ fn an_invalid_policy_leaves_the_previous_one(#[case] balancing: &str, #[case] ta
     put_policy(&mut files, "c2", balancing, targets);
     assert_finding(&files, field);
     assert_eq!(answers(&files, GLOBAL, 2), "1");
+}
+
+#[test]
+fn an_import_does_not_expose_what_a_member_confines() {
+    let mut files = Files::with_views(&[SourceKind::Flomesh], &VIEWS);
+    for name in ["ohio", "c1"] {
+        files.put(
+            &format!("host/gateway-{name}.yaml"),
+            &cluster(FSM, name, "region: us, gatewayHost: 192.0.2.1", "True"),
+        );
+    }
+    let of_member = import(FSM, &[("ohio", "192.0.2.1")]);
+    files.put("members/ohio/slice.yaml", &slice("web", true));
+    for (objects, expected) in [
+        (format!("{}\n---\n{of_member}", annotated(&export(FSM, "/", VALID), "internal")), &VIEWS[..1]),
+        (of_member.clone(), &[]),
+        (annotated(&of_member, "public"), &VIEWS[1..]),
+        (import(FSM, &[("c1", "192.0.2.1")]), &VIEWS),
+    ] {
+        files.put("members/ohio/web.yaml", &objects);
+        assert_eq!(views_with(&files, GLOBAL), expected, "{objects}: {}", files.findings());
+    }
 }

@@ -26,10 +26,10 @@ const KARMADA: &str = "
  spec: {resource: {apiVersion: v1, kind: Service, namespace: shop, name: web}, clusters: [{name: ohio}]},
  status: {aggregatedStatus: [{clusterName: ohio, applied: true, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}]}}";
 
-const VIEWS: [&str; 2] = ["internal", "public"];
+pub(super) const VIEWS: [&str; 2] = ["internal", "public"];
 
 /// Annotates the first object.
-fn annotated(objects: &str, value: &str) -> String {
+pub(super) fn annotated(objects: &str, value: &str) -> String {
     let objects = if objects.contains("annotations") {
         objects.to_owned()
     } else {
@@ -38,7 +38,7 @@ fn annotated(objects: &str, value: &str) -> String {
     objects.replacen("annotations: {", &format!("annotations: {{mcdns.io/view: {value}, "), 1)
 }
 
-fn views_with(files: &Files, name: &str) -> Vec<&'static str> {
+pub(super) fn views_with(files: &Files, name: &str) -> Vec<&'static str> {
     let name = OwnerName::parse(name).expect("a name");
     let has_name = |view: &&str| {
         files.engine.in_view(Some(view)).expect("a view").snapshot().zones().any(|zone| zone.entry(&name).is_some())
