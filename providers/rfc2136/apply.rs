@@ -1,7 +1,7 @@
 //! Sends a batch in as few updates as possible. A server does not say which record it objects to, so a failed update is
 //! halved until the name is found.
 
-use std::{collections::HashSet, slice};
+use std::collections::HashSet;
 
 use hickory_proto::op::ResponseCode;
 use mcdns_dns::{OwnerName, RecordType};
@@ -21,6 +21,13 @@ const MAX_UPDATE: usize = 48_000;
 enum Task {
     Send,
     Confirm,
+}
+
+/// How an update replaces records by a CNAME.
+#[derive(Clone, Copy, Default)]
+struct Form {
+    has_fallback: bool,
+    unsigns: bool,
 }
 
 impl Rfc2136 {
@@ -94,48 +101,50 @@ impl Rfc2136 {
         for edit in edits {
             edit.require_result(&mut expected);
         }
-        if self.client.holds(&batch.apex, &expected).await? {
-            return Ok(None);
+        if !self.client.holds(&batch.apex, &expected).await? {
+            let words = format!("{} accepts the update, but has other records afterwards", self.client);
+            return Ok(Some(Outcome::Unknown(words)));
         }
-        if let [edit] = edits
-            && let Some(undo) = edit.undo_ignored_cname()
-        {
-            self.send(batch, slice::from_ref(&undo)).await?;
-        }
-        Ok(Some(Outcome::Unknown(format!("{} accepts the update, but has other records afterwards", self.client))))
+        let cleanups: Vec<_> = edits.iter().filter_map(Edit::cleanup).collect();
+        let is_clean = cleanups.is_empty() || self.send(batch, &cleanups).await?.is_ok();
+        Ok((!is_clean).then(|| Outcome::Unknown(format!("{} keeps an old ownership record", self.client))))
     }
 
-    /// Knot ignores a CNAME unless the update also deletes the name's RRSIG and NSEC records. BIND refuses such an update.
+    /// Sends the first form of the update that the server accepts.
+    ///
+    /// Knot ignores a CNAME unless the update also deletes the name's RRSIG and NSEC records, which BIND refuses. A server
+    /// that refuses records beside a CNAME instead of ignoring them needs no [fallback](Edit::write_fallback).
     async fn send(&self, batch: &Batch, edits: &[Edit]) -> Result<Response, PublishError> {
-        let aliases: Vec<_> = edits.iter().filter(|edit| edit.becomes_cname()).map(Edit::owner).collect();
-        if !aliases.is_empty() && self.client.is_signed(&batch.apex).await? {
-            let response = self.send_fenced(batch, edits, &aliases).await?;
-            if !matches!(response.code(), ResponseCode::Refused | ResponseCode::FormErr | ResponseCode::NotImp) {
-                return Ok(response);
+        let may_unsign = edits.iter().any(Edit::becomes_cname) && self.client.is_signed(&batch.apex).await?;
+        let displaces = edits.iter().any(|edit| edit.displaced().next().is_some());
+        for (has_fallback, unsigns) in [(true, true), (true, false), (false, true)] {
+            if (displaces || !has_fallback) && (may_unsign || !unsigns) {
+                let response = self.send_fenced(batch, edits, Form { has_fallback, unsigns }).await?;
+                if !matches!(response.code(), ResponseCode::Refused | ResponseCode::FormErr | ResponseCode::NotImp) {
+                    return Ok(response);
+                }
             }
         }
-        self.send_fenced(batch, edits, &[]).await
+        self.send_fenced(batch, edits, Form::default()).await
     }
 
     /// Sends one update, which fails as a whole if another site holds the lease.
-    async fn send_fenced(
-        &self,
-        batch: &Batch,
-        edits: &[Edit],
-        to_unsign: &[&OwnerName],
-    ) -> Result<Response, PublishError> {
+    async fn send_fenced(&self, batch: &Batch, edits: &[Edit], form: Form) -> Result<Response, PublishError> {
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
         let write = Write::begin(&*batch.leadership).await?;
         let mut update = self.fenced(&batch.apex, &write)?;
         self.require_claim(&batch.apex, &mut update).await?;
-        for name in to_unsign {
+        for name in edits.iter().filter(|edit| form.unsigns && edit.becomes_cname()).map(Edit::owner) {
             update.delete(name, RecordType::RRSIG);
             update.delete(name, RecordType::NSEC);
         }
         for edit in edits {
             edit.write(&mut update);
+            if form.has_fallback {
+                edit.write_fallback(&mut update);
+            }
         }
         let response = self.client.update(&batch.apex, &update).await?;
         if response.is_ok() {
@@ -164,6 +173,7 @@ fn messages(edits: &[Edit]) -> Vec<&[Edit]> {
     for (index, edit) in edits.iter().enumerate() {
         let mut alone = Update::default();
         edit.write(&mut alone);
+        edit.write_fallback(&mut alone);
         if size + alone.size() > MAX_UPDATE || edit.names().any(|name| names.contains(name)) {
             messages.push(&edits[start..index]);
             (names, start, size) = (HashSet::new(), index, 0);

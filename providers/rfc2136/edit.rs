@@ -16,8 +16,12 @@ pub(crate) type ForeignSets = BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>;
 pub(crate) struct Edit {
     /// The name afterwards.
     pub(crate) result: Standing,
-    rrsets: BTreeMap<(OwnerName, RecordType), Transition>,
+    rrsets: Rrsets,
+    /// See [`Edit::cleanup`].
+    deferred: Rrsets,
 }
+
+type Rrsets = BTreeMap<(OwnerName, RecordType), Transition>;
 
 /// `None` means that the RRset does not exist.
 #[derive(Debug, Clone, Default)]
@@ -59,7 +63,8 @@ impl Edit {
             None => foreign.get(owner).cloned().unwrap_or_default(),
         };
         let sets = new.iter().map(|set| (set.clone(), Ownership::Ours)).chain(beside);
-        let mut edit = Self { result: Standing::of_sets(owner.clone(), sets), rrsets: BTreeMap::new() };
+        let mut edit =
+            Self { result: Standing::of_sets(owner.clone(), sets), rrsets: Rrsets::new(), deferred: Rrsets::new() };
         edit.result.former =
             before.and_then(|one| Some(one.beside.iter().find_map(|set| one.former_owner(&set.ownership))?.to_owned()));
         let stored = before.into_iter().flat_map(|before| &before.marks).map(|mark| (&mark.owner, &mark.set));
@@ -82,6 +87,13 @@ impl Edit {
         edit.result.marks.sort_by(|one, other| one.owner.cmp(&other.owner));
         if ends_delegation {
             edit.rrset(owner, RecordType::DS);
+        }
+        if edit.displaced().next().is_some() {
+            let markers = edit.rrsets.iter_mut().filter(|((name, _), _)| name != owner);
+            for (key, rrset) in markers.filter(|(_, rrset)| rrset.old.is_some() && rrset.new.is_none()) {
+                edit.deferred.insert(key.clone(), rrset.clone());
+                rrset.new.clone_from(&rrset.old);
+            }
         }
         Ok(edit)
     }
@@ -126,14 +138,32 @@ impl Edit {
         }
     }
 
-    /// Restores the old records, if the server has deleted them and ignored the CNAME that was to replace them. No
-    /// prerequisite can say "no other type", so a rare type that was added since the last transfer causes that.
-    pub(crate) fn undo_ignored_cname(&self) -> Option<Self> {
-        let mut undo = self.clone();
-        let cname = undo.rrset(self.owner(), RecordType::CNAME);
-        cname.new.take().filter(|_| cname.old.is_none())?;
-        undo.rrsets.values_mut().for_each(|Transition { old, new }| std::mem::swap(old, new));
-        Some(undo)
+    /// Adds the old records again after the CNAME that replaces them. A server takes either the one or the others (RFC
+    /// 2136 section 3.4.2.2). No prerequisite can say "no other type", so the name would otherwise end up without
+    /// addresses if a rare type has been added since the last transfer.
+    pub(crate) fn write_fallback(&self, update: &mut Update) {
+        for set in self.displaced() {
+            update.add(self.owner(), set);
+        }
+    }
+
+    /// The records of other types that a CNAME replaces.
+    pub(crate) fn displaced(&self) -> impl Iterator<Item = &RecordSet> {
+        let is_cname = self.result.group.set(RecordType::CNAME, None).is_some();
+        let others = self
+            .rrsets
+            .iter()
+            .filter(move |((name, kind), _)| is_cname && name == self.owner() && *kind != RecordType::CNAME);
+        others.filter_map(|(_, rrset)| rrset.old.as_ref())
+    }
+
+    /// Deletes the ownership records of the displaced records, once those are known to be gone.
+    pub(crate) fn cleanup(&self) -> Option<Self> {
+        let cname = self.result.group.set(RecordType::CNAME, None).filter(|_| !self.deferred.is_empty())?;
+        let mut edit = Self { result: self.result.clone(), rrsets: self.deferred.clone(), deferred: Rrsets::new() };
+        *edit.rrset(self.owner(), RecordType::CNAME) =
+            Transition { old: Some(cname.clone()), new: Some(cname.clone()) };
+        Some(edit)
     }
 
     /// Sets new records, and requires the absence of those that exclude them (RFC 2136 section 3.4.2.2). Call it after

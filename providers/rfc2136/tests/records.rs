@@ -16,7 +16,10 @@ use rstest::rstest;
 use support::primary::{FORBIDDEN, Kind, Options, Primary, SECRET};
 use tokio::sync::watch;
 
-use super::{APEX, keys, manager, name, open};
+use super::{
+    APEX, keys, manager, name, open,
+    proxy::{Fault, Proxy},
+};
 
 /// Plans from its last reading, so that a test can change the zone in between.
 pub(super) struct Writer {
@@ -106,7 +109,7 @@ async fn a_concurrent_change_stays_and_blocks_no_other_name(
          add _owner-a.marked.example.com 60 CNAME example.net.",
     );
     let others = || {
-        let is_other = |line: &String| !["free.", "RRSIG"].iter().any(|word| line.contains(word));
+        let is_other = |line: &String| !["free.", "RRSIG", "_owner-cname.rare."].iter().any(|word| line.contains(word));
         primary.records(APEX).into_iter().filter(is_other).collect::<Vec<_>>()
     };
     let signatures = || primary.data(APEX, "rare.example.com", "RRSIG").len();
@@ -116,6 +119,32 @@ async fn a_concurrent_change_stays_and_blocks_no_other_name(
     let applied = writer.apply(&addresses.iter().chain(&aliases).map(String::as_str).collect::<Vec<_>>()).await;
     assert_eq!(applied.done.keys().collect::<Vec<_>>(), [&name("free.example.com")], "{applied:?}");
     assert_eq!((others(), signatures()), before);
+}
+
+#[rstest]
+#[tokio::test]
+async fn no_interruption_empties_a_name_that_becomes_a_cname(
+    #[values(Kind::Bind, Kind::Knot, Kind::PowerDns)] kind: Kind,
+) {
+    let primary = Primary::start(kind, &[(APEX, "")]);
+    let proxy = Proxy::start(primary.address).await;
+    let leadership: Arc<dyn Leadership> = Arc::new(watch::channel(true).1);
+    for call in 0..5 {
+        Writer::new(primary.address, APEX).await.publish(&["rare 60 A 192.0.2.1", "www 60 A 192.0.2.1"]).await;
+        proxy.fail(usize::MAX, Fault::LoseRequest);
+        let writer = Writer::new(proxy.address, APEX).await;
+        primary.update(APEX, "add rare.example.com 60 HINFO pc linux");
+        proxy.fail(call, Fault::Cut(0));
+        let aliases = ["rare 60 CNAME example.org.", "www 60 CNAME example.org."];
+        let _ = apply_changes(&*writer.publisher, &writer.apex, &manager(), &leadership, writer.plan(&aliases)).await;
+        assert_eq!(primary.data(APEX, "rare.example.com", "A"), ["192.0.2.1"], "call {call}");
+
+        primary.update(APEX, "delete rare.example.com HINFO");
+        Writer::new(primary.address, APEX).await.publish(&aliases).await;
+        let records = primary.records(APEX);
+        let count = |part| records.iter().filter(|line| line.contains(part)).count();
+        assert_eq!((count("CNAME example.org."), count("_owner")), (2, 2), "call {call}: {records:?}");
+    }
 }
 
 #[rstest]
