@@ -155,7 +155,8 @@ fn delegation_fault(settings: &Settings, one: &DestinationSettings) -> Option<St
     delegated.iter().enumerate().find_map(|(index, zone)| {
         if let Some(hidden) = one.zones.iter().find(|published| published.is_at_or_below(zone)) {
             return Some(format!(
-                "the delegation of {zone} would hide the records of {hidden}; help: remove it from `zones`"
+                "the delegation of {zone} would hide the records of {hidden}; help: remove it from `zones`; if the provider has it as a \
+                 separate zone, publish that from a second entry until the delegation is in force"
             ));
         }
         if let Some(other) = delegated[..index].iter().find(|other| other.is_at_or_below(zone) || zone.is_below(other))

@@ -4,11 +4,16 @@
 
 mod plan;
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_engine::Engine;
 use mcdns_model::view::{AddressRange, View};
+use mcdns_plan::{CurrentZone, Standing};
+use tokio::sync::watch;
 
 pub(crate) use self::plan::{Planner, addresses, name_servers};
 use crate::{Destination, Publisher, ownership::TxtRegistry};
@@ -30,6 +35,8 @@ pub(crate) struct Cuts {
     pub(crate) zones: Vec<OwnerName>,
     /// The parent is not in `zones`, so its other names are left alone.
     pub(crate) is_exclusive: bool,
+    /// The zones that the parent is known not to answer for. Changes and drains in the others concern it.
+    pub(crate) unpublished: watch::Sender<BTreeSet<OwnerName>>,
 }
 
 impl Delegation {
@@ -65,13 +72,23 @@ impl Cuts {
     pub(crate) fn of(destination: &Destination, apex: &OwnerName) -> Self {
         let zones = delegated_by(&*destination.publisher).iter();
         let zones = zones.filter(|zone| parent(zone, &destination.zones) == *apex).cloned().collect();
-        Self { zones, is_exclusive: !destination.zones.contains(apex) }
+        Self { zones, is_exclusive: !destination.zones.contains(apex), ..Self::default() }
+    }
+
+    /// The zones whose names the parent may still answer for.
+    pub(crate) fn maybe_published(&self) -> impl Iterator<Item = &OwnerName> {
+        self.zones.iter().filter(|zone| !self.unpublished.borrow().contains(*zone))
     }
 
     /// The cut at or above a name.
     pub(crate) fn above(&self, name: &OwnerName) -> Option<&OwnerName> {
         self.zones.iter().find(|zone| name.is_at_or_below(zone))
     }
+}
+
+/// Whether a name has NS records.
+pub(crate) fn is_cut(current: &CurrentZone, name: &OwnerName) -> bool {
+    current.names.get(name).into_iter().flat_map(Standing::all_sets).any(|(set, _)| set.record_type == RecordType::NS)
 }
 
 /// The addresses of an RRset that the parent's clients can reach. The zone itself falls back to others.

@@ -359,6 +359,10 @@ impl Driver {
         } else {
             (planned, Vec::new())
         };
+        // A delegation proceeds in steps, each of which is planned from the result of the last.
+        for cut in self.zone.cuts.zones.iter().filter(|cut| done.contains(cut)) {
+            self.inbox.fill(|pending| _ = pending.again.insert(cut.clone(), "the delegation has changed"));
+        }
         self.advance_reviews(&step, &done);
         step
     }

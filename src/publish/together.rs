@@ -260,10 +260,10 @@ impl Publishing {
         }
         for engine in engine.served() {
             let changed = engine.names_changed_by(update);
-            for (publisher, apex, handle) in self.published() {
-                if let Some(changed) = changed.get(apex).filter(|_| self.views.reads(&engine, publisher)) {
-                    handle.changed(changed);
-                }
+            for (_, apex, handle) in self.zones.iter().filter(|(publisher, ..)| self.views.reads(&engine, publisher)) {
+                let zones =
+                    (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(handle.cuts.maybe_published());
+                zones.filter_map(|zone| changed.get(zone)).for_each(|changed| handle.changed(changed));
             }
         }
     }
@@ -351,12 +351,22 @@ impl Publishing {
     /// Like [`Publishing::in_force`], for each publisher and zone. A wait ends only at the site that publishes there.
     #[doc(hidden)]
     pub fn in_force_each(&self, drained: &DrainedNames) -> Vec<(String, OwnerName, BoxFuture<'static, Ttl>)> {
-        let waits = self.published().filter_map(|(publisher, apex, handle)| {
-            let (handle, names) = (handle.clone(), drained.names.get(apex)?.clone());
-            let has_aliases = drained.has_host_names && self.with_aliases.contains(publisher);
+        let waits = self.zones.iter().filter_map(|(publisher, apex, handle)| {
+            let zones = (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(&handle.cuts.zones);
+            let zones: Vec<_> =
+                zones.filter_map(|zone| Some((zone.clone(), drained.names.get(zone)?.clone()))).collect();
+            let handle = (!zones.is_empty()).then(|| handle.clone())?;
+            let alias_ttl = if drained.has_host_names && self.with_aliases.contains(publisher) { ALIAS_TTL } else { 0 };
             let wait = async move {
-                handle.in_force(names).await;
-                if has_aliases { ALIAS_TTL } else { 0 }
+                let (mut unpublished, mut ttl) = (handle.cuts.unpublished.subscribe(), 0);
+                for (zone, names) in zones {
+                    tokio::select! {
+                        biased;
+                        () = unpublished.wait_for(|all| all.contains(&zone)).map(drop) => {}
+                        () = handle.in_force(names) => ttl = alias_ttl,
+                    }
+                }
+                ttl
             };
             Some((publisher.clone(), apex.clone(), wait.boxed()))
         });

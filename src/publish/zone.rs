@@ -13,6 +13,7 @@
 //! * Only what was planned from the newest wanted state is applied.
 
 mod delegating;
+mod handover;
 mod outdated;
 mod partial;
 mod queue;
@@ -357,6 +358,7 @@ impl PublishedZone {
     /// Queues the changes from the known state to what is wanted now.
     async fn bring_about(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
         let Some(current) = self.current.take() else { return Step { again: scope.names(), ..Step::default() } };
+        self.note_handovers(&current);
         let planned = self.planned(source, &scope, &current, now).await;
         self.current = Some(current);
         match planned {

@@ -95,3 +95,39 @@ fn unreachable_addresses_do_not_replace_glue() {
         assert_eq!(output.stdout.contains("glue for gslb"), expected.starts_with("A "), "{}", output.told());
     }
 }
+
+#[test]
+fn a_published_zone_follows_changes_until_it_can_be_delegated() {
+    let (bind, scratch) = (Primary::start(Kind::Bind, &[(PARENT, "")]), Scratch::new());
+    let (directory, file) = (scratch.path("federation"), scratch.path("settings.yaml"));
+    let (domain, endpoint, www) = (write_domain(&directory), directory.join("host/www.yaml"), format!("www.{ZONE}"));
+    // This name server has no address, which blocks the delegation.
+    edit(&domain, "ns1.gslb.", "missing.");
+    let object = format!(
+        "{{apiVersion: externaldns.k8s.io/v1alpha1, kind: DNSEndpoint, metadata: {{name: www}},\n \
+         spec: {{endpoints: [{{dnsName: {www}, recordType: A, targets: [192.0.2.1]}}]}}}}"
+    );
+    fs::write(&endpoint, object).expect("written");
+    let settings = format!(
+        "version: 1\nserve: {{advertise: [192.0.2.53], keys: [{KEY_SETTINGS}]}}\n\
+         publish: {{manager: prod, to: [{{name: bind, zones: [{ZONE}], rfc2136: {}}}]}}\n",
+        bind.section()
+    );
+    fs::write(&file, settings).expect("written");
+    let until_www = |expected: &[&str]| {
+        eventually("the addresses", || (bind.data(PARENT, &www, "A") == expected).then_some(()).ok_or("others"));
+    };
+    let arguments = [text(&directory), "--settings", text(&file)];
+    let program = Program::run_with(&arguments);
+    until_www(&["192.0.2.1"]);
+    program.stop();
+
+    edit(&file, "zones:", "delegate:");
+    let program = Program::run_with(&arguments);
+    until_page_has(&program, "/findings", "has no address in");
+    edit(&endpoint, "192.0.2.1", "192.0.2.2");
+    until_www(&["192.0.2.2"]);
+    edit(&domain, "missing.", "ns1.gslb.");
+    until_www(&[]);
+    assert_eq!(bind.data(PARENT, ZONE, "NS"), [format!("ns1.{ZONE}.")]);
+}

@@ -25,16 +25,17 @@ const NS1: &str = "ns1.gslb 60 A 192.0.2.1";
 const NS2: &str = "ns2.gslb 60 AAAA 2001:db8::2";
 const DELEGATED: [&str; 2] = ["gslb.example.com. NS ns1.gslb.example.com.", "ns1.gslb.example.com. A 192.0.2.1"];
 
-/// The delegation, and the names of the parent.
+/// The delegation, and the names of both zones.
 struct Source(Option<Delegation>, Wishes);
 
 impl WantedSource for Source {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.1.wanted_names(apex)
+        let is_in_child = |wanted: &WantedName| self.0.is_some() && wanted.owner.is_at_or_below(&name(ZONE));
+        Some(self.1.0.values().filter(|wanted| is_in_child(wanted) == (*apex == name(ZONE))).cloned().collect())
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.1.wanted_name(apex, owner)
+        Some(self.wanted_names(apex)?.into_iter().find(|wanted| wanted.owner == *owner))
     }
 
     fn delegation(&self, _: &OwnerName) -> Option<Delegation> {
@@ -113,14 +114,62 @@ async fn earlier_records_go_only_once_the_delegation_hides_them() {
     lines.push("gslb 60 A 192.0.2.9".to_owned());
     let earlier = wishes(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&earlier).await;
-    let before = place.lines();
+    let (before, source) = (place.lines(), Source(servers(&[NS1]).0, earlier));
     place.service.refuse("gslb.example.com.", Some("not allowed"));
-    publish(&mut start(&place, &[], false), &servers(&[NS1])).await;
+    publish(&mut start(&place, &[], false), &source).await;
     assert!(before.iter().all(|line| place.lines().contains(line)), "{:?}", place.lines());
     place.service.refuse("gslb.example.com.", None);
-    publish(&mut start(&place, &[], false), &servers(&[NS1])).await;
+    let mut zone = start(&place, &[], false);
+    for _ in 0..2 {
+        publish(&mut zone, &source).await;
+    }
     assert_eq!(place.lines(), DELEGATED);
     assert_eq!(place.marks().len(), 2);
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_zone_stays_published_while_its_delegation_is_blocked(
+    #[values(&[][..], &[APEX][..])] zones: &[&str],
+    #[values("foreign", "glue", "doubt", "refused")] obstacle: &str,
+) {
+    let (place, mut random) = (Place::new(), Numbers::from_seed(7));
+    let as_zone = async |line| Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&wishes(&[line])).await;
+    let published = || place.lines().into_iter().filter(|line| line.starts_with(['a', 'b'])).collect::<Vec<_>>();
+    as_zone("a.gslb 60 A 192.0.2.9").await;
+    let mut source = servers(&[NS1]);
+    match obstacle {
+        "foreign" => put(&place, "mail.gslb", "A", "192.0.2.25"),
+        "glue" => source = servers(&["ns1.gslb"]),
+        "doubt" => source.0.as_mut().expect("servers").doubt = Some("unread".to_owned()),
+        _ => place.service.refuse("gslb.example.com.", Some("not allowed")),
+    }
+    let states = [
+        &["a.gslb 60 A 192.0.2.1", "b.gslb 60 AAAA 2001:db8::1"][..],
+        &["a.gslb 60 A 192.0.2.2", "b.gslb 60 CNAME a.gslb.example.com."],
+        &[],
+    ];
+    let mut zone = start(&place, zones, false);
+    for state in [0, 1, 2, 1, 0, 2, 0].map(|index| states[index]) {
+        if random.below(2) == 0 {
+            zone = start(&place, zones, false);
+        }
+        source.1 = wishes(state);
+        publish(&mut zone, &source).await;
+        assert_eq!(published(), state.iter().map(|line| line.replace(" 60", ".example.com.")).collect::<Vec<_>>());
+    }
+    as_zone("a.gslb 60 A 192.0.2.8").await;
+    assert_eq!(published(), ["a.gslb.example.com. A 192.0.2.8"], "the zone can move back");
+}
+
+#[tokio::test]
+async fn a_zone_that_was_never_published_stays_out_of_the_parent() {
+    let (place, source) = (Place::new(), Source(servers(&[NS1]).0, wishes(&["a.gslb 60 A 192.0.2.1"])));
+    place.service.refuse("gslb.example.com.", Some("not allowed"));
+    for changes in [1, 0] {
+        assert_eq!(publish(&mut start(&place, &[], false), &source).await.0, changes);
+    }
+    assert_eq!(place.lines(), DELEGATED[1..]);
 }
 
 #[rstest]
@@ -171,7 +220,9 @@ async fn records_of_a_former_owner_wait_for_a_release() {
     let mut zone = start(&place, &[], false);
     assert!(publish(&mut zone, &source).await.1.contains("would hide mail.gslb.example.com"));
     let mut zone = start(&place, &[], true);
-    publish(&mut zone, &source).await;
+    for _ in 0..2 {
+        publish(&mut zone, &source).await;
+    }
     let checksum = zone.last_plan().held[0].checksum.clone();
     zone.apply_reviewed(&source, &checksum, true, Timestamp(0)).await.expect("a reading");
     assert_eq!(place.lines(), DELEGATED);
@@ -229,4 +280,6 @@ async fn names_of_the_parent_fail_over_until_the_delegated_zone_exists() {
         publish(&mut start(&place, &[APEX], false), &source).await;
         assert_eq!(place.lines()[0], format!("app.gslb.example.com. {data}"));
     }
+    publish(&mut start(&place, &[APEX], false), &Source(None, wishes(&["www 60 A 192.0.2.80"]))).await;
+    assert_eq!(place.lines(), ["www.example.com. A 192.0.2.80"]);
 }

@@ -1,7 +1,7 @@
 //! Plans all names at and below one zone cut; pure.
 //!
 //! The NS records change only if one of the wanted servers has its address afterwards. Other records of ours are
-//! deleted only if the cut hides them and no NS record needs them.
+//! deleted only if the cut already hides them and no NS record needs them.
 
 use std::{collections::BTreeSet, iter};
 
@@ -11,7 +11,7 @@ use mcdns_plan::{
     WantedName, plan_delegated_name,
 };
 
-use super::{Cuts, Delegation};
+use super::{Cuts, Delegation, is_cut};
 use crate::{Publisher, lease::is_lease_label};
 
 /// The changes, and why others are left out.
@@ -89,6 +89,9 @@ impl Planner<'_> {
                            publisher's view; set serve.advertise, or its addresses in nameServers";
                 Some(why.to_owned())
             } else {
+                if let Some(registry) = self.publisher.registry() {
+                    registry.add_name_servers([server.clone()]);
+                }
                 let group = self.translate(server, glue.clone())?;
                 let (change, reasons) = self.plan_name(&group, "glue for", &[RecordType::NS, RecordType::DS]);
                 let after = addresses(self.sets_after(server, change.as_ref()));
@@ -111,7 +114,7 @@ impl Planner<'_> {
         let listed = name_servers(self.sets_after(self.cut, change.as_ref()));
         changes.extend(change);
         skipped.extend(reasons);
-        if !listed.is_disjoint(&reachable) {
+        if is_cut(self.current, self.cut) && !listed.is_disjoint(&reachable) {
             changes.extend(self.deletions(|name| listed.contains(name) || wanted.servers.contains_key(name)));
         }
         Ok((changes, skipped))
@@ -159,7 +162,7 @@ impl Planner<'_> {
     /// The closest delegation at or above a name.
     fn existing_cut(&self, name: OwnerName) -> Option<OwnerName> {
         let mut above = iter::successors(Some(name), OwnerName::parent).take_while(|name| name.is_below(self.apex));
-        above.find(|name| !name_servers(self.sets_after(name, None)).is_empty())
+        above.find(|name| is_cut(self.current, name))
     }
 
     /// The sets of all owners at a name, after its change.

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::OnceLock,
+    sync::{OnceLock, PoisonError, RwLock},
 };
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
@@ -15,7 +15,7 @@ use super::{
     seal::{Seal, looks_sealed},
     text::{labels_text, parse_labels},
 };
-use crate::Unpublishable;
+use crate::{Unpublishable, delegation::name_servers};
 
 /// TTL of ownership records in seconds: they are rarely queried.
 const MARK_TTL: Ttl = 300;
@@ -38,6 +38,8 @@ pub struct TxtRegistry {
     /// Earlier names of this manager, whose records count as ours.
     former: BTreeSet<String>,
     delegated: OnceLock<Vec<OwnerName>>,
+    /// The present and former name servers of the delegated zones. Only their addresses are glue.
+    name_servers: RwLock<BTreeSet<OwnerName>>,
 }
 
 /// The changes to the marks of a name.
@@ -92,6 +94,7 @@ impl TxtRegistry {
             write_sealed: false,
             former: BTreeSet::new(),
             delegated: OnceLock::new(),
+            name_servers: RwLock::default(),
         }
     }
 
@@ -139,6 +142,14 @@ impl TxtRegistry {
         self.delegated.get().map_or(&[], Vec::as_slice)
     }
 
+    pub(crate) fn add_name_servers(&self, names: impl IntoIterator<Item = OwnerName>) {
+        self.name_servers.write().unwrap_or_else(PoisonError::into_inner).extend(names);
+    }
+
+    pub(crate) fn is_name_server(&self, name: &OwnerName) -> bool {
+        self.name_servers.read().unwrap_or_else(PoisonError::into_inner).contains(name)
+    }
+
     /// The zone with the ownership of each name, from all its record sets.
     pub fn read(&self, apex: &OwnerName, sets: impl IntoIterator<Item = (OwnerName, RecordSet)>) -> CurrentZone {
         let mut marks: BTreeMap<MarkKey, Found> = BTreeMap::new();
@@ -175,6 +186,12 @@ impl TxtRegistry {
             }
         }
         records.retain(|_, sets| !sets.is_empty());
+        for cut in self.delegated() {
+            self.add_name_servers(name_servers(records.get(cut).into_iter().flatten()));
+            let marked = marks.values().filter(|found| found.cut().as_ref() == Some(cut));
+            let marked = marked.filter_map(|found| OwnerName::parse(found.labels.as_ref()?.get(NAME_LABEL)?).ok());
+            self.add_name_servers(marked.filter(|name| name != cut));
+        }
         self.match_marks(apex, records, &marks)
     }
 
@@ -247,7 +264,9 @@ impl TxtRegistry {
         }
         let mut labels = BTreeMap::from([("owner".to_owned(), self.manager.to_string())]);
         let mut own_place = place(&self.writing, apex, owner, set.record_type);
-        if let Some((cut, place)) = place_above_cut(self.delegated(), owner, set.record_type) {
+        if let Some((cut, place)) = place_above_cut(self.delegated(), owner, set.record_type)
+            && if set.record_type == RecordType::NS { owner == cut } else { self.is_name_server(owner) }
+        {
             labels.insert(NAME_LABEL.to_owned(), owner.to_string());
             labels.insert(DELEGATION_LABEL.to_owned(), cut.to_string());
             own_place = Some(place);

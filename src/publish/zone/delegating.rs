@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Destination, PublishError,
-    delegation::{Cuts, Delegation, Planner, addresses, name_servers},
+    delegation::{Cuts, Delegation, Planner, addresses, is_cut, name_servers},
     lease::ZoneLease,
 };
 
@@ -40,7 +40,7 @@ impl PublishedZone {
             (Plan { changes, skipped, .. }, wishes) = self.draft_as(source, names, current, true).await?;
         }
         let ordinary: Vec<Change> = changes.extract_if(.., |one| self.cuts.above(one.owner()).is_some()).collect();
-        skipped.retain(|one| self.cuts.above(&one.owner).is_none());
+        let mut left_out: Vec<_> = skipped.extract_if(.., |one| self.cuts.above(&one.owner).is_some()).collect();
         let is_in_scope = |name: &OwnerName| names.is_none_or(|names| names.contains(name));
         let others = others(&*self.publisher, &self.apex, &self.below).await?;
         for cut in &self.cuts.zones {
@@ -50,35 +50,46 @@ impl PublishedZone {
             let (publisher, apex, cuts, options) = (&*self.publisher, &self.apex, &self.cuts, self.options);
             let planner = Planner { publisher, apex, cuts, cut, current, options, ds: ds(cut, &ordinary, &wishes) };
             let refusal = |why: &str| (Vec::new(), vec![SkipReason::Unpublishable(why.to_owned())]);
-            let (own, reasons) = match self.delegation(source, cut) {
+            // Until there is a cut, the parent answers for its names below it, so they must still fail over.
+            let (mut published, mut unpublished) = (Vec::new(), Vec::new());
+            let (mut own, reasons) = match self.delegation(source, cut) {
                 _ if is_theirs(&others, cut) || others.iter().any(|other| other.is_below(cut)) => {
                     refusal("another entry of publish.to may write these names to the same zone; correct its `zones`")
                 }
-                Some(wanted) => planner.plan(&wanted),
+                Some(wanted) => {
+                    let planned = planner.plan(&wanted);
+                    if self.is_in_handover(cut, current) {
+                        (published, unpublished) = self.draft_handover(source, cut, current, &mut wishes).await?;
+                    }
+                    planned
+                }
                 None => {
-                    // Until there is a cut, the parent answers for its names below it, so they must still fail over.
-                    let existing = current.names.get(cut).into_iter().flat_map(Standing::all_sets);
-                    let is_cut = !name_servers(existing.map(|(set, _)| set)).is_empty();
                     let below = ordinary.iter().filter(|one| one.owner().is_at_or_below(cut));
-                    let (written, waiting): (Vec<_>, Vec<_>) = below.partition(|one| !is_cut && one.after().is_some());
-                    changes.extend(written.into_iter().cloned());
-                    // Conditions and drains must not count the others as published.
-                    let waiting =
-                        waiting.into_iter().filter(|one| one.owner() != cut && !one.changed_families().is_empty());
-                    let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
-                    skipped.extend(waiting.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }));
+                    if is_cut(current, cut) {
+                        // Conditions and drains must not count these as published.
+                        let hidden = below.filter(|one| one.owner() != cut && !one.changed_families().is_empty());
+                        let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
+                        unpublished.extend(hidden.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }));
+                    } else {
+                        published.extend(below.cloned());
+                        unpublished.extend(left_out.extract_if(.., |one| one.owner.is_at_or_below(cut)));
+                    }
                     refusal("the zone is not served; add its Domain, or correct `delegate`")
                 }
             };
-            let left_out = self.last.skipped.iter().map(|one| &one.owner).chain(self.quarantine.keys());
-            let unfinished = self.queue.names().chain(left_out).filter(|name| name.is_below(cut));
-            wishes.related.extend(own.iter().map(Change::owner).chain(unfinished).chain([cut]).cloned());
+            // The records at the cut are corrected first, because its NS records may be refused.
+            own.retain(|change| published.iter().all(|other| other.owner() != change.owner()));
             // The delegated zone answers for these names, so none is lost. A takeover is still guarded.
             let is_ours = |name: &&OwnerName| current.names.get(*name).is_some_and(is_entirely_ours);
             wishes.withdrawn.extend(own.iter().map(Change::owner).filter(is_ours).cloned());
+            own.extend(published);
+            unpublished.extend(reasons.into_iter().map(|why| Skipped { owner: cut.clone(), why }));
+            let waiting = self.last.skipped.iter().chain(&unpublished).map(|one| &one.owner);
+            let unfinished =
+                self.queue.names().chain(self.quarantine.keys()).chain(waiting).filter(|name| name.is_below(cut));
+            wishes.related.extend(own.iter().map(Change::owner).chain(unfinished).chain([cut]).cloned());
             changes.extend(own.into_iter().filter(|change| is_in_scope(change.owner())));
-            let reasons = reasons.into_iter().filter(|_| is_in_scope(cut));
-            skipped.extend(reasons.map(|why| Skipped { owner: cut.clone(), why }));
+            skipped.extend(unpublished.into_iter().filter(|one| is_in_scope(&one.owner)));
         }
         Ok((Plan::new(self.publisher.name(), self.apex.clone(), changes, skipped), wishes))
     }
@@ -92,6 +103,14 @@ impl PublishedZone {
 }
 
 impl References<'_> {
+    /// The managed cut at or above a name, if it may have NS records now or after the queued change of that name.
+    pub(super) fn cut_above(&self, name: &OwnerName) -> Option<&OwnerName> {
+        let cut = self.zone.cuts.above(name)?;
+        let queued = self.zone.queue.get(cut).and_then(|entry| entry.change.after());
+        let is_written = queued.is_some_and(|after| after.set(RecordType::NS, None).is_some());
+        (is_cut(self.current, cut) || is_written && (name == cut || self.zone.doubtful.contains(cut))).then_some(cut)
+    }
+
     /// The name that has to change before this one, which is at or below a cut.
     pub(super) fn delegation_blocker(&self, cut: &OwnerName, change: &Change) -> Option<OwnerName> {
         let after = change.after().map(Group::sets).unwrap_or_default();

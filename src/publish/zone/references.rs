@@ -43,7 +43,7 @@ impl<'a> References<'a> {
     /// The name that has to change first.
     pub(super) fn blocker(&self, change: &Change) -> Option<OwnerName> {
         // A delegation writes no references.
-        if let Some(cut) = self.zone.cuts.above(change.owner()).filter(|_| new_references(change).next().is_none()) {
+        if let Some(cut) = self.cut_above(change.owner()).filter(|_| new_references(change).next().is_none()) {
             return self.delegation_blocker(cut, change);
         }
         if is_removal(change) {
@@ -59,7 +59,7 @@ impl<'a> References<'a> {
         let (mut next, mut unfinished) = (target(from), None);
         for _ in 0..MAX_CHAIN {
             let Some(name) = next.filter(|name| name.is_at_or_below(&self.zone.apex)) else { return Ok(()) };
-            if self.zone.cuts.above(&name).is_some() {
+            if self.cut_above(&name).is_some() {
                 return Ok(());
             }
             if name == *change.owner() {

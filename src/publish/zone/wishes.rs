@@ -110,7 +110,7 @@ fn without_marks(mut name: RoutedName) -> Option<RoutedName> {
 #[derive(Default)]
 pub(super) struct Wishes {
     desired: BTreeMap<OwnerName, Desired>,
-    omissions: BTreeMap<OwnerName, Vec<Omission>>,
+    pub(super) omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
     pub(super) zone_known: bool,
     /// Causes of changed names that the zone does not have yet.
@@ -145,9 +145,21 @@ impl PublishedZone {
         current: &CurrentZone,
         has_checks: bool,
     ) -> Result<(Plan, Wishes), PublishError> {
+        self.draft_of(|| source.routed_names(&self.apex, names), source, names, current, has_checks).await
+    }
+
+    /// Like [`PublishedZone::draft_as`], for the names that `wanted` returns.
+    pub(super) async fn draft_of(
+        &self,
+        wanted: impl FnOnce() -> Option<Vec<RoutedName>>,
+        source: &dyn WantedSource,
+        names: Option<&BTreeSet<OwnerName>>,
+        current: &CurrentZone,
+        has_checks: bool,
+    ) -> Result<(Plan, Wishes), PublishError> {
         // Asked first: the source may become complete after it has returned the names.
         let (incomplete, mut outdated) = (source.incomplete(), self.lease().and_then(Outdated::of));
-        let wanted = source.routed_names(&self.apex, names);
+        let wanted = wanted();
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         let mut wanted = wanted.unwrap_or_default();
         let known =
