@@ -26,11 +26,12 @@ mod adjust;
 mod apply;
 mod client;
 mod filter;
+mod flatten;
 mod lease;
 mod settings;
 mod wire;
 
-pub use settings::{HELP as SETTINGS_HELP, overlap};
+pub use settings::{HELP as SETTINGS_HELP, help as settings_help, overlap};
 
 use std::{
     collections::BTreeMap,
@@ -67,7 +68,8 @@ pub fn publisher(
     manager: &ManagerId,
     section: &Value,
 ) -> Result<Arc<dyn Publisher>, Vec<String>> {
-    Ok(Arc::new(Webhook::new(name, zones, manager, section)?))
+    let webhook = Webhook::new(name, zones, manager, section)?;
+    Ok(if webhook.flattens { Arc::new(flatten::Flattening(webhook)) } else { Arc::new(webhook) })
 }
 
 /// The publisher.
@@ -79,6 +81,7 @@ pub struct Webhook {
     capabilities: Capabilities,
     registry: TxtRegistry,
     client: Client,
+    flattens: bool,
     state: Mutex<State>,
     /// Allows one change at a time, so that compared records are still the same when they are changed.
     writing: tokio::sync::Mutex<()>,
@@ -100,9 +103,9 @@ struct State {
 }
 
 impl Webhook {
-    /// See [`publisher`].
+    /// See [`publisher`], which alone applies `flattenFallbacks`.
     pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
-        let Settings { client, types, registry } = Settings::read(section, manager)?;
+        let Settings { client, types, registry, flattens } = Settings::read(section, manager)?;
         let capabilities =
             Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
         Ok(Self {
@@ -112,6 +115,7 @@ impl Webhook {
             capabilities,
             registry,
             client,
+            flattens,
             state: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             posting: tokio::sync::Mutex::default(),

@@ -22,7 +22,7 @@ const LONGEST: u64 = 3600;
 /// Default limit of a body in octets, that of external-dns: 32 MiB.
 const MAX_BODY: usize = 33_554_432;
 
-/// Help texts by key: what to write.
+/// Help texts by key. The length is part of the released type; `settings_help` has all keys.
 pub const HELP: [(&str, &str); 5] = [
     ("url", "where the provider listens, such as http://127.0.0.1:8888"),
     ("timeout", "a number of seconds, or a duration such as 1m"),
@@ -30,6 +30,11 @@ pub const HELP: [(&str, &str); 5] = [
     ("types", "a list of record types, such as [A, AAAA, CNAME]"),
     ("ownership", "a mapping of prefix, suffix, wildcardReplacement, formerOwners, encrypt and keyFile"),
 ];
+
+/// Help texts of all keys.
+pub fn help() -> Vec<(&'static str, &'static str)> {
+    HELP.into_iter().chain([("flattenFallbacks", "true or false")]).collect()
+}
 
 /// The section as written.
 #[derive(Debug, Default, Deserialize)]
@@ -40,11 +45,12 @@ struct Section {
     max_body: Option<ByteSize>,
     types: Option<Vec<String>>,
     ownership: TxtSettings,
+    flatten_fallbacks: bool,
 }
 
 /// How much of what one section leads to is reached by another one too.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
-    let url = |section| read_section::<Section>(section, &HELP).0.url.map(|url| url.trim_end_matches('/').to_owned());
+    let url = |section| read_section::<Section>(section, &help()).0.url.map(|url| url.trim_end_matches('/').to_owned());
     if url(one) == url(other) { Overlap::All } else { Overlap::Nothing }
 }
 
@@ -54,6 +60,7 @@ pub(crate) struct Settings {
     pub(crate) client: Client,
     pub(crate) types: BTreeSet<RecordType>,
     pub(crate) registry: TxtRegistry,
+    pub(crate) flattens: bool,
 }
 
 impl Settings {
@@ -63,7 +70,7 @@ impl Settings {
     ///
     /// `KEY: what is wrong; help: what would be right`, for each fault.
     pub(crate) fn read(section: &Value, manager: &ManagerId) -> Result<Self, Vec<String>> {
-        let (section, mut faults): (Section, _) = read_section(section, &HELP);
+        let (section, mut faults): (Section, _) = read_section(section, &help());
         let timeout = section.timeout.map_or(Duration::from_secs(TIMEOUT), |span| span.0);
         if !(Duration::from_secs(1)..=Duration::from_secs(LONGEST)).contains(&timeout) {
             let timeout = timeout.as_secs_f64();
@@ -79,7 +86,9 @@ impl Settings {
         };
         let registry = section.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"));
         match (client, types(section.types), registry) {
-            (Ok(client), Ok(types), Ok(registry)) if faults.is_empty() => Ok(Self { client, types, registry }),
+            (Ok(client), Ok(types), Ok(registry)) if faults.is_empty() => {
+                Ok(Self { client, types, registry, flattens: section.flatten_fallbacks })
+            }
             (client, types, registry) => {
                 faults.extend([client.err(), types.err(), registry.err()].into_iter().flatten());
                 Err(faults)

@@ -91,7 +91,7 @@ impl CommandLine {
                     ("etcd", &mcdns_etcd::SETTINGS_HELP),
                     ("route53", &mcdns_route53::settings_help()),
                     ("rfc2136", &mcdns_rfc2136::SETTINGS_HELP),
-                    ("webhook", &mcdns_webhook::SETTINGS_HELP),
+                    ("webhook", &mcdns_webhook::settings_help()),
                 ]);
                 output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)
             }

@@ -33,4 +33,9 @@ settings:
         zones: [example.com]
         # Leaves existing records unchanged. Switch to `sync` after reviewing the plan.
         policy: create-only
-        webhook: {url: "http://127.0.0.1:8888", timeout: 2m, types: [A, AAAA, CNAME, TXT, MX, NS]}
+        webhook:
+          url: "http://127.0.0.1:8888"
+          timeout: 2m
+          types: [A, AAAA, CNAME, TXT, MX, NS]
+          # A failover then changes no record type, which many providers cannot do in one step.
+          flattenFallbacks: true

@@ -62,6 +62,18 @@ fn the_chart_example_publishes_through_external_dns() {
                 ours.collect::<Vec<_>>().join("\n").replace(".example.com.", "")
             });
         }
+        let (global, region) = ("web.shop.f.svc", "web.shop.f.svc.us");
+        let fallback = format!("CNAME {global}");
+        for (index, (address, at_region)) in
+            [("192.0.2.1", "A 192.0.2.1"), ("192.0.2.2", &fallback), ("192.0.2.3", &fallback)].into_iter().enumerate()
+        {
+            mcdns.reload(&zone(index + 6, &format!("{global} A {address}\n{region} {at_region}")));
+            until_equal("the region", &vec![address.to_owned()], || {
+                let addresses = bind.data(APEX, &format!("{region}.{APEX}"), "A");
+                assert!(index == 0 || !addresses.is_empty(), "the region has no address during its failover");
+                addresses
+            });
+        }
         let serial = bind.serial(APEX);
         mcdns.stop();
         mcdns.revive();

@@ -2,6 +2,7 @@
 
 mod bad_peers;
 mod battery;
+mod flatten;
 mod lease;
 mod peer;
 mod routing;

@@ -1,0 +1,236 @@
+//! Stores the CNAME of an empty level as a copy of the addresses that it leads to, with a TXT record that names its target.
+//!
+//! Many providers replace addresses by a CNAME in two steps, between which resolvers cache that the name does not exist.
+//! With copies, a failover changes no type. The planner still sees the CNAME, so its rules for unread members, linked
+//! sites and the order of changes apply as they are.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter,
+};
+
+use futures::future::BoxFuture;
+use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_txt, rdata_target};
+use mcdns_plan::{Change, Content, CurrentZone, Group, Ownership, RecordSet, Standing, WantedName, level};
+use mcdns_publish::{
+    Applied, ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, RoutedName, Translation,
+    Unpublishable, apply_changes, lease::LeaseStore,
+};
+
+use crate::Webhook;
+
+/// The text of the TXT record, before the target.
+const MARKER: &str = "mcdns-fallback=";
+
+/// The publisher with `flattenFallbacks`.
+pub(crate) struct Flattening(pub(crate) Webhook);
+
+/// A reference from a level to a wider one of the same service.
+struct Fallback {
+    target: OwnerName,
+    cname: Group,
+}
+
+/// The fallbacks of a zone, by name.
+struct Fallbacks(BTreeMap<OwnerName, Fallback>);
+
+impl Fallback {
+    /// Recognises a fallback as a CNAME or as a copy.
+    fn of(apex: &OwnerName, group: &Group) -> Option<Self> {
+        let (_, global) = level(apex, group.owner())?;
+        let set = group.set(RecordType::CNAME, None).or_else(|| group.set(RecordType::TXT, None))?;
+        let Content::Data(data) = &set.content else { return None };
+        let target = match set.record_type {
+            RecordType::CNAME => rdata_target(RecordType::CNAME, data.first()?)?,
+            text => display_rdata(text, data.first()?).trim_matches('"').strip_prefix(MARKER)?.parse().ok()?,
+        };
+        let is_wider = target.label_count() < group.owner().label_count()
+            && (target == global || level(apex, &target).is_some_and(|(_, same)| same == global));
+        let cname = RecordSet { ttl: set.ttl, ..RecordSet::data(RecordType::CNAME, 0, [target.as_wire().into()]) };
+        is_wider.then(|| Self { target, cname: Group::new(group.owner().clone(), [cname]) })
+    }
+}
+
+impl Fallbacks {
+    fn of(apex: &OwnerName, zone: &CurrentZone) -> Self {
+        let ours = zone.names.iter().filter(|(_, standing)| is_ours(standing));
+        Self(ours.filter_map(|(name, one)| Some((name.clone(), Fallback::of(apex, &one.group)?))).collect())
+    }
+
+    /// A name, and those that it leads to. Each is shorter than the last.
+    fn chain<'a>(&'a self, name: &'a OwnerName) -> impl Iterator<Item = &'a OwnerName> {
+        iter::successors(Some(name), |name| Some(&self.0.get(*name)?.target))
+    }
+
+    /// The records to store. The CNAME stays if it leads to no addresses of ours, because a copy could not follow them.
+    fn stored(&self, Fallback { target, cname }: &Fallback, zone: &CurrentZone) -> Group {
+        let copy = || {
+            let end =
+                zone.names.get(self.chain(target).last()?).filter(|end| is_ours(end) && end.group.has_address())?;
+            let addresses = end.group.sets_of(RecordType::A).chain(end.group.sets_of(RecordType::AAAA)).cloned();
+            let marker = RecordSet::data(RecordType::TXT, 0, [parse_txt(&format!("{MARKER}{target}")).ok()?]);
+            let marker = RecordSet { ttl: cname.sets().first()?.ttl, ..marker };
+            Some(Group::new(cname.owner().clone(), addresses.chain([marker])))
+        };
+        copy().unwrap_or_else(|| cname.clone())
+    }
+
+    /// The changes that bring outdated copies up to date.
+    fn updates(&self, zone: &CurrentZone) -> impl Iterator<Item = Change> {
+        // A provider may add properties.
+        let is_same = |(old, new): (&RecordSet, &RecordSet)| {
+            RecordSet { properties: new.properties.clone(), ..old.clone() } == *new
+                && new.properties.iter().all(|(key, value)| old.properties.get(key) == Some(value))
+        };
+        self.0.iter().filter_map(move |(name, fallback)| {
+            let (before, after) = (zone.names.get(name)?, self.stored(fallback, zone));
+            let (old, new) = (before.group.sets(), after.sets());
+            let is_current = old.len() == new.len() && old.iter().zip(new).all(is_same);
+            (!is_current).then(|| Change::Replace { before: before.clone(), after, reason: String::new() })
+        })
+    }
+}
+
+impl Flattening {
+    /// Makes the other changes first, so that the copies have what the provider has accepted.
+    async fn apply_batch(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
+        let (apex, mut report) = (&batch.apex, ApplyReport::default());
+        let mut zone = self.0.read(apex).await?;
+        let (mut plain, mut changes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
+        for change in batch.changes.iter().map(|change| with_stored_before(apex, change, &zone)) {
+            if let Some(fallback) = change.after().and_then(|after| Fallback::of(apex, after)) {
+                wanted.push((change.owner().clone(), fallback));
+                changes.push(change);
+            } else {
+                plain.push(change);
+            }
+        }
+        if !plain.is_empty() {
+            report = self.0.apply(&Batch { changes: plain, ..batch.clone() }).await?;
+        }
+        for (name, outcome) in &report.outcomes {
+            match outcome {
+                Outcome::Done(Some(standing)) => zone.names.insert(name.clone(), (**standing).clone()),
+                Outcome::Done(None) => zone.names.remove(name),
+                _ => None,
+            };
+        }
+        let mut fallbacks = Fallbacks::of(apex, &zone);
+        fallbacks.0.extend(wanted);
+        for change in &mut changes {
+            if let Change::Create { after, .. } | Change::Replace { after, .. } = change {
+                *after = fallbacks.stored(&fallbacks.0[after.owner()], &zone);
+            }
+        }
+        let named: BTreeSet<_> = batch.changes.iter().map(Change::owner).collect();
+        let follows = |name: &OwnerName| !named.contains(name) && fallbacks.chain(name).any(|one| named.contains(one));
+        changes.extend(fallbacks.updates(&zone).filter(|change| follows(change.owner())));
+        let copies = outcomes(apply_changes(&self.0, apex, &batch.manager, &batch.leadership, changes).await);
+        let (own, others): (Vec<_>, Vec<_>) = copies.partition(|(name, _)| named.contains(name));
+        report.outcomes.extend(own);
+        for (copy, _) in others.iter().filter(|(_, outcome)| !matches!(outcome, Outcome::Done(_))) {
+            for name in fallbacks.chain(copy) {
+                if let Some(outcome @ Outcome::Done(_)) = report.outcomes.get_mut(name) {
+                    *outcome = Outcome::Unknown(format!("its copy at {copy} could not be written"));
+                }
+            }
+        }
+        for outcome in report.outcomes.values_mut() {
+            if let Outcome::Done(Some(standing)) = outcome {
+                show_cname(apex, standing);
+            }
+        }
+        Ok(report)
+    }
+}
+
+fn is_ours(standing: &Standing) -> bool {
+    standing.ownership == Ownership::Ours && standing.former.is_none()
+}
+
+fn show_cname(apex: &OwnerName, standing: &mut Standing) {
+    if let Some(fallback) = Fallback::of(apex, &standing.group).filter(|_| is_ours(standing)) {
+        standing.group = fallback.cname;
+    }
+}
+
+/// The change with the stored records in place of the fallback that it replaces, if that is still there.
+fn with_stored_before(apex: &OwnerName, change: &Change, zone: &CurrentZone) -> Change {
+    let mut change = change.clone();
+    if let Change::Replace { before, .. } | Change::Delete { before, .. } = &mut change
+        && let Some(stored) = zone.names.get(before.group.owner()).filter(|stored| is_ours(stored))
+        && Fallback::of(apex, &stored.group).is_some_and(|fallback| fallback.cname == before.group)
+    {
+        before.clone_from(stored);
+    }
+    change
+}
+
+fn outcomes(
+    Applied { done, refused, unknown, left, error, .. }: Applied,
+) -> impl Iterator<Item = (OwnerName, Outcome)> {
+    let done = done.into_iter().map(|(name, standing)| (name, Outcome::Done(standing.map(Box::new))));
+    done.chain(refused.into_iter().map(|(name, words)| (name, Outcome::Refused(words))))
+        .chain(unknown.into_iter().map(|(name, words)| (name, Outcome::Unknown(words))))
+        .chain(left.into_iter().filter_map(move |name| Some((name, Outcome::Left(error.clone()?)))))
+}
+
+impl Publisher for Flattening {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn capabilities(&self) -> &Capabilities {
+        self.0.capabilities()
+    }
+
+    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
+        Ok(self.translate_routed(&wanted.clone().into())?.group)
+    }
+
+    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+        let Translation { group, ignored } = self.0.translate_routed(name)?;
+        Ok(Translation { group: Fallback::of(&name.wanted.apex, &group).map_or(group, |one| one.cname), ignored })
+    }
+
+    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
+        self.0.prepare(apex, wanted)
+    }
+
+    fn prepare_routed<'a>(
+        &'a self,
+        apex: &'a OwnerName,
+        names: &'a [RoutedName],
+    ) -> BoxFuture<'a, Result<(), PublishError>> {
+        self.0.prepare_routed(apex, names)
+    }
+
+    fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
+        self.0.zones()
+    }
+
+    fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
+        Box::pin(async move {
+            let mut zone = self.0.read(apex).await?;
+            let fallbacks = Fallbacks::of(apex, &zone);
+            // Rewriting any name of the chain updates the copy, even if the planner may not change the copy's own name.
+            for outdated in fallbacks.updates(&zone).collect::<Vec<_>>() {
+                for name in fallbacks.chain(outdated.owner()) {
+                    if let Some(standing) = zone.names.get_mut(name).filter(|standing| is_ours(standing)) {
+                        standing.legacy = Some(format!("the copy at {} is outdated", outdated.owner()));
+                    }
+                }
+            }
+            zone.names.values_mut().for_each(|standing| show_cname(apex, standing));
+            Ok(zone)
+        })
+    }
+
+    fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
+        Box::pin(self.apply_batch(batch))
+    }
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        self.0.lease_store()
+    }
+}

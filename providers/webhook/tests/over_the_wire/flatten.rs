@@ -1,0 +1,116 @@
+//! `flattenFallbacks`: empty levels are copies that follow their target.
+
+use std::sync::Arc;
+
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
+use mcdns_publish::{PublishedZone, Scope, Step, battery::Wishes};
+use rstest::rstest;
+use serde_json::json;
+
+use super::peer::{Fault, Manners, Peer};
+
+/// The global name, a region, and an availability zone.
+const LEVELS: [&str; 3] = ["web.shop.f.svc", "web.shop.f.svc.us", "web.shop.f.svc.us1.us"];
+const ONE: &str = "192.0.2.1";
+const TWO: &str = "192.0.2.2 2001:db8::2";
+
+/// The addresses of each level; an empty one falls back.
+type State = [&'static str; 3];
+
+fn apex() -> OwnerName {
+    "example.com".parse().expect("a name")
+}
+
+fn start(peer: &Peer, flattens: bool) -> PublishedZone {
+    let manager: ManagerId = "prod".parse().expect("an ID");
+    let section = json!({"url": peer.url(), "flattenFallbacks": flattens});
+    let publisher = mcdns_webhook::publisher("other", &[apex()], &manager, &section).expect("a publisher");
+    let leads = Arc::new(tokio::sync::watch::channel(true).1);
+    PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), GuardOptions::default(), leads)
+}
+
+fn wishes(state: State) -> Wishes {
+    let mut lines = Vec::new();
+    for (index, (level, addresses)) in LEVELS.into_iter().zip(state).enumerate() {
+        let kind = |address: &str| if address.contains(':') { "AAAA" } else { "A" };
+        lines.extend(addresses.split_whitespace().map(|address| format!("{level} 60 {} {address}", kind(address))));
+        lines.extend(addresses.is_empty().then(|| format!("{level} 60 CNAME {}.example.com.", LEVELS[index - 1])));
+    }
+    Wishes::of(&apex(), &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("records")
+}
+
+/// Plans only the levels that differ, as a running server does.
+async fn change(zone: &mut PublishedZone, from: State, to: State) -> Step {
+    let changed = (0..3).filter(|index| from[*index] != to[*index]);
+    let names = changed.map(|index| format!("{}.example.com", LEVELS[index]).parse().expect("a name"));
+    zone.converge(&wishes(to), Scope::Names(names.collect()), Timestamp(0)).await
+}
+
+fn answers(peer: &Peer) -> [String; 3] {
+    LEVELS.map(|level| {
+        let (name, store) = (format!("{level}.example.com"), peer.store());
+        let here = store.iter().filter(|one| one["dnsName"] == *name && one["recordType"] != "TXT");
+        here.filter_map(|one| one["targets"][0].as_str()).collect::<Vec<_>>().join(" ")
+    })
+}
+
+fn resolved(state: State) -> State {
+    [0, 1, 2].map(|index| *state[..=index].iter().rfind(|one| !one.is_empty()).expect("a global name"))
+}
+
+#[rstest]
+#[tokio::test]
+async fn no_transition_writes_a_cname(#[values(false, true)] opinionated: bool) {
+    let peer = Peer::start(Manners { opinionated, ..Manners::default() }).await;
+    let states = [[ONE; 3], [TWO, ONE, ""], [ONE, "", ""], [TWO, "", ""], [TWO, "", ONE], [ONE, TWO, ""]];
+    let (mut zone, mut last) = (start(&peer, true), states[0]);
+    for state in states.iter().flat_map(|from| states.iter().flat_map(|to| [*from, *to])) {
+        let step = change(&mut zone, last, state).await;
+        assert!(step.error.is_none() && step.again.is_empty(), "{last:?} to {state:?}: {step:?}");
+        assert_eq!(answers(&peer), resolved(state), "{last:?} to {state:?}");
+        assert_eq!(start(&peer, true).preview(&wishes(state), Timestamp(0)).await.expect("a plan").changes, []);
+        last = state;
+    }
+    assert!(!json!(peer.log()).to_string().contains("CNAME"));
+    zone.converge(&Wishes::default(), Scope::Zone, Timestamp(0)).await;
+    assert!(peer.store().is_empty(), "{:?}", peer.store());
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_copy_catches_up_after_any_failed_call(#[values(Fault::Fails, Fault::Crash, Fault::Throttled)] fault: Fault) {
+    let (from, to) = ([TWO, "", ""], [ONE, "", ""]);
+    for call in 0..8 {
+        let peer = Peer::start(Manners::default()).await;
+        let mut zone = start(&peer, true);
+        change(&mut zone, from, from).await;
+        peer.fail(call, fault);
+        let step = change(&mut zone, from, to).await;
+        zone.converge(&wishes(to), Scope::Names(step.again), Timestamp(0)).await;
+        assert_eq!(answers(&peer), [ONE; 3], "call {call}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_copy_blocks_no_other_name() {
+    let (peer, from, to) = (Peer::start(Manners::default()).await, [TWO, "", ""], [ONE, "", ""]);
+    let mut zone = start(&peer, true);
+    change(&mut zone, from, from).await;
+    peer.poison("web.shop.f.svc.us.example.com", true);
+    let step = change(&mut zone, from, to).await;
+    assert_eq!(answers(&peer), [ONE, TWO, ONE]);
+    assert!(!zone.holds(&wishes(to), &step.again).await, "a drain waits for the copy");
+}
+
+#[tokio::test]
+async fn the_setting_can_be_turned_on_and_off() {
+    let (peer, state) = (Peer::start(Manners::default()).await, [ONE, "", ""]);
+    change(&mut start(&peer, false), state, state).await;
+    let with_cnames = peer.store();
+    change(&mut start(&peer, true), state, state).await;
+    assert_eq!(answers(&peer), [ONE; 3]);
+    change(&mut start(&peer, false), state, state).await;
+    assert_eq!(peer.store(), with_cnames);
+}
