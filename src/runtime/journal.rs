@@ -208,14 +208,13 @@ impl Journal {
     fn record_history(&self, engine: &Engine, update: &Update, at: Timestamp) {
         let generation = engine.snapshot().generation().0;
         let general = update.reason();
-        for (index, engine) in engine.served().enumerate() {
-            let suffix = engine.view().map(|view| format!(" (view {})", view.name)).unwrap_or_default();
-            let changed = if engine.view().is_some() { update.views.get(index) } else { Some(update) };
-            for change in changed.iter().flat_map(|one| &one.changes) {
+        for engine in engine.served() {
+            for change in &engine.own_part(update).changes {
                 let before = engine.shown(&change.owner, change.before.as_ref());
                 let after = engine.shown(&change.owner, change.after.as_ref());
                 if before != after {
-                    let reason = update.causes.event(&change.owner).unwrap_or_else(|| general.clone()) + &suffix;
+                    let reason =
+                        engine.with_view_name(update.causes.event(&change.owner).unwrap_or_else(|| general.clone()));
                     let (apex, owner) = (change.apex.clone(), change.owner.clone());
                     self.history.record(Change { at, generation, apex, owner, before, after, reason });
                 }

@@ -12,7 +12,7 @@ use super::{
     foreign::Foreign,
     record_state::RecordState,
     traffic::RecordUsage,
-    views::Presence,
+    views::{Presence, share_wanted},
 };
 use crate::{adapters::Workload, store::Touched};
 
@@ -35,6 +35,7 @@ impl Engine {
             *engine.zones = engine.build_zones(signed.clone());
             engine.recompute_layer();
         });
+        share_wanted(&mut self.layers, self.records.iter());
         self.target_history.retain(|key| self.records.contains_key(key));
         self.index_dynamic_records();
         self.recompute(&BTreeSet::new(), &[]);
@@ -104,6 +105,7 @@ impl Engine {
             names.extend(more_names);
             records.extend(more_records);
         });
+        share_wanted(&mut self.layers, records.iter().filter_map(|key| self.records.get_key_value(key)));
         (names, records)
     }
 

@@ -20,7 +20,8 @@ pub(crate) struct RecordState {
     pub(super) global: Option<OwnerName>,
     pub(super) climb: Option<Ttl>,
     pub(super) claims: Vec<Claim>,
-    pub(super) wanted: Box<[(OwnerName, Wanted)]>,
+    /// Views share it with the union if it is the same.
+    pub(super) wanted: Arc<[(OwnerName, Wanted)]>,
     pub(super) hosts: BTreeSet<Arc<str>>,
     pub(super) unsettled: Option<Unsettled>,
     pub(super) rules: &'static ClaimRules,

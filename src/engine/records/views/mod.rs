@@ -134,7 +134,7 @@ impl Engine {
     }
 
     /// Returns the part of an update that has this engine's names.
-    pub(super) fn own_part<'u>(&self, update: &'u Update) -> &'u Update {
+    pub fn own_part<'u>(&self, update: &'u Update) -> &'u Update {
         let name = self.view().map(|view| &view.name);
         update.views.iter().find(|part| part.view.as_ref() == name).unwrap_or(update)
     }
@@ -155,6 +155,20 @@ impl Engine {
         swap(&mut self.waits, &mut layer.waits);
         swap(&mut self.known_targets, &mut layer.known_targets);
         swap(&mut self.snapshot, &mut layer.snapshot);
+    }
+}
+
+/// Frees the views' own copies of what these records of the union want, if they are equal.
+pub(super) fn share_wanted<'a>(
+    layers: &mut [Layer],
+    union: impl Iterator<Item = (&'a RecordId, &'a RecordState)> + Clone,
+) {
+    for layer in layers {
+        for (key, shared) in union.clone() {
+            if let Some(own) = layer.records.get_mut(key).filter(|own| own.wanted == shared.wanted) {
+                own.wanted = Arc::clone(&shared.wanted);
+            }
+        }
     }
 }
 

@@ -20,7 +20,7 @@ const UNKNOWN_VIEWS: &str = "because its ServiceExport or template, which may co
 
 impl Engine {
     /// Adds the view of this engine, if any, to a message.
-    pub(in crate::records) fn with_view_name(&self, message: String) -> String {
+    pub fn with_view_name(&self, message: String) -> String {
         match self.view() {
             Some(view) => format!("{message} (view {})", view.name),
             None => message,
