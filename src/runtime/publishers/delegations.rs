@@ -3,7 +3,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_engine::{ChangedNames, Engine};
 use mcdns_model::check::{Diagnostic, Reason};
-use mcdns_plan::{Ownership, SkipReason, Skipped};
+use mcdns_plan::{Ownership, SkipReason};
 use mcdns_publish::{PublisherViews, Publishing, ZoneReport, delegation::Delegation};
 
 use super::about_domain;
@@ -34,12 +34,17 @@ pub(super) fn update(known: &mut Vec<Option<Delegation>>, state: &State, publish
     }
 }
 
-/// Takes the skipped delegations out of the reports, and returns a finding for each.
+/// Takes the skipped and refused delegations out of the reports, and returns a finding for each.
 pub(super) fn take_findings(reports: &mut [ZoneReport], publishing: &Publishing, engine: &Engine) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     for (publisher, zone, _) in publishing.delegations() {
         let reports = reports.iter_mut().filter(|report| report.publisher == publisher);
-        for Skipped { why, .. } in reports.flat_map(|report| report.skipped.extract_if(.., |one| one.owner == *zone)) {
+        let reasons = reports.flat_map(|report| {
+            let refused = report.quarantined.extract_if(.., |one| one.owner == *zone);
+            let skipped = report.skipped.extract_if(.., |one| one.owner == *zone);
+            refused.map(|one| SkipReason::Quarantined(one.words)).chain(skipped.map(|one| one.why))
+        });
+        for why in reasons {
             let help = match why {
                 SkipReason::NotOurs(Ownership::Unowned) => {
                     "to hand the NS records and glue over, set `adopt: true` on the publisher until they are written"
