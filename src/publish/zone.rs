@@ -13,6 +13,7 @@
 //! * Only what was planned from the newest wanted state is applied.
 
 mod delegating;
+mod fallbacks;
 mod handover;
 mod outdated;
 mod partial;

@@ -158,6 +158,10 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
         publish(&mut zone, &source).await;
         assert_eq!(published(), state.iter().map(|line| line.replace(" 60", ".example.com.")).collect::<Vec<_>>());
     }
+    let drained = [name(ZONE), name("a.gslb.example.com")].into();
+    assert!(zone.holds(&source, &drained).await, "a drain does not wait for the delegation");
+    source.1 = wishes(states[1]);
+    assert!(!zone.holds(&source, &drained).await, "it waits for the names");
     as_zone("a.gslb 60 A 192.0.2.8").await;
     assert_eq!(published(), ["a.gslb.example.com. A 192.0.2.8"], "the zone can move back");
 }

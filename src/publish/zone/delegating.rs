@@ -26,12 +26,13 @@ impl PublishedZone {
     }
 
     /// Like [`PublishedZone::draft`]. The names at and below a cut are planned together, and their problems are reported
-    /// at the cut.
+    /// at the cut. Without `has_referrals`, the plan has only the names that the parent itself answers for.
     pub(super) async fn draft_with_delegations(
         &self,
         source: &dyn WantedSource,
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
+        has_referrals: bool,
     ) -> Result<(Plan, Wishes), PublishError> {
         let (mut changes, mut skipped, mut wishes) = (Vec::new(), Vec::new(), Wishes::default());
         if self.cuts.is_exclusive {
@@ -50,31 +51,30 @@ impl PublishedZone {
             let (publisher, apex, cuts, options) = (&*self.publisher, &self.apex, &self.cuts, self.options);
             let planner = Planner { publisher, apex, cuts, cut, current, options, ds: ds(cut, &ordinary, &wishes) };
             let refusal = |why: &str| (Vec::new(), vec![SkipReason::Unpublishable(why.to_owned())]);
-            // Until there is a cut, the parent answers for its names below it, so they must still fail over.
-            let (mut published, mut unpublished) = (Vec::new(), Vec::new());
-            let (mut own, reasons) = match self.delegation(source, cut) {
+            let wanted = self.delegation(source, cut);
+            let (mut own, reasons) = match &wanted {
+                _ if !has_referrals => (Vec::new(), Vec::new()),
                 _ if is_theirs(&others, cut) || others.iter().any(|other| other.is_below(cut)) => {
                     refusal("another entry of publish.to may write these names to the same zone; correct its `zones`")
                 }
-                Some(wanted) => {
-                    let planned = planner.plan(&wanted);
-                    if self.is_in_handover(cut, current) {
-                        (published, unpublished) = self.draft_handover(source, cut, current, &mut wishes).await?;
-                    }
-                    planned
+                Some(wanted) => planner.plan(wanted),
+                None => refusal("the zone is not served; add its Domain, or correct `delegate`"),
+            };
+            // Until there is a cut, the parent answers for its names below it, so they must still fail over.
+            let below = ordinary.iter().filter(|one| one.owner().is_at_or_below(cut));
+            let (published, mut unpublished) = match wanted {
+                Some(_) if self.is_in_handover(cut, current) => {
+                    self.draft_handover(source, cut, current, &mut wishes).await?
+                }
+                Some(_) => (Vec::new(), Vec::new()),
+                None if is_cut(current, cut) => {
+                    // Conditions and drains must not count these as published.
+                    let hidden = below.filter(|one| one.owner() != cut && !one.changed_families().is_empty());
+                    let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
+                    (Vec::new(), hidden.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }).collect())
                 }
                 None => {
-                    let below = ordinary.iter().filter(|one| one.owner().is_at_or_below(cut));
-                    if is_cut(current, cut) {
-                        // Conditions and drains must not count these as published.
-                        let hidden = below.filter(|one| one.owner() != cut && !one.changed_families().is_empty());
-                        let why = SkipReason::Unpublishable(format!("{cut} is in `delegate`"));
-                        unpublished.extend(hidden.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }));
-                    } else {
-                        published.extend(below.cloned());
-                        unpublished.extend(left_out.extract_if(.., |one| one.owner.is_at_or_below(cut)));
-                    }
-                    refusal("the zone is not served; add its Domain, or correct `delegate`")
+                    (below.cloned().collect(), left_out.extract_if(.., |one| one.owner.is_at_or_below(cut)).collect())
                 }
             };
             // The records at the cut are corrected first, because its NS records may be refused.

@@ -133,7 +133,7 @@ impl PublishedZone {
         if self.cuts.zones.is_empty() {
             self.draft_as(source, names, current, true).await
         } else {
-            Box::pin(self.draft_with_delegations(source, names, current)).await
+            Box::pin(self.draft_with_delegations(source, names, current, true)).await
         }
     }
 
@@ -162,6 +162,8 @@ impl PublishedZone {
         let wanted = wanted();
         let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
         let mut wanted = wanted.unwrap_or_default();
+        self.flatten_blocked_fallbacks(source, &mut wanted, current, &mut wishes);
+        wishes.related.extend(names.into_iter().flat_map(|names| self.skipped_levels(names)));
         let known =
             if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
         let reduced =
@@ -202,7 +204,8 @@ impl PublishedZone {
     /// True if the system is known to hold the addresses that are wanted at these names now.
     pub async fn holds(&self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) -> bool {
         let Some(current) = self.current.as_ref().filter(|_| self.doubtful.is_disjoint(names)) else { return false };
-        let Ok((plan, wishes)) = self.draft(source, Some(names), current).await else { return false };
+        let draft = Box::pin(self.draft_with_delegations(source, Some(names), current, false));
+        let Ok((plan, wishes)) = draft.await else { return false };
         // Ignored properties and other types do not keep traffic anywhere.
         let is_harmless = |skipped: &Skipped| {
             wishes.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {

@@ -114,3 +114,20 @@ async fn the_setting_can_be_turned_on_and_off() {
     change(&mut start(&peer, false), state, state).await;
     assert_eq!(peer.store(), with_cnames);
 }
+
+#[rstest]
+#[tokio::test]
+async fn a_level_with_a_record_of_another_writer_still_fails_over(#[values(false, true)] flattens: bool) {
+    let peer = Peer::start(Manners::default()).await;
+    let theirs = json!({"dnsName": "web.shop.f.svc.us.example.com", "recordType": "TXT", "targets": ["\"theirs\""]});
+    peer.put(theirs.clone());
+    let (mut zone, mut last) = (start(&peer, flattens), [ONE; 3]);
+    for state in [last, [TWO, "", ""], [ONE, "", ""], [TWO; 3]] {
+        change(&mut zone, last, state).await;
+        let levels = 2 + usize::from(flattens);
+        assert_eq!(answers(&peer)[..levels], resolved(state)[..levels]);
+        assert_eq!(zone.last_plan().skipped.len(), usize::from(state[1].is_empty()));
+        last = state;
+    }
+    assert!(peer.store().contains(&theirs));
+}
