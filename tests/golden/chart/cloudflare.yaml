@@ -83,6 +83,7 @@ data:
       - name: cloudflare
         policy: create-only
         webhook:
+          flattenFallbacks: true
           timeout: 2m
           types:
           - A
@@ -454,7 +455,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 828a95488d2214da2296c4edfbc5bff1be5e21137a6796dcf2b12c4bf5f27497
+        checksum/settings: a0448c669c45bf42c035c9e5ffbef16a450867fbc539d961d145ed663e900654
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm

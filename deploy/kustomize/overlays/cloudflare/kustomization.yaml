@@ -7,7 +7,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: 0.0.0.0:8080\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\npublish:\n  manager: host\n  to:\n  - name: cloudflare\n    policy: create-only\n    webhook:\n      timeout: 2m\n      types:\n      - A\n      - AAAA\n      - CNAME\n      - TXT\n      - MX\n      - NS\n      url: http://127.0.0.1:8888\n    zones:\n    - example.com\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  listen: 0.0.0.0:8080\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\npublish:\n  manager: host\n  to:\n  - name: cloudflare\n    policy: create-only\n    webhook:\n      flattenFallbacks: true\n      timeout: 2m\n      types:\n      - A\n      - AAAA\n      - CNAME\n      - TXT\n      - MX\n      - NS\n      url: http://127.0.0.1:8888\n    zones:\n    - example.com\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:
@@ -35,7 +35,7 @@ patches:
       {
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
-        "value": "828a95488d2214da2296c4edfbc5bff1be5e21137a6796dcf2b12c4bf5f27497"
+        "value": "a0448c669c45bf42c035c9e5ffbef16a450867fbc539d961d145ed663e900654"
       },
       {
         "op": "replace",
