@@ -159,12 +159,12 @@ impl Engine {
 }
 
 /// Frees the views' own copies of what these records of the union want, if they are equal.
-pub(super) fn share_wanted<'a>(
-    layers: &mut [Layer],
-    union: impl Iterator<Item = (&'a RecordId, &'a RecordState)> + Clone,
-) {
-    for layer in layers {
-        for (key, shared) in union.clone() {
+pub(super) fn share_wanted<'a>(layers: &mut [Layer], union: impl Iterator<Item = (&'a RecordId, &'a RecordState)>) {
+    if layers.is_empty() {
+        return;
+    }
+    for (key, shared) in union {
+        for layer in &mut *layers {
             if let Some(own) = layer.records.get_mut(key).filter(|own| own.wanted == shared.wanted) {
                 own.wanted = Arc::clone(&shared.wanted);
             }
