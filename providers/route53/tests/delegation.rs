@@ -162,6 +162,7 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
     assert!(zone.holds(&source, &drained).await, "a drain does not wait for the delegation");
     source.1 = wishes(states[1]);
     assert!(!zone.holds(&source, &drained).await, "it waits for the names");
+    assert_eq!(publish(&mut zone, &Source(None, Wishes::default())).await.0, 0, "a lost Domain deletes nothing");
     as_zone("a.gslb 60 A 192.0.2.8").await;
     assert_eq!(published(), ["a.gslb.example.com. A 192.0.2.8"], "the zone can move back");
 }

@@ -7,6 +7,7 @@ use mcdns_plan::{Change, CurrentZone, Group, Ownership, Plan, RecordSet, SkipRea
 
 use super::{
     PublishedZone, WantedSource,
+    handover::has_marker,
     reading::{is_theirs, others},
     references::References,
     wishes::Wishes,
@@ -74,6 +75,8 @@ impl PublishedZone {
                     (Vec::new(), hidden.map(|one| Skipped { owner: one.owner().clone(), why: why.clone() }).collect())
                 }
                 None => {
+                    // Like any published zone, one in handover keeps its records when its Domain vanishes.
+                    let below = below.filter(|one| one.after().is_some() || !has_marker(cut, current));
                     (below.cloned().collect(), left_out.extract_if(.., |one| one.owner.is_at_or_below(cut)).collect())
                 }
             };

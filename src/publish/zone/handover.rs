@@ -81,3 +81,7 @@ impl PublishedZone {
         name != cut && self.publisher.registry().is_some_and(|registry| registry.is_name_server(name))
     }
 }
+
+pub(super) fn has_marker(cut: &OwnerName, current: &CurrentZone) -> bool {
+    cut.child(MARKER_LABEL).is_ok_and(|name| current.names.contains_key(&name))
+}
