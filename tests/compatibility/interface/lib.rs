@@ -1,4 +1,4 @@
-//! Uses every public item of release 16a173d, so that a breaking change fails to compile. Nothing here runs.
+//! Uses every public item of the releases, so that a breaking change fails to compile. Nothing here runs.
 
 #![allow(warnings, clippy::all, clippy::pedantic, reason = "generated code that is only type-checked")]
 
@@ -12,6 +12,9 @@ macro_rules! implements {
     };
 }
 
+mod added_in_5db5daf1;
+
+// Release 16a173d.
 #[rustfmt::skip]
 #[path = "mcdns.rs"]
 mod of_mcdns;
