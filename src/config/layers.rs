@@ -24,6 +24,8 @@ const VARIABLE: &str = "MCDNS_";
 const SETTINGS_VARIABLE: &str = "MCDNS_SETTINGS";
 /// The default of `site.name`. It lacks the prefix, so that releases without that setting ignore it.
 pub(super) const SITE_VARIABLE: &str = "DEFAULT_MCDNS_SITE_NAME";
+/// The default of `serve.lameDuck`, without the prefix for the same reason.
+pub(super) const LAME_DUCK_VARIABLE: &str = "DEFAULT_MCDNS_SERVE_LAME_DUCK";
 
 /// Where a value comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -380,7 +382,7 @@ pub(super) fn variable_name(path: &str) -> String {
 
 /// True for variables that may be settings.
 pub(super) fn is_ours(name: &OsStr) -> bool {
-    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes()) || name == SITE_VARIABLE
+    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes()) || name == SITE_VARIABLE || name == LAME_DUCK_VARIABLE
 }
 
 /// True for what Kubernetes sets in every pod beside a Service whose name starts with `mcdns` (`MCDNS_SERVICE_HOST`,

@@ -26,6 +26,7 @@ pub mod parse;
 mod probes;
 mod publish;
 mod schema;
+mod secret_files;
 mod selector;
 mod server;
 mod site;
@@ -69,7 +70,7 @@ use std::{
 };
 
 use field::{Field, Location};
-use layers::{Layers, Row, flag};
+use layers::{LAME_DUCK_VARIABLE, Layers, Row, flag};
 use mcdns_answer::clients::ClientOptions;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, StatusEntries, TrafficOptions};
@@ -145,6 +146,8 @@ pub struct Settings {
     pub listen: Setting<Vec<Listener>>,
     /// The rest of `serve` that is about the server as a whole.
     pub server: ServerSettings,
+    /// `serve.lameDuck`: how long the server fails readiness and keeps answering after SIGTERM.
+    pub lame_duck: Setting<Duration>,
     /// `serve.keys`: TSIG keys, each name once.
     pub keys: Vec<Key>,
     /// `serve.transfer`: policy of zones without a `transfer` of their own.
@@ -201,6 +204,7 @@ pub struct Settings {
     publish_scopes: publish::DestinationScopes,
     rows: Vec<Row>,
     source: Source,
+    secret_sections: secret_files::SecretSections,
 }
 
 /// Where the settings were read, for [`Settings::again`].
@@ -327,7 +331,13 @@ impl Settings {
         layers.refuse_unknown_variables();
         if layers.findings.is_empty() {
             layers.rows.iter_mut().for_each(|row| row.value = redact::urls(&row.value));
-            Ok(Self { rows: layers.rows, source, ..settings })
+            let Layers { rows, file, .. } = layers;
+            Ok(Self {
+                rows,
+                source,
+                secret_sections: secret_files::SecretSections::new(file, root.clone()),
+                ..settings
+            })
         } else {
             layers.findings.sort_by(|left, right| {
                 let place = |finding: &Finding| (finding.place.is_none(), finding.place.clone());
@@ -521,6 +531,7 @@ impl Settings {
             advertise: layers.values(&serve.advertise, Vec::new(), None),
             listen: listeners::read(layers, &serve.listen, &flags.listen),
             server: server::read(layers, serve),
+            lame_duck: layers.optional_or_variable(&serve.lame_duck, LAME_DUCK_VARIABLE).map(Option::unwrap_or_default),
             keys: {
                 keys = keys::read(layers, &serve.keys);
                 keys.whole
@@ -561,6 +572,7 @@ impl Settings {
             warnings: [warnings, keys.warnings].concat(),
             rows: Vec::new(),
             source: Source::default(),
+            secret_sections: secret_files::SecretSections::default(),
         }
     }
 }

@@ -155,6 +155,7 @@ sections! {
         dnstap: Dnstap, "Export by dnstap.";
         user: User, "The user, or user:group, to become after binding.";
         handover: NewPath, "Socket for zero-downtime restarts.";
+        lame_duck: Time, "How long to fail readiness and keep answering after SIGTERM.";
         workers: Workers, "UDP threads per address.";
         rotate_addresses: Switch, "Whether generated addresses change their order from answer to answer.";
         keys: List<TsigKey>, "TSIG keys.";

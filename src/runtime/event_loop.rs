@@ -3,6 +3,7 @@
 use std::{
     future::pending,
     panic::AssertUnwindSafe,
+    sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
@@ -38,6 +39,8 @@ const ERROR_PAUSE: Duration = Duration::from_secs(1);
 const REOPEN_PAUSE: Duration = Duration::from_millis(100);
 /// Pause between attempts to write a zone copy.
 const SAVE_PAUSE: Duration = Duration::from_secs(5);
+/// Time between checks of certificates and secret files.
+const SECRETS_PERIOD: Duration = Duration::from_secs(10);
 
 /// What a command plugs into the runtime.
 #[derive(Default)]
@@ -74,6 +77,9 @@ pub struct Runtime {
     clock: ClockReading,
     reopen_at: Option<Instant>,
     save_at: Option<Instant>,
+    check_secrets_at: Instant,
+    /// The end of the lame-duck period, once it has started.
+    exit_at: Option<Instant>,
     /// The initial commit, until subscribers have it.
     initial: Option<Commit>,
 }
@@ -119,6 +125,8 @@ impl Runtime {
             clock,
             reopen_at: None,
             save_at: None,
+            check_secrets_at: Instant::now() + SECRETS_PERIOD,
+            exit_at: None,
             initial: Some(commit),
         })
     }
@@ -162,7 +170,8 @@ impl Runtime {
         let [interrupt, terminate, hangup] = &mut self.signals;
         tokio::select! {
             _ = interrupt.recv() => return false,
-            _ = terminate.recv() => return false,
+            _ = terminate.recv() => return self.start_lame_duck(),
+            () = sleep_until(self.exit_at) => return false,
             () = self.server.taken_over() => return false,
             _ = hangup.recv(), if active => self.reload(),
             Some(request) = self.handover.recv() => self.hand_over(request),
@@ -176,8 +185,21 @@ impl Runtime {
             () = sleep_until(deadline) => drop(self.step(Input::Tick)),
             () = sleep_until(self.reopen_at), if active => self.resume(),
             () = sleep_until(self.save_at) => self.save_copies(),
-            () = sleep_until(Some(self.server.next_certificate_check)) => self.server.check_certificates(),
+            () = sleep_until(Some(self.check_secrets_at)), if active => self.check_secrets(),
         }
+        true
+    }
+
+    /// Fails readiness, so that clients are moved away before the sockets close. Returns false if the process must end
+    /// now, because there is no lame-duck period or this is the second signal.
+    fn start_lame_duck(&mut self) -> bool {
+        let period = self.reload.settings().lame_duck.value;
+        if period.is_zero() || self.exit_at.is_some() {
+            return false;
+        }
+        self.exit_at = Some(Instant::now() + period);
+        self.inbox.handle.is_shutting_down.store(true, Ordering::Relaxed);
+        tracing::info!(?period, "shutting down after the lame-duck period; a second signal skips it");
         true
     }
 
@@ -256,6 +278,18 @@ impl Runtime {
     /// Rereads the settings, and lets the sources reread their files.
     fn reload(&mut self) {
         self.reload.read(self.server.server());
+        self.distribute_settings();
+    }
+
+    fn check_secrets(&mut self) {
+        self.check_secrets_at = Instant::now() + SECRETS_PERIOD;
+        self.server.check_certificates();
+        if self.reload.reread_secrets() {
+            self.distribute_settings();
+        }
+    }
+
+    fn distribute_settings(&mut self) {
         self.step(Input::Source(settings_event(&self.reload)));
         let events: Vec<_> =
             self.sources.iter_mut().filter_map(|source| source.reload(self.reload.settings())).collect();
@@ -334,7 +368,7 @@ fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
 }
 
 fn settings_event(reload: &Reload) -> SourceEvent {
-    SourceEvent::new(SourceId::SETTINGS, Vec::new(), Some(SourceStatus::with_findings(reload.findings().to_vec())))
+    SourceEvent::new(SourceId::SETTINGS, Vec::new(), Some(SourceStatus::with_findings(reload.findings())))
 }
 
 /// The output and the index of the first future to complete.

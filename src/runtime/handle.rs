@@ -22,6 +22,7 @@ pub struct RuntimeHandle {
     store: Arc<SnapshotStore>,
     pub(crate) unready_reason: watch::Sender<Option<&'static str>>,
     pub(crate) has_publishers: Arc<AtomicBool>,
+    pub(crate) is_shutting_down: Arc<AtomicBool>,
     pub(crate) publishing: Arc<OnceLock<Publishing>>,
     /// The DNS server's settings, once it has started.
     pub(crate) policy: Arc<OnceLock<PolicyStore>>,
@@ -54,6 +55,7 @@ impl RuntimeHandle {
             store: Arc::default(),
             unready_reason: watch::Sender::default(),
             has_publishers: Arc::default(),
+            is_shutting_down: Arc::default(),
             publishing: Arc::default(),
             policy: Arc::default(),
         };
@@ -75,6 +77,11 @@ impl RuntimeHandle {
     /// [`State::unready_reason`] as of the last step.
     pub fn unready_reason(&self) -> Option<&'static str> {
         *self.unready_reason.borrow()
+    }
+
+    /// True from the start of the lame-duck period, in which the server still answers.
+    pub fn is_shutting_down(&self) -> bool {
+        self.is_shutting_down.load(Ordering::Relaxed)
     }
 
     /// Whether the settings have publishers, which may not have started yet.

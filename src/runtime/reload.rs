@@ -27,6 +27,8 @@ pub(crate) struct Reload {
     transfers: Arc<TransferHistory>,
     condition: Condition,
     findings: Vec<Finding>,
+    /// Secret files that were unusable at the last check.
+    secret_findings: Vec<Finding>,
     /// Changes that wait for the next start and were reported, by setting.
     reported: BTreeMap<&'static str, String>,
 }
@@ -44,6 +46,7 @@ impl Reload {
             policy: PolicyStore::new(settings.policy()),
             condition: Condition::Ready,
             findings: settings.warnings.clone(),
+            secret_findings: Vec::new(),
             settings: settings.clone(),
             reported: BTreeMap::new(),
         }
@@ -72,8 +75,23 @@ impl Reload {
     }
 
     /// Findings about the settings: why the last reload was refused, or warnings about those in force.
-    pub(crate) fn findings(&self) -> &[Finding] {
-        &self.findings
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let more = self.secret_findings.iter().filter(|finding| !self.findings.contains(finding));
+        self.findings.iter().chain(more).cloned().collect()
+    }
+
+    /// Applies changed secret files. Returns whether a secret or a finding has changed.
+    pub(crate) fn reread_secrets(&mut self) -> bool {
+        let (changed, findings) = self.settings.reread_secrets();
+        if changed {
+            self.store_policy(&self.settings);
+            tracing::info!("secrets reloaded");
+        }
+        for finding in findings.iter().filter(|finding| !self.secret_findings.contains(finding)) {
+            tracing::error!(finding = finding.to_string(), "secret not reloaded; the previous one stays in use");
+        }
+        let previous = std::mem::replace(&mut self.secret_findings, findings);
+        changed || previous != self.secret_findings
     }
 
     /// Reloads the settings, and applies them to policy, certificates and the log. Invalid settings change nothing.
@@ -106,6 +124,7 @@ impl Reload {
             tracing::error!(error = error_chain(&error), "query log and dnstap not changed");
         }
         self.findings = settings.warnings.clone();
+        self.secret_findings.clear();
         for finding in &self.findings {
             tracing::warn!(finding = finding.to_string(), "finding");
         }

@@ -1,10 +1,7 @@
 //! The DNS server of a command with what surrounds it in the process: sockets taken over from a predecessor, the change
 //! of user, the query log, certificates, and the handover to a successor.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
 
 use mcdns_config::Settings;
 use mcdns_serve::{
@@ -14,8 +11,6 @@ use mcdns_serve::{
 
 use crate::error_chain;
 
-/// Time between checks of the certificate files.
-const CERTIFICATES: Duration = Duration::from_mins(1);
 /// Files that are open besides connections: sockets of many threads, logs, what is watched.
 const OTHER_FILES: usize = 200;
 
@@ -61,7 +56,6 @@ pub struct Sockets {
 pub struct DnsServer {
     server: Server,
     hand_over: Option<HandOver>,
-    pub(crate) next_certificate_check: Instant,
     takes_over: bool,
 }
 
@@ -104,7 +98,7 @@ impl Sockets {
             Some(path) => Some(HandOver::listen(path, &server, predecessor, PATIENCE)?),
             None => None,
         };
-        Ok(DnsServer { server, hand_over, next_certificate_check: Instant::now() + CERTIFICATES, takes_over })
+        Ok(DnsServer { server, hand_over, takes_over })
     }
 }
 
@@ -135,8 +129,7 @@ impl DnsServer {
     }
 
     /// Reloads certificates whose files have changed.
-    pub(crate) fn check_certificates(&mut self) {
-        self.next_certificate_check = Instant::now() + CERTIFICATES;
+    pub(crate) fn check_certificates(&self) {
         for error in self.server.reload_changed_certificates() {
             tracing::error!(error = error_chain(&error), "certificate not reloaded; the previous one stays in use");
         }

@@ -26,7 +26,7 @@ pub trait Source: Send {
     /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
     fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
 
-    /// Called on SIGHUP with the settings now in force.
+    /// Called on SIGHUP, and when a secret file changes, with the settings now in force.
     fn reload(&mut self, _settings: &Settings) -> Option<SourceEvent> {
         None
     }

@@ -237,3 +237,38 @@ fn serve_reads_its_settings_again_too_and_keeps_its_zones() {
     let log = program.stop().expect_code(0).stderr;
     assert!(!log.contains("aHVzaA"), "a secret is in the log: {log}");
 }
+
+#[test]
+fn a_changed_secret_file_applies_without_a_signal_and_an_unusable_one_keeps_its_key() {
+    let fixture = Fixture::new("");
+    let [old, new] = [1, 2].map(|byte| data_encoding::BASE64.encode(&[byte; 32]));
+    let [rotated, broken, renamed] = ["rotated", "broken", "renamed"].map(|name| fixture.scratch.path(name));
+    let statement = |name: &str| format!("key \"{name}\" {{ algorithm hmac-sha256; secret \"{old}\"; }};");
+    replace(&rotated, &old);
+    replace(&broken, &old);
+    replace(&renamed, &statement("renamed"));
+    fixture.write(&format!(
+        "serve: {{keys: [{{name: rotated, secretFile: {}}}, {{name: broken, secretFile: {}}}, {{secretFile: {}}}]}}\n",
+        text(&rotated),
+        text(&broken),
+        text(&renamed)
+    ));
+    let program = fixture.run();
+    let status =
+        |name: &str, secret: &str| program.dig(&format!("example.com SOA -y hmac-sha256:{name}:{secret}")).status;
+    assert_eq!([status("rotated", &old), status("rotated", &new)], ["NOERROR", "NOTAUTH"]);
+
+    // An edit of the settings, which here removes all keys, still waits for SIGHUP.
+    fixture.write("");
+    replace(&rotated, &new);
+    replace(&broken, "");
+    replace(&renamed, &statement("other"));
+    let refused = [1, 2].map(|index| pair("refused-setting", &format!("serve.keys[{index}].secretFile")));
+    until_equal("both files are reported", &refused.concat(), || findings(&program));
+    until_equal("the new secret works", &"NOERROR".to_owned(), || status("rotated", &new));
+    assert_eq!(["rotated", "broken", "renamed"].map(|name| status(name, &old)), ["NOTAUTH", "NOERROR", "NOERROR"]);
+
+    replace(&broken, &new);
+    until_equal("the repaired file is not reported", &refused[1], || findings(&program));
+    assert_eq!(status("broken", &new), "NOERROR");
+}

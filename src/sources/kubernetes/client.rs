@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use super::{
     kubeconfig::{config as config_of, read},
-    proxy,
+    proxy, reloading,
 };
 
 /// The next step where no host cluster was found.
@@ -89,24 +89,29 @@ pub enum ClientError {
 /// The client of the host, from `kubeconfig` and `context` in it (the operator wrote it, so it may use exec plug-ins
 /// and files); without one, from the pod's own service account; outside a pod, from the default kubeconfig.
 ///
-/// Nothing is requested yet: an unreachable host is not an error.
+/// Nothing is requested yet: an unreachable host is not an error. New credentials in `kubeconfig` apply from the next
+/// request.
 ///
 /// # Errors
 ///
 /// [`ClientError`] if the configuration is missing or wrong.
 pub async fn host_client(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Client, ClientError> {
-    let load = || config_of(&read(kubeconfig)?, context);
-    let mut config = if let Some(path) = kubeconfig {
-        load().map_err(|source| ClientError::Kubeconfig { path: path.to_owned(), source: Box::new(source) })?
-    } else if context.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
+    if let Some(path) = kubeconfig {
+        return reloading::client(path, context);
+    }
+    let config = if context.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
         Config::incluster().map_err(|source| ClientError::InCluster { source: Box::new(source) })?
     } else {
-        load().map_err(|source| match context {
+        read(None).and_then(|file| config_of(&file, context)).map_err(|source| match context {
             Some(context) => ClientError::Context { context: context.to_owned(), source: Box::new(source) },
             None => ClientError::Default { source: Box::new(source) },
         })?
     };
-    // Watches and writers wait, retry and report by themselves.
+    watching_client(config)
+}
+
+/// A client for watches and writers, which wait, retry and report by themselves.
+pub(super) fn watching_client(mut config: Config) -> Result<Client, ClientError> {
     config.default_retry = false;
     config.connect_timeout = Some(super::member_client::CONNECT_TIME);
     client_of(config)

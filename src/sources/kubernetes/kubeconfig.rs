@@ -43,6 +43,14 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let text = text::decode(&bytes).map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
     let mut kubeconfig = Kubeconfig::from_yaml(&text)?;
     // Paths in a kubeconfig are relative to its folder.
+    for file in referenced_files(&mut kubeconfig) {
+        *file = path.with_file_name(&*file).to_string_lossy().into_owned();
+    }
+    Ok(kubeconfig)
+}
+
+/// The paths of the certificates, keys, tokens and programs that a kubeconfig names.
+pub(super) fn referenced_files(kubeconfig: &mut Kubeconfig) -> impl Iterator<Item = &mut String> {
     let clusters = kubeconfig.clusters.iter_mut().filter_map(|named| named.cluster.as_mut());
     let mut files: Vec<&mut Option<String>> = clusters.map(|cluster| &mut cluster.certificate_authority).collect();
     for user in kubeconfig.auth_infos.iter_mut().filter_map(|named| named.auth_info.as_mut()) {
@@ -51,10 +59,7 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let command = user.exec.as_mut().map(|exec| &mut exec.command);
         files.extend(command.filter(|command| command.as_ref().is_some_and(|name| name.contains(MAIN_SEPARATOR))));
     }
-    for file in files.into_iter().flatten().filter(|file| !file.is_empty()) {
-        *file = path.with_file_name(&*file).to_string_lossy().into_owned();
-    }
-    Ok(kubeconfig)
+    files.into_iter().flatten().filter(|file| !file.is_empty())
 }
 
 /// Returns the connection settings of the named or current context. The only proxy in them is its `proxy-url`.

@@ -34,6 +34,7 @@ mod member;
 mod member_client;
 mod member_spec;
 mod proxy;
+mod reloading;
 mod report;
 mod resource;
 mod sightings;
