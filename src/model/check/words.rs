@@ -11,6 +11,13 @@ const LONGEST_SPEECH: usize = 600;
 /// What kube and hyper put before the cause of a failed request. It only names their layers.
 const CLIENT_LAYERS: [&str; 3] = ["ServiceError: ", "client error (Connect): ", "client error (SendRequest): "];
 
+/// An error that rustls has no message for, and ours. Go clients such as kubectl accept these certificates.
+const CA_AS_SERVER: (&str, &str) = (
+    "Other(OtherError(CaUsedAsEndEntity))",
+    "it is a CA certificate (basicConstraints CA:TRUE), which cannot identify a server; give the server a certificate \
+     with CA:FALSE, which that CA can sign",
+);
+
 /// Prints a text on one line, with its control and invisible characters escaped: what comes from objects and files must
 /// not end a line, reorder it or control a terminal.
 #[derive(Debug, Clone, Copy)]
@@ -77,6 +84,7 @@ pub fn causes(error: &dyn Error) -> String {
         }
         next = cause.source();
     }
+    let text = text.replace(CA_AS_SERVER.0, CA_AS_SERVER.1);
     said(&CLIENT_LAYERS.iter().fold(text, |text, layer| text.replace(layer, "")))
 }
 
