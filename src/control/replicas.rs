@@ -4,8 +4,13 @@ use std::{pin::pin, time::Duration};
 
 use futures::future::{Either, select};
 use k8s_openapi::api::{coordination::v1::Lease, core::v1::Pod};
-use kube::{Api, Client, api::ListParams, client::UpgradeConnectionError};
+use kube::{
+    Api, Client,
+    api::{ApiResource, DynamicObject, ListParams},
+    client::UpgradeConnectionError,
+};
 use mcdns_model::check::OneLine;
+use serde_json::Value;
 use tokio::{io::DuplexStream, time::timeout};
 
 use crate::join::Failure;
@@ -64,14 +69,15 @@ pub enum ReplicaError {
 /// Lists the replicas in the system namespace, or else in any: the holder of `lease` first, then those that are ready.
 pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<Replica>, ReplicaError> {
     let params = ListParams::default().labels(SELECTOR);
-    let is_replica = |pod: &Pod| {
-        pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Running"))
-            && admin_port(pod).is_some()
-    };
+    // The parser of the typed `Pod` is large, and slow to compile.
+    let resource = ApiResource::erase::<Pod>(&());
+    let namespaced =
+        |resource: &ApiResource| Api::<DynamicObject>::namespaced_with(client.clone(), namespace, resource);
+    let is_replica = |pod: &DynamicObject| pod.data["status"]["phase"] == "Running" && admin_port(pod).is_some();
     let mut pods = Vec::new();
     for (api, place) in [
-        (Api::<Pod>::namespaced(client.clone(), namespace), format!("namespace {}", OneLine(namespace))),
-        (Api::all(client.clone()), "other namespaces".to_owned()),
+        (namespaced(&resource), format!("namespace {}", OneLine(namespace))),
+        (Api::all_with(client.clone(), &resource), "other namespaces".to_owned()),
     ] {
         pods = request(format!("list the Pods of mcdns in {place}"), api.list(&params)).await?.items;
         pods.retain(is_replica);
@@ -83,14 +89,20 @@ pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<R
         return Err(ReplicaError::NotFound);
     }
     // Any replica will do for a caller who may not read the Lease.
-    let lease = timeout(LIMIT, Api::<Lease>::namespaced(client.clone(), namespace).get(lease)).await;
-    let holder = lease.ok().and_then(|lease| lease.ok()?.spec?.holder_identity).unwrap_or_default();
+    let lease = timeout(LIMIT, namespaced(&ApiResource::erase::<Lease>(&())).get(lease)).await;
+    let holder = lease
+        .ok()
+        .and_then(|lease| lease.ok()?.data["spec"]["holderIdentity"].as_str().map(str::to_owned))
+        .unwrap_or_default();
     let leader = holder.rsplit_once('_').map(|(name, _)| name);
     pods.sort_by_key(|pod| {
-        let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-        (pod.metadata.name.as_deref() != leader, !conditions.any(|one| one.type_ == "Ready" && one.status == "True"))
+        let mut conditions = items(&pod.data["status"]["conditions"]);
+        (
+            pod.metadata.name.as_deref() != leader,
+            !conditions.any(|one| one["type"] == "Ready" && one["status"] == "True"),
+        )
     });
-    let replica = |pod: Pod| {
+    let replica = |pod: DynamicObject| {
         let port = admin_port(&pod)?;
         Some(Replica {
             pods: Api::namespaced(client.clone(), &pod.metadata.namespace?),
@@ -125,9 +137,13 @@ impl Replica {
     }
 }
 
-fn admin_port(pod: &Pod) -> Option<u16> {
-    let mut ports = pod.spec.iter().flat_map(|spec| &spec.containers).flat_map(|one| one.ports.iter().flatten());
-    ports.find(|port| port.name.as_deref() == Some(PORT))?.container_port.try_into().ok()
+fn admin_port(pod: &DynamicObject) -> Option<u16> {
+    let mut ports = items(&pod.data["spec"]["containers"]).flat_map(|container| items(&container["ports"]));
+    ports.find(|port| port["name"] == PORT)?["containerPort"].as_u64()?.try_into().ok()
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 async fn request<T>(action: String, request: impl Future<Output = kube::Result<T>>) -> Result<T, ReplicaError> {

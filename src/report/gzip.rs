@@ -23,7 +23,8 @@ pub fn decode<T: DeserializeOwned>(data: &[u8], max_json: usize) -> io::Result<T
     if json.len() > max_json {
         return Err(io::Error::other(format!("the JSON has more than {max_json} bytes")));
     }
-    Ok(serde_json::from_slice(&json)?)
+    // Other callers parse the same types from `str`, and `from_slice` would compile each parser again.
+    Ok(serde_json::from_str(str::from_utf8(&json).map_err(io::Error::other)?)?)
 }
 
 #[cfg(test)]

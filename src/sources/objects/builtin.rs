@@ -16,7 +16,7 @@ const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
 /// Parses the load balancer of a Service or an Ingress.
 pub(super) fn load_balanced(input: &mut Input<'_>) -> Parsed {
-    let object: wire::Balanced<'_> = input.body.read("")?;
+    let object: wire::Balanced<'_> = input.body.read_fast("")?;
     Ok(Some(Resource::LoadBalancer(load_balancer(object.status))))
 }
 
@@ -28,7 +28,7 @@ pub(super) fn node(input: &mut Input<'_>) -> Parsed {
 
 /// Parses an Endpoints object.
 pub(super) fn endpoints(input: &mut Input<'_>) -> Parsed {
-    let object: wire::Endpoints = input.body.read("")?;
+    let object: wire::Endpoints = input.body.read_fast("")?;
     let mut endpoints = Vec::new();
     for (index, subset) in object.subsets.unwrap_or_default().into_iter().enumerate() {
         let both = [("addresses", subset.addresses, true), ("notReadyAddresses", subset.not_ready_addresses, false)];
@@ -45,7 +45,7 @@ pub(super) fn endpoints(input: &mut Input<'_>) -> Parsed {
 /// Parses an EndpointSlice; one that belongs to no Service is ignored.
 pub(super) fn endpoint_slice(input: &mut Input<'_>) -> Parsed {
     let Some(service) = input.label(SERVICE_NAME) else { return Ok(None) };
-    let object: wire::Slice<'_> = input.body.read("")?;
+    let object: wire::Slice<'_> = input.body.read_fast("")?;
     // Slices of type FQDN have host names instead of addresses; only their readiness is used.
     let names = object.address_type.as_ref().is_some_and(|kind| kind.as_str() == "FQDN");
     let items = object.endpoints.unwrap_or_default();

@@ -22,13 +22,15 @@ pub(super) struct Node<'a>(pub(super) &'a str);
 
 impl<'a> Node<'a> {
     /// Reads the part as a `T`. `path` is its position in the object.
-    ///
-    /// Tracking the path costs time, so it is only done in a second pass, after an error.
     pub(super) fn read<T: Deserialize<'a>>(self, path: &str) -> Result<T, FieldError> {
-        serde_json::from_str(self.0).or_else(|_| {
-            let mut deserializer = serde_json::Deserializer::from_str(self.0);
-            serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::from_serde(path, &error))
-        })
+        let mut deserializer = serde_json::Deserializer::from_str(self.0);
+        serde_path_to_error::deserialize(&mut deserializer).map_err(|error| FieldError::from_serde(path, &error))
+    }
+
+    /// Like [`Node::read`], but tracks the path only in a second pass, after an error. This compiles the parser twice,
+    /// so use it only for the kinds that clusters have by the thousand.
+    pub(super) fn read_fast<T: Deserialize<'a>>(self, path: &str) -> Result<T, FieldError> {
+        serde_json::from_str(self.0).or_else(|_| self.read(path))
     }
 }
 

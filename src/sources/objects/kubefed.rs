@@ -109,7 +109,7 @@ pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
 
 /// Parses a ServiceDNSRecord.
 pub(super) fn service_record(input: &mut Input<'_>) -> Parsed {
-    let record: wire::WithSpec<wire::ServiceRecordSpec<'_>> = input.body.read("")?;
+    let record: wire::WithSpec<wire::ServiceRecordSpec<'_>> = input.body.read_fast("")?;
     // The schema requires `domainRef` inside `spec`, and no `spec`: a record without one refers to no Domain.
     let Some(spec) = record.spec else {
         return Ok(Some(Resource::ServiceRecord(Box::default())));
@@ -161,7 +161,7 @@ pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
     if input.label(REMOTE_RECORD_LABEL).is_some() && RecordId::of_system_endpoint(input.name).is_some() {
         return Ok(None);
     }
-    let object: wire::WithSpec<wire::EndpointSpec> = input.body.read("")?;
+    let object: wire::WithSpec<wire::EndpointSpec> = input.body.read_fast("")?;
     let endpoints = object.spec.unwrap_or_default().endpoints.unwrap_or_default();
     let entries = endpoints.into_iter().enumerate().filter_map(|(index, item)| {
         let item = item?;

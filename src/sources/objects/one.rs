@@ -72,7 +72,7 @@ pub(crate) fn read_one(
     let parts: Parts<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let metadata = part(parts.metadata).ok_or("an object without metadata")?;
     let meta: wire::Meta<'_> =
-        metadata.read("metadata").map_err(|error| format!("{}: {}", error.field, error.message))?;
+        metadata.read_fast("metadata").map_err(|error| format!("{}: {}", error.field, error.message))?;
     let name = meta.name.as_ref().map(wire::Text::as_str).filter(|name| !name.is_empty());
     let name = name.ok_or("an object without a name")?;
     let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);

@@ -85,7 +85,7 @@ impl Reader<'_> {
         if !text.starts_with('{') {
             return self.wrong("object", line, no_object());
         }
-        let raw: json::Parts<'_> = match Node(text).read("") {
+        let raw: json::Parts<'_> = match Node(text).read_fast("") {
             Ok(parts) => parts,
             Err(error) => return self.wrong("object", line, error),
         };
@@ -124,7 +124,7 @@ impl Reader<'_> {
     /// `apiVersion` and `kind`; `None` after a finding.
     fn identity(&mut self, parts: &Parts<'_>, inherited: Option<Inherited<'_>>, line: u32) -> Option<(String, String)> {
         let part = |node: Option<Node<'_>>, field: &str, inherited: Option<&str>| match node {
-            Some(node) => node.read::<wire::Text<'_>>(field).map(|text| text.as_str().to_owned()),
+            Some(node) => node.read_fast::<wire::Text<'_>>(field).map(|text| text.as_str().to_owned()),
             None => inherited.map(str::to_owned).ok_or_else(|| FieldError::missing(field)),
         };
         let kind = part(parts.kind, "kind", inherited.map(|inherited| inherited.kind));
@@ -226,7 +226,7 @@ impl Reader<'_> {
         line: u32,
     ) {
         let kind = known.kind_name();
-        let meta: wire::Meta<'_> = match metadata.map(|node| node.read("metadata")).transpose() {
+        let meta: wire::Meta<'_> = match metadata.map(|node| node.read_fast("metadata")).transpose() {
             Ok(meta) => meta.unwrap_or_default(),
             Err(error) => return self.wrong(kind, line, error),
         };
@@ -366,7 +366,7 @@ impl Reader<'_> {
 
 /// The metadata of an object that is left out anyway, of which the name is enough.
 fn readable_meta(metadata: Option<Node<'_>>) -> wire::Meta<'_> {
-    metadata.and_then(|node| node.read("metadata").ok()).unwrap_or_default()
+    metadata.and_then(|node| node.read_fast("metadata").ok()).unwrap_or_default()
 }
 
 /// True for an object that takes effect: not being deleted, and selected if its kind requires that.

@@ -186,7 +186,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         external_traffic_policy: Option<String>,
         selector: Option<BTreeMap<String, serde_json::Value>>,
     }
-    let Service { metadata, spec, status } = input.body.read("")?;
+    let Service { metadata, spec, status } = input.body.read_fast("")?;
     let spec = spec.unwrap_or_default();
     let mut cluster_ips = spec.cluster_ips.unwrap_or_default();
     if cluster_ips.is_empty() {
@@ -251,7 +251,7 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
     }
     let is_imported = input.label("multicluster.kubernetes.io/service-name").is_some();
     let Some(service) = input.label("kubernetes.io/service-name").filter(|_| !is_imported) else { return Ok(None) };
-    let Slice { metadata, address_type, endpoints } = input.body.read("")?;
+    let Slice { metadata, address_type, endpoints } = input.body.read_fast("")?;
     let annotations = metadata.and_then(|metadata| metadata.annotations).unwrap_or_default();
     if annotations.contains_key("endpointslice.karmada.io/provision-cluster") {
         return Ok(None);

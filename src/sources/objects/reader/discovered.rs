@@ -82,7 +82,7 @@ impl Reader<'_> {
         let Some(node) = metadata.filter(|node| node.0.contains(PUBLISH_LABEL)) else { return };
         let meta = readable_meta(metadata);
         let is_annotated =
-            || node.read::<Annotated<'_>>("").is_ok_and(|one| one.annotations.value(PUBLISH_LABEL).is_some());
+            || node.read_fast::<Annotated<'_>>("").is_ok_and(|one| one.annotations.value(PUBLISH_LABEL).is_some());
         let field = format!("metadata.labels[{PUBLISH_LABEL}]");
         let error = match meta.labels.as_ref().and_then(|labels| labels.value(PUBLISH_LABEL)) {
             Some("true") if !is_read => {
