@@ -59,6 +59,9 @@ jobs:
           pattern: dist-*
           merge-multiple: true
           path: target/dist-artifacts
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - uses: docker/login-action@v3
         with:
           registry: ghcr.io

@@ -19,7 +19,8 @@ jobs:
     # The tests install Debian packages.
     container:
       image: rust:1.95-bookworm
-      options: --init
+      # Some tests create network namespaces and set sysctls in them. Chromium needs the shared memory.
+      options: --init --privileged --shm-size=1g
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
@@ -29,5 +30,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: Swatinem/rust-cache@v2
+        with:
+          cache-on-failure: true
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/mcdns/tools
+          key: tools-${{ runner.arch }}-${{ hashFiles('tests/tools/**') }}
       - run: cargo xtask test
       - run: cargo xtask e2e

@@ -53,7 +53,9 @@ fn linker_flags(version: &str) -> String {
 fn go(folder: &Path, verb: &str) -> anyhow::Result<Command> {
     let program = provide_go(folder, &cache()?)?;
     let mut go = command(folder, &program.to_string_lossy(), &[verb, "-gcflags=all=-dwarf=false"]);
-    go.envs([("GOFLAGS", "-mod=readonly"), ("CGO_ENABLED", "0"), ("GOTOOLCHAIN", "auto"), ("GOGC", "400")]);
+    // Go would otherwise ask Git for the commit, and Git refuses a checkout that another user owns.
+    go.env("GOFLAGS", "-mod=readonly -buildvcs=false");
+    go.envs([("CGO_ENABLED", "0"), ("GOTOOLCHAIN", "auto"), ("GOGC", "400")]);
     Ok(go)
 }
 
