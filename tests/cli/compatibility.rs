@@ -1,6 +1,8 @@
 //! Checks that the state directories, flags, settings, admin routes and metrics of release 976648e still work.
 
 mod release_16a173d;
+mod release_5db5daf1;
+mod saved;
 
 use std::{
     fs,
@@ -153,11 +155,7 @@ impl Fixture {
     fn assert_answers(&self) {
         for _ in 0..2 {
             let program = self.start();
-            for block in read(&format!("{}/answers.txt", self.command)).split("\n\n") {
-                let (query, expected) = block.split_once('\n').expect("a query and its answer");
-                let actual = program.dig(&format!("{query} +noall +answer")).text;
-                assert_eq!(records(&actual), records(expected), "{query}\n{}", program.log());
-            }
+            assert_answers(&program, &read(&format!("{}/answers.txt", self.command)));
             program.stop().expect_code(0);
         }
     }
@@ -175,6 +173,15 @@ impl Fixture {
 
 fn read(name: &str) -> String {
     fs::read_to_string(repository().join(FIXTURES).join(name)).expect(name)
+}
+
+/// Checks each block of an `answers.txt`: a query, followed by the records of its answer.
+fn assert_answers(program: &Program, recorded: &str) {
+    for block in recorded.split("\n\n") {
+        let (query, expected) = block.split_once('\n').unwrap_or((block, ""));
+        let actual = program.dig(&format!("{query} +noall +answer")).text;
+        assert_eq!(records(&actual), records(expected), "{query}\n{}", program.log());
+    }
 }
 
 /// Normalizes `dig` output. SOA records keep their positions, because they separate IXFR deletions from additions.

@@ -1,40 +1,21 @@
 //! Checks that a state directory of release 16a173d opens whole.
 
-use std::{fs, net::TcpListener, path::PathBuf};
+use std::{fs, net::TcpListener};
 
-use serde_json::Value;
-
-use super::records;
-use crate::program::{Program, Scratch, edit, eventually, mcdns, run};
+use super::saved::{SavedRelease, assert_contains};
+use crate::program::{edit, eventually, run};
 
 const HELD: &str = "held-a.shop.galactic.svc.example.com";
 
 #[test]
 fn the_state_alone_gives_the_same_answers() {
-    let fixture = Fixture::without_sources();
-    // The second start reads what this release has written.
-    for _ in 0..2 {
-        let program = fixture.start();
-        for block in fixture.read("answers.txt").split("\n\n") {
-            let (query, expected) = block.split_once('\n').expect("a query and its answer");
-            let actual = program.dig(&format!("{query} +noall +answer")).text;
-            assert_eq!(records(&actual), records(expected), "{query}\n{}", program.log());
-        }
-        for (route, expected) in fixture.api().as_object().expect("an object") {
-            assert_contains(&program.api(&format!("GET {route}")), expected, route);
-        }
-        let signed = program.dig("dynamic.example.net A +dnssec").answer;
-        let tag = format!(" {} example.net. ", fixture.api()["dnssec"][0]["keys"][0]["tag"]);
-        assert!(signed.iter().any(|record| record.contains(" RRSIG ") && record.contains(&tag)), "{signed:?}");
-        let findings = program.api("GET findings").to_string();
-        assert!(!findings.contains("stored state"), "{findings}");
-        program.stop().expect_code(0);
-    }
+    let (fixture, _nacos) = without_sources();
+    fixture.assert_opens_whole();
 }
 
 #[test]
 fn a_restored_drain_can_be_removed() {
-    let fixture = Fixture::without_sources();
+    let (fixture, _nacos) = without_sources();
     let program = fixture.start();
     assert_eq!(program.data("quick.example.com"), ["198.51.100.15"]);
     run(&["undrain", "c1", "--record", "quick", "--admin", &program.admin.to_string()]).expect_code(0);
@@ -43,7 +24,7 @@ fn a_restored_drain_can_be_removed() {
 
 #[test]
 fn holds_keep_their_checksums_when_the_source_returns() {
-    let fixture = Fixture::new();
+    let (fixture, _nacos) = with_sources();
     let program = fixture.start();
     // Once this edit is served, the directory has been read.
     edit(&fixture.directory.join("federation/members/c1/discovered.yaml"), "192.0.2.30", "192.0.2.31");
@@ -60,58 +41,16 @@ fn holds_keep_their_checksums_when_the_source_returns() {
     });
 }
 
-/// A temporary copy of the fixture.
-struct Fixture {
-    directory: PathBuf,
-    _scratch: Scratch,
-    /// The gRPC port of a Nacos server that never responds.
-    _nacos: TcpListener,
+/// The fixture, and the gRPC port of a Nacos server that never responds.
+fn with_sources() -> (SavedRelease, TcpListener) {
+    let (fixture, nacos) = (SavedRelease::new("16a173d"), TcpListener::bind("127.0.0.1:0").expect("a free port"));
+    let port = nacos.local_addr().expect("an address").port() - 1000;
+    edit(&fixture.directory.join("settings.yaml"), ":8848", &format!(":{port}"));
+    (fixture, nacos)
 }
 
-impl Fixture {
-    fn new() -> Self {
-        let scratch = Scratch::new();
-        let directory = scratch.copy_of("tests/compatibility/16a173d");
-        let nacos = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let port = nacos.local_addr().expect("an address").port() - 1000;
-        edit(&directory.join("settings.yaml"), ":8848", &format!(":{port}"));
-        Self { directory, _scratch: scratch, _nacos: nacos }
-    }
-
-    fn without_sources() -> Self {
-        let fixture = Self::new();
-        fs::remove_dir_all(fixture.directory.join("federation")).expect("a directory");
-        fixture
-    }
-
-    fn start(&self) -> Program {
-        Program::spawn(mcdns(&["run", "--settings", "settings.yaml"]).current_dir(&self.directory))
-    }
-
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.directory.join(name)).expect(name)
-    }
-
-    /// The responses of the released binary, by route.
-    fn api(&self) -> Value {
-        serde_json::from_str(&self.read("api.json")).expect("JSON")
-    }
-}
-
-/// Compares JSON values, but lets later releases add fields.
-#[track_caller]
-fn assert_contains(actual: &Value, expected: &Value, path: &str) {
-    match (actual, expected) {
-        (Value::Object(_), Value::Object(fields)) => {
-            for (name, value) in fields {
-                assert_contains(&actual[name], value, &format!("{path}.{name}"));
-            }
-        }
-        (Value::Array(items), Value::Array(wanted)) if items.len() == wanted.len() => {
-            for (index, (item, value)) in items.iter().zip(wanted).enumerate() {
-                assert_contains(item, value, &format!("{path}[{index}]"));
-            }
-        }
-        _ => assert_eq!(actual, expected, "{path}"),
-    }
+fn without_sources() -> (SavedRelease, TcpListener) {
+    let (fixture, nacos) = with_sources();
+    fs::remove_dir_all(fixture.directory.join("federation")).expect("a directory");
+    (fixture, nacos)
 }

@@ -1,0 +1,77 @@
+//! What a release wrote, with the responses that it gave.
+
+use std::{fs, path::PathBuf};
+
+use serde_json::Value;
+
+use super::assert_answers;
+use crate::program::{Program, Scratch, mcdns};
+
+/// A temporary copy of a release's directory in `tests/compatibility`.
+pub(super) struct SavedRelease {
+    pub(super) directory: PathBuf,
+    _scratch: Scratch,
+}
+
+impl SavedRelease {
+    pub(super) fn new(release: &str) -> Self {
+        let scratch = Scratch::new();
+        Self { directory: scratch.copy_of(&format!("tests/compatibility/{release}")), _scratch: scratch }
+    }
+
+    pub(super) fn start(&self) -> Program {
+        Program::spawn(mcdns(&["run", "--settings", "settings.yaml"]).current_dir(&self.directory))
+    }
+
+    pub(super) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.directory.join(name)).expect(name)
+    }
+
+    /// The responses of the released binary, by route.
+    pub(super) fn api(&self) -> Value {
+        serde_json::from_str(&self.read("api.json")).expect("JSON")
+    }
+
+    /// Checks the recorded DNS answers, and that the saved key signs.
+    pub(super) fn assert_answers(&self, program: &Program) {
+        assert_answers(program, &self.read("answers.txt"));
+        let dnssec = &self.api()["dnssec"][0];
+        let zone = dnssec["zone"].as_str().expect("a zone");
+        let signed = program.dig(&format!("dynamic.{zone} A +dnssec")).answer;
+        let tag = format!(" {} {zone}. ", dnssec["keys"][0]["tag"]);
+        assert!(signed.iter().any(|record| record.contains(" RRSIG ") && record.contains(&tag)), "{signed:?}");
+    }
+
+    /// Checks that the state directory is readable and gives all recorded responses.
+    pub(super) fn assert_opens_whole(&self) {
+        // The second start reads what the current binary has written.
+        for _ in 0..2 {
+            let program = self.start();
+            self.assert_answers(&program);
+            for (route, expected) in self.api().as_object().expect("an object") {
+                assert_contains(&program.api(&format!("GET {route}")), expected, route);
+            }
+            let findings = program.api("GET findings").to_string();
+            assert!(!findings.contains("stored state"), "{findings}");
+            program.stop().expect_code(0);
+        }
+    }
+}
+
+/// Compares JSON values, but lets later releases add fields.
+#[track_caller]
+pub(super) fn assert_contains(actual: &Value, expected: &Value, path: &str) {
+    match (actual, expected) {
+        (Value::Object(_), Value::Object(fields)) => {
+            for (name, value) in fields {
+                assert_contains(&actual[name], value, &format!("{path}.{name}"));
+            }
+        }
+        (Value::Array(items), Value::Array(wanted)) if items.len() == wanted.len() => {
+            for (index, (item, value)) in items.iter().zip(wanted).enumerate() {
+                assert_contains(item, value, &format!("{path}[{index}]"));
+            }
+        }
+        _ => assert_eq!(actual, expected, "{path}"),
+    }
+}
