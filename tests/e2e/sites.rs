@@ -29,6 +29,7 @@ use crate::{
 /// The sites of one test, indexed by name. If it fails, their logs and objects are saved in `target/site-logs`.
 pub struct Sites {
     all: Vec<Site>,
+    program: PathBuf,
     authority: Authority,
     scratch: Scratch,
 }
@@ -73,19 +74,25 @@ impl Sites {
     /// Installs sites, each with its own additional chart values.
     #[track_caller]
     pub fn install_each(sites: &[(&str, Value)]) -> Self {
+        Self::install_program(&programs::mcdns(), sites)
+    }
+
+    /// Like [`Sites::install_each`], with this binary for the replicas and the commands.
+    #[track_caller]
+    pub fn install_program(program: &Path, sites: &[(&str, Value)]) -> Self {
         let (authority, scratch) = (Authority::new("sites of a test"), Scratch::new("sites"));
         let all: Vec<Site> = thread::scope(|scope| {
             let mut threads = Vec::new();
             for (region, (name, values)) in (1..).zip(sites) {
                 let (authority, folder) = (&authority, scratch.file(name));
-                threads.push(scope.spawn(move || Site::install(name, region, values, authority, &folder)));
+                threads.push(scope.spawn(move || Site::install(program, name, region, values, authority, &folder)));
             }
             threads.into_iter().map(|thread| thread.join().expect("an installed site")).collect()
         });
         let urls: Vec<String> = all.iter().map(|site| site.server.url()).collect();
         let contexts: Vec<_> = all.iter().zip(&urls).map(|(site, url)| (&*site.name, &**url, ADMINISTRATOR)).collect();
         fs::write(scratch.file("kubeconfig"), authority.kubeconfig(&contexts)).expect("a writable file");
-        Self { all, authority, scratch }
+        Self { all, program: program.to_owned(), authority, scratch }
     }
 
     /// Runs `mcdns link` for all sites, and waits until the servers are ready.
@@ -120,7 +127,7 @@ impl Sites {
 
     /// `mcdns` with these arguments and the administrator's kubeconfig.
     pub fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(programs::mcdns());
+        let mut command = Command::new(&self.program);
         command.env_clear().env("KUBECONFIG", self.kubeconfig()).env("MCDNS_ALLOW_LOOPBACK_TARGETS", "true");
         command.env("AWS_EC2_METADATA_DISABLED", "true").args(line.split_whitespace()).stdin(Stdio::null());
         command
@@ -232,7 +239,7 @@ impl Site {
         self.mcdns.revive();
     }
 
-    fn install(name: &str, region: u8, more: &Value, authority: &Authority, folder: &Path) -> Self {
+    fn install(program: &Path, name: &str, region: u8, more: &Value, authority: &Authority, folder: &Path) -> Self {
         let (address, is_agent) = (network::machine(region), more["site"]["role"] == "agent");
         let etcd = Etcd::start_at(address);
         let mut server = ApiServer::start_beside(name, &etcd, authority);
@@ -263,6 +270,7 @@ impl Site {
         let [key, value] =
             ["name", "value"].map(|field| variable.and_then(|one| one[field].as_str()).expect("a site name"));
         let wanted = Wanted::without_kubernetes(folder.to_owned())
+            .program(program)
             .settings(&parse(settings.expect("a settings file"))[0])
             .kubeconfig(&kubeconfig)
             .variable(key, value)

@@ -3,6 +3,8 @@
 //! The other version is the last release, or the file that `cargo xtask e2e --other-version FILE` names. Because the
 //! release has to be built, `cargo xtask e2e` without arguments leaves these tests out and says so.
 
+mod linked;
+
 use std::{path::Path, thread, time::Duration};
 
 use e2e::{Mcdns, World, api::kinds, dns, mcdns::Wanted, programs, wait_for};

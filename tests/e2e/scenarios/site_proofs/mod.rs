@@ -2,7 +2,7 @@
 
 mod agent;
 mod lost_region;
-mod monitor;
+pub(crate) mod monitor;
 mod partition;
 mod paused_writer;
 mod proof;

@@ -9,13 +9,13 @@ use std::{
 use jiff::Timestamp;
 
 /// Checks a condition up to 20 times a second, until it is finished or dropped.
-pub(super) struct Monitor {
+pub(crate) struct Monitor {
     running: Sender<()>,
     thread: JoinHandle<Vec<(Timestamp, String)>>,
 }
 
 impl Monitor {
-    pub(super) fn start(check: impl Fn() -> Result<(), String> + Send + 'static) -> Self {
+    pub(crate) fn start(check: impl Fn() -> Result<(), String> + Send + 'static) -> Self {
         let (running, stopped) = mpsc::channel();
         let thread = thread::spawn(move || {
             let mut violations = Vec::new();
@@ -30,7 +30,7 @@ impl Monitor {
     }
 
     /// Returns the first violations, if there were any.
-    pub(super) fn finish(self) -> Result<(), String> {
+    pub(crate) fn finish(self) -> Result<(), String> {
         drop(self.running);
         let mut violations = self.thread.join().expect("a monitor");
         let Some((last, _)) = violations.last() else { return Ok(()) };
