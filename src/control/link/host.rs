@@ -8,7 +8,11 @@ use mcdns_api::{site, token::SERVICE_ACCOUNT_ANNOTATION};
 use mcdns_config::InstalledSite;
 use serde_json::{Value, json};
 
-use super::{Installation, LinkError, Site, SiteObjects, objects::OWNER_ANNOTATION, refuse};
+use super::{
+    Installation, LinkError, Site, SiteObjects,
+    objects::{OWNER_ANNOTATION, REPORT_COUNT},
+    refuse,
+};
 use crate::{
     cordon,
     join::{
@@ -184,6 +188,16 @@ impl Host {
         let (objects, params) = (api(&self.client, object), PatchParams::apply(MANAGER).force());
         let failed = || self.failed(format!("apply {object}"));
         let applied = objects.patch(object.name(), &params, &Patch::Apply(object.value())).await.map_err(failed())?;
+        // If the CRD is less than 30 s old, the quota controller starts to count only at its next resync, up to five
+        // minutes later. Without a count, the API server refuses every report.
+        if object.kind() == "ResourceQuota" && applied.data["status"]["used"][REPORT_COUNT].is_null() {
+            let patch = Patch::Merge(json!({"status": {"used": {(REPORT_COUNT): "0"}}}));
+            match objects.patch_status(object.name(), &PatchParams::default(), &patch).await {
+                // The link works without this permission, only later.
+                Err(kube::Error::Api(status)) if status.code == 403 => {}
+                other => drop(other.map_err(failed())?),
+            }
+        }
         // An apply leaves the fields of other managers, such as `namespaces` from kubectl or an old proxy.
         let fields = applied.data["spec"].as_object().filter(|_| object.kind() == site::KIND).into_iter().flatten();
         for (field, _) in fields.filter(|(field, _)| object.value()["spec"].get(field).is_none()) {

@@ -12,6 +12,8 @@ use crate::join::{Planned, Token};
 
 /// The name of the ServiceAccount, its Role and the quota in an inbox.
 pub(super) const ACCOUNT: &str = "mcdns-site";
+/// The resource of that quota that limits the size of a report.
+pub(super) const REPORT_COUNT: &str = "count/sitereports.mcdns.io";
 /// Annotation of created objects: `namespace/name` of the Site that they belong to.
 pub(super) const OWNER_ANNOTATION: &str = "mcdns.io/site";
 /// The name of the Secret with a server's DNSSEC keys, and of the Role with which the receiver reads it.
@@ -64,7 +66,7 @@ impl Objects<'_> {
         let shards = if role == Role::Server { SERVER_SHARDS } else { AGENT_SHARDS };
         // A report has an index, and two objects for each shard.
         let quota = json!({"spec": {"hard": {
-            "count/sitereports.mcdns.io": (2 * shards + 1).to_string(), "count/leases.coordination.k8s.io": "1",
+            (REPORT_COUNT): (2 * shards + 1).to_string(), "count/leases.coordination.k8s.io": "1",
         }}});
         let mut all = vec![
             self.object("v1", "Namespace", None, &namespace, json!({})),
