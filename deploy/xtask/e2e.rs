@@ -11,12 +11,15 @@ use tools::{
 
 use crate::{
     console::say,
+    node,
     process::{self, cargo},
     suite::{self, Counts},
 };
 
 /// The tests that need network namespaces. They run only by name.
 const SITE_PROOFS: &str = "site_proofs::";
+/// The tests on a real node. They run only if a name starts with this.
+const NODE: &str = "node::";
 
 /// Which tests to run, and against what.
 #[derive(Debug, Clone, Default, Args)]
@@ -65,6 +68,15 @@ impl Options {
         Self { names: vec![SITE_PROOFS.to_owned()], at_once: Some(1), ..Self::default() }
     }
 
+    /// The options of the step `node`.
+    pub(crate) fn node() -> Self {
+        Self { names: vec![NODE.to_owned()], at_once: Some(2), ..Self::default() }
+    }
+
+    fn selects_node(&self) -> bool {
+        self.names.iter().any(|name| name.starts_with(NODE))
+    }
+
     /// The upgrade tests need a build of the last release, so they run only on request.
     fn skips_upgrades(&self) -> bool {
         self.names.is_empty() && self.other_version.is_none()
@@ -83,7 +95,9 @@ impl Options {
     fn command(&self, top: &Path) -> anyhow::Result<std::process::Command> {
         let mut tests =
             suite::cargo_test(top, &["--test", "e2e"], self.at_once.map_or_else(suite::threads, usize::from));
-        tests.arg("--").args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
+        // The tests on a node print how many queries each operation lost.
+        tests.arg("--").args(if self.selects_node() { &["--show-output"][..] } else { &["--skip", NODE] });
+        tests.args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
         if self.names.is_empty() {
             tests.args(["--skip", SITE_PROOFS]);
         }
@@ -132,9 +146,13 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
         let optional = [options.nacos.then_some(&RNACOS), options.karmada.then_some(&KARMADA)];
         all.iter().chain(optional.into_iter().flatten()).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
+    if options.selects_node() {
+        tests.env("MCDNS_E2E_NODE_ARTIFACTS", node::prepare(top, options.other_version.clone())?);
+    }
     let counts = suite::count(&mut tests);
     if options.names.is_empty() {
         say(format_args!("partitions of linked sites are a separate step: `cargo xtask test --only sites`"));
+        say(format_args!("the tests on a real node are a separate step: `cargo xtask test --only node`"));
     }
     if options.skips_upgrades() {
         say(format_args!("the upgrade from the last release was not tested; run `cargo xtask e2e versions::`"));

@@ -53,6 +53,8 @@ pub(crate) enum Step {
     E2e,
     /// Lose and partition the regions of linked sites, in network namespaces.
     Sites,
+    /// Run the image and the chart on clusters with a real kubelet. Needs root.
+    Node,
     /// Compare instructions per query with the recorded count.
     Instructions,
     /// Build the release artifacts, publish them to a registry on loopback, and run the demo from the image.
@@ -139,6 +141,7 @@ impl Step {
             Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
             Self::Sites => e2e::run(top, &e2e::Options::site_proofs()).map(add),
+            Self::Node => e2e::run(top, &e2e::Options::node()).map(add),
             Self::Instructions => instructions::check(top, false),
             Self::Image => dist::build(top, &dist::Options { check: true, binary: None }),
         }

@@ -13,7 +13,7 @@
 //! see [`keeper`]. Nobody sleeps to be in time: [`wait_for`] asks until something is so, and says what was seen last.
 //!
 //! Unless a scenario starts [`controllers`], nobody makes EndpointSlices. Nobody collects garbage or finishes deleting a
-//! namespace, and scenarios write the status of load balancers themselves.
+//! namespace, and scenarios write the status of load balancers themselves. Only the clusters of [`node`] run Pods.
 
 #![allow(clippy::panic, clippy::missing_panics_doc, reason = "a test fails by a panic")]
 #![allow(clippy::print_stderr, reason = "a test that fails says what it saw, where its runner collects it")]
@@ -37,6 +37,7 @@ pub mod manifests;
 pub mod mcdns;
 pub mod mcs;
 pub mod network;
+pub mod node;
 pub mod nsupdate;
 pub mod objects;
 pub mod peers;

@@ -161,7 +161,8 @@ fn create_region(number: u8) -> File {
     namespace
 }
 
-fn inside<T: Send>(namespace: &File, action: impl FnOnce() -> T + Send) -> T {
+/// Runs `action` on a thread in a network namespace.
+pub(crate) fn inside<T: Send>(namespace: &File, action: impl FnOnce() -> T + Send) -> T {
     let moved = || {
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).expect("a namespace of ours");
         action()
@@ -174,6 +175,6 @@ fn namespace_of(process: &str) -> PathBuf {
 }
 
 #[track_caller]
-fn shell(script: &str) -> String {
+pub(crate) fn shell(script: &str) -> String {
     programs::output(&mut tools::process::command(Path::new("/"), "sh", &["-ec", script]))
 }

@@ -94,6 +94,20 @@ const STEERING_SERVERS: &[Package] = &[
     },
 ];
 
+/// What only the tests on a real node need.
+const CONTAINER_RUNTIME: &[Package] = &[
+    Package { name: "containerd", program: "containerd", purpose: "the container runtime of a test node" },
+    Package { name: "runc", program: "runc", purpose: "starts its containers" },
+    Package { name: "containernetworking-plugins", program: "/usr/lib/cni/ptp", purpose: "connects its Pods" },
+    Package {
+        name: "busybox-static",
+        // The package `busybox` has a dynamically linked program of the same name.
+        program: "/var/lib/dpkg/info/busybox-static.list",
+        purpose: "the sandbox, web server and DNS client in its Pods",
+    },
+    Package { name: "procps", program: "pgrep", purpose: "finds its first process" },
+];
+
 /// Installs packages whose names follow as `$@`. A service that is installed is not started: tests start their own,
 /// and a name server on port 53 is nothing that a test may leave behind.
 const INSTALL: &str = r#"
@@ -120,6 +134,11 @@ pub fn provide(top: &Path) -> anyhow::Result<()> {
 /// Installs the servers that steered answers are compared with.
 pub fn provide_steering_servers(top: &Path) -> anyhow::Result<()> {
     provide_all(top, STEERING_SERVERS)
+}
+
+/// Installs what a test node needs to run Pods.
+pub(crate) fn provide_container_runtime(top: &Path) -> anyhow::Result<()> {
+    provide_all(top, CONTAINER_RUNTIME)
 }
 
 fn provide_all(top: &Path, packages: &[Package]) -> anyhow::Result<()> {

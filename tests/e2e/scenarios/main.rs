@@ -24,6 +24,7 @@ mod karmada;
 mod kubefed;
 mod linking;
 mod members;
+mod node;
 mod outages;
 mod proxies;
 mod publishing;

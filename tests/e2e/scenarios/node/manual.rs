@@ -1,0 +1,111 @@
+//! Runs the blocks of the README and of the manual, unchanged, on two clusters.
+
+use e2e::node::{Cluster, OHIO, TOKYO, Terminal, images::REPOSITORY, poll, with_clusters};
+
+use super::{NAME, PUBLISH, deploy_web, dig_target, read, until_served, until_two_replicas};
+use crate::tutorials::blocks;
+
+const LOOKUP: &str = "docs/tutorials/lookup.md";
+
+#[test]
+fn the_readme_gives_a_name_that_a_pod_resolves() {
+    let readme = read("README.md");
+    let commands = blocks(&readme, "sh").into_iter().find(|block| block.starts_with("helm install"));
+    with_clusters([OHIO, TOKYO], |[host, member]| {
+        deploy_web(&member);
+        Terminal::new(&[("host", &host), ("ohio-1", &member)]).run(commands.expect("commands for Kubernetes"));
+        host.provision_load_balancers();
+        until_served(&host, &[member.location.web]);
+        until_a_pod_resolves(&member, member.location.web);
+    });
+}
+
+#[test]
+fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
+    with_clusters([OHIO, TOKYO], |[ohio, tokyo]| {
+        let terminal = Terminal::new(&[("tokyo-1", &tokyo), ("ohio-1", &ohio), ("host", &ohio)]);
+        for block in read(LOOKUP).split("```").skip(1).step_by(2) {
+            if let Some(script) = block.strip_prefix("sh\n") {
+                terminal.run(script);
+                ohio.provision_load_balancers();
+                tokyo.provision_load_balancers();
+            }
+            for query in block.strip_prefix("console\n").unwrap_or_default().split("$ ").skip(1) {
+                let (command, output) = query.split_once('\n').expect("a command and its output");
+                terminal.until_output(command, output);
+            }
+        }
+        until_a_pod_resolves(&tokyo, TOKYO.web);
+    });
+}
+
+#[test]
+fn two_sites_with_two_replicas_each_survive_the_loss_of_a_region() {
+    let page = read("docs/guides/region-loss.md");
+    let [values, policy] = blocks(&page, "yaml")[..] else { panic!("the guide has other YAML blocks") };
+    let [install, link, check, print_ds, move_coordinator, unlink] = blocks(&page, "sh")[..] else {
+        panic!("the guide has other commands")
+    };
+    with_clusters([OHIO, TOKYO], |[ohio, tokyo]| {
+        let terminal = Terminal::new(&[("ohio", &ohio), ("tokyo", &tokyo)]);
+        let sites = [&ohio, &tokyo];
+        for site in sites {
+            deploy_web(site);
+            site.terminal.run(PUBLISH);
+        }
+        terminal.save("values.yaml", &format!("{values}image: {{repository: {REPOSITORY}}}\n"));
+        terminal.run(install);
+        terminal.run(link);
+        for site in sites {
+            site.provision_load_balancers();
+            until_served(site, &[OHIO.web, TOKYO.web]);
+        }
+
+        terminal.apply(policy);
+        for site in sites {
+            until_served(site, &[OHIO.web]);
+        }
+        let output = terminal.until_success(check);
+        assert!(output.contains(NAME) && output.contains(OHIO.web), "{output}");
+        let ds = terminal.until_success(print_ds);
+        for site in sites {
+            until_validated(site, &ds, OHIO.web);
+        }
+
+        // Tokyo's Pods also read Ohio's report directly, but `unlink` needs the copy that Ohio delivers.
+        poll("Ohio has delivered its policy", || {
+            let output = tokyo.terminal.try_run("mcdns unlink ohio --dry-run 2>&1")?;
+            output.contains("shop/web").then_some(()).ok_or(output)
+        });
+        drop(ohio);
+        until_served(&tokyo, &[TOKYO.web]);
+        until_validated(&tokyo, &ds, TOKYO.web);
+        terminal.run(move_coordinator);
+        terminal.run(unlink);
+        tokyo.terminal.run("kubectl -n shop get trafficpolicy web");
+        until_served(&tokyo, &[TOKYO.web]);
+        until_validated(&tokyo, &ds, TOKYO.web);
+    });
+}
+
+/// Gives the cluster's CoreDNS the tutorial's server block, and looks up [`NAME`] from a Pod.
+fn until_a_pod_resolves(cluster: &Cluster, address: &str) {
+    cluster.deploy_coredns(blocks(&read(LOOKUP), "text")[0]);
+    cluster.terminal.run("kubectl run client --image busybox:local");
+    let lookup = format!("kubectl exec client -- /busybox nslookup -type=a {NAME} | sed -n 's/^Address://p'");
+    cluster.terminal.until_output(&lookup, &format!("10.96.0.10:53 {address}"));
+}
+
+/// Waits until the answer of each replica validates with the DS record `ds`.
+fn until_validated(site: &Cluster, ds: &str, address: &str) {
+    let words: Vec<&str> = ds.split_whitespace().collect();
+    let [.., tag, algorithm, kind, digest] = words[..] else { panic!("not a DS record: {ds}") };
+    let anchor = format!("trust-anchors {{ example.com. static-ds {tag} {algorithm} {kind} \"{digest}\"; }};");
+    site.terminal.save("anchor", &anchor);
+    for server in until_two_replicas(site).iter().map(dig_target) {
+        poll("the answer validates", || {
+            let output = site.terminal.try_run(&format!("delv {server} -a anchor +root=example.com {NAME} 2>&1"))?;
+            (output.contains("; fully validated") && output.contains(address)).then_some(()).ok_or(output)
+        });
+    }
+}
