@@ -16,20 +16,23 @@ arm64)
     exit 1
     ;;
 esac
-if [ "$triple" != "$(rustc --version --verbose | sed -n 's/^host: //p')" ]; then
-    # For another architecture: its standard library and, from Debian, its linker.
+cross=
+if [ "$triple" != "$(rustc --print host-tuple)" ]; then
+    # Another architecture needs its standard library and, from Debian, its linker.
+    cross=$triple
     rustup target add "$triple"
     variable=$(echo "$triple" | tr 'a-z-' 'A-Z_')
     export "CARGO_TARGET_${variable}_LINKER=${triple%%-*}-linux-gnu-gcc"
 fi
 
-# The C library goes into the binary too. Since 2.34, glibc looks names up without loading a part of itself.
-export RUSTFLAGS="${RUSTFLAGS:-} -C target-feature=+crt-static"
-cargo build --locked --package mcdns --target "$triple" --profile "$profile"
+# Only the last step differs from `cargo build`, so the two share all libraries. Since 2.34, a static glibc resolves
+# names without loading modules.
+cargo rustc --locked --package mcdns --bin mcdns --profile "$profile" ${cross:+--target "$cross"} \
+    -- -C target-feature=+crt-static
 
 case "$profile" in
 dev) built=debug ;;
 *) built=$profile ;;
 esac
-install -D "${CARGO_TARGET_DIR:-target}/$triple/$built/mcdns" "$folder/mcdns"
+install -D "${CARGO_TARGET_DIR:-target}/$cross/$built/mcdns" "$folder/mcdns"
 install -d -m 0700 "$folder/state"

@@ -28,8 +28,8 @@ const COMPLETIONS: [(&str, &str); 3] = [("bash", "mcdns.bash"), ("zsh", "_mcdns"
 /// Which binary to pack.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Options {
-    /// Test the packaging with an unoptimised binary. `dist` then writes to target/dist-check, and also tests
-    /// `publish` with a registry on loopback.
+    /// Test the packaging with an unoptimised binary. The image is run from a registry on loopback, which needs
+    /// `unshare`, `ip`, `curl` and `dig`. `dist` writes to target/dist-check.
     #[arg(long)]
     pub(crate) check: bool,
     /// Pack this binary instead of building one. The image gets the shared libraries that it needs.
@@ -48,24 +48,27 @@ pub(crate) struct Binary {
 }
 
 impl Binary {
-    /// Builds the binary, unless `options` name one.
-    pub(crate) fn provide(top: &Path, options: &Options) -> Result<Self> {
-        let (path, libraries) = match &options.binary {
-            Some(file) => {
-                let path = file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?;
-                // `ldd` fails for a static binary.
-                let listed = output(command(top, "ldd", &[]).arg(&path)).unwrap_or_default();
-                (path, listed.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect())
-            }
-            None => (compile(top, options)?, Vec::new()),
-        };
+    /// An existing binary.
+    pub(crate) fn of(top: &Path, file: &Path) -> Result<Self> {
+        let path = file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?;
+        // `ldd` lists no path, or fails, for a static binary.
+        let listed = output(command(top, "ldd", &[]).arg(&path)).unwrap_or_default();
+        let libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect();
         Ok(Self { commit: commit_of(&path)?, path, libraries })
+    }
+
+    /// Builds the binary with the Cargo profile `profile`, unless `options` ask for another.
+    pub(crate) fn provide(top: &Path, options: &Options, profile: &str) -> Result<Self> {
+        match &options.binary {
+            Some(file) => Self::of(top, file),
+            None => Self::of(top, &compile(top, if options.check { "dev" } else { profile })?),
+        }
     }
 }
 
 /// Builds the artifacts for this platform, and verifies them.
 pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
-    let binary = Binary::provide(top, options)?;
+    let binary = Binary::provide(top, options, "dist")?;
     let out = Path::new(&target(top)?).join(if options.check { "dist-check" } else { ARTIFACTS });
     if out.exists() {
         fs::remove_dir_all(&out).with_context(|| format!("cannot remove {}", out.display()))?;
@@ -92,13 +95,12 @@ pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
 }
 
 /// On Linux the archive has the static binary of the image, which runs on any distribution.
-fn compile(top: &Path, options: &Options) -> Result<PathBuf> {
-    let (profile, folder) = if options.check { ("dev", "debug") } else { ("dist", "dist") };
+fn compile(top: &Path, profile: &str) -> Result<PathBuf> {
     if cfg!(target_os = "linux") {
         return image::build_static(top, profile);
     }
     run(&mut cargo(top, &["build", "--locked", "--profile", profile]))?;
-    Ok(Path::new(&target(top)?).join(folder).join("mcdns"))
+    Ok(Path::new(&target(top)?).join(if profile == "dev" { "debug" } else { profile }).join("mcdns"))
 }
 
 /// The commit that `binary` reports. Its version must be that of the workspace.

@@ -49,22 +49,29 @@ struct Copied {
     owner: String,
 }
 
-/// `cargo xtask image`: writes the image, and runs it from a registry on loopback.
-pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
+/// `cargo xtask image`: writes the image of a `release` build, and pushes it to `repository` if there is one.
+pub(crate) fn build(top: &Path, options: &Options, repository: Option<&str>) -> Result<()> {
+    ensure!(cfg!(target_os = "linux"), "this needs Linux; elsewhere, run `docker build --file {CONTAINERFILE} .`");
     let folder = Path::new(&target(top)?).join("image");
-    let archive = write(top, &Binary::provide(top, options)?, &folder)?;
-    let registry = Loopback::start()?;
-    check(top, &Image::open(&archive)?.push(&registry.repository())?)?;
+    let archive = write(top, &Binary::provide(top, options, "release")?, &folder)?;
     say(format_args!("wrote {}", archive.display()));
+    if options.check {
+        let registry = Loopback::start()?;
+        check(top, &Image::open(&archive)?.push(&registry.repository())?)?;
+    }
+    if let Some(repository) = repository {
+        registry::push_all(&[Image::open(&archive)?], repository)?;
+        say(format_args!("pushed {repository}:{VERSION}"));
+    }
     Ok(())
 }
 
 /// Builds the statically linked Linux binary.
 pub(crate) fn build_static(top: &Path, profile: &str) -> Result<PathBuf> {
-    let folder = Path::new(&target(top)?).join("image");
-    let out = folder.join("out");
+    let target = target(top)?;
+    let out = Path::new(&target).join("image/out");
     let mut build = command(top, "deploy/image/build.sh", &[architecture()?, profile]);
-    run(build.arg(&out).env("CARGO_TARGET_DIR", &folder))?;
+    run(build.arg(&out).env("CARGO_TARGET_DIR", &target))?;
     Ok(out.join("mcdns"))
 }
 
@@ -122,8 +129,12 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
     });
     let mut manifest = add_json("manifest", manifest)?;
     manifest["platform"] = json!({"architecture": architecture()?, "os": "linux"});
-    manifest["annotations"] =
-        json!({"org.opencontainers.image.ref.name": format!("mcdns:{VERSION}"), REVISION: binary.commit});
+    manifest["annotations"] = json!({
+        "org.opencontainers.image.ref.name": format!("mcdns:{VERSION}"),
+        // containerd imports a name literally, and the kubelet asks for its long form.
+        "io.containerd.image.name": format!("docker.io/library/mcdns:{VERSION}"),
+        REVISION: binary.commit,
+    });
     fs::write(layout.join("index.json"), json!({"schemaVersion": 2, "manifests": [manifest]}).to_string())?;
     fs::write(layout.join("oci-layout"), json!({"imageLayoutVersion": "1.0.0"}).to_string())?;
 

@@ -14,6 +14,7 @@ mod grafana;
 mod helm;
 mod image;
 mod instructions;
+mod node;
 mod publish;
 mod registry;
 mod rooms;
@@ -68,9 +69,15 @@ enum Command {
     },
     /// Build the manual as a site in target/site, and check all links and anchors.
     Docs(docs::Options),
-    /// Write the OCI image without a container engine, push it to a registry on loopback, and run it from there.
-    #[command(after_help = "Example:\n  cargo xtask image --check")]
-    Image(dist::Options),
+    /// Build the OCI image for this machine's architecture, without a container engine.
+    #[command(after_help = "Example:\n  cargo xtask image --push registry.example/team/mcdns")]
+    Image {
+        #[command(flatten)]
+        options: dist::Options,
+        /// Push the image to this repository, with the credentials of `docker login`.
+        #[arg(long, value_name = "REGISTRY/PATH", value_parser = publish::parse_repository)]
+        push: Option<String>,
+    },
     /// Build the release archive, the image, the packaged chart and their checksums.
     Dist(dist::Options),
     /// Push the images that `dist` built, and a chart that installs them, to a registry.
@@ -120,7 +127,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::Docs(options) => docs::build(&top, options),
         Command::Interop => e2e::compare_with_coredns(&top),
         Command::Generate { check } => generate::run(&top, *check),
-        Command::Image(options) => image::build(&top, options),
+        Command::Image { options, push } => image::build(&top, options, push.as_deref()),
         Command::CheckRooms => rooms::run(&top),
         Command::Bench(wanted) => bench::measure(&top, wanted),
         Command::Fuzz(wanted) => fuzz::run(&top, wanted),

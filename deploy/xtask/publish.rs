@@ -62,11 +62,7 @@ fn push(top: &Path, out: &Path, repository: &str) -> Result<()> {
         "the images in {} are of different commits",
         out.display()
     );
-    let mut index = registry::crane(&["index", "append", "--tag", &format!("{repository}:{VERSION}")])?;
-    for image in &images {
-        index.arg("--manifest").arg(image.push(repository)?);
-    }
-    process::run(&mut index)?;
+    registry::push_all(&images, repository)?;
     let chart = dist::package_chart(top, out, commit, repository)?;
     process::run(helm(repository, &["push"])?.arg(chart).arg(format!("oci://{repository}/charts")))
 }
@@ -80,7 +76,7 @@ fn helm(repository: &str, arguments: &[&str]) -> Result<Command> {
 
 /// Requires a registry host, because clients would otherwise choose a public one. GitHub names may have capitals, which
 /// registries reject.
-fn parse_repository(text: &str) -> Result<String> {
+pub(crate) fn parse_repository(text: &str) -> Result<String> {
     let (host, path) = text.split_once('/').unwrap_or_default();
     let is_valid = host.contains(['.', ':']) && !path.contains([':', '@']) && !path.split('/').any(str::is_empty);
     ensure!(is_valid, "write REGISTRY/PATH without a scheme or tag, such as registry.example/team/mcdns");

@@ -52,6 +52,15 @@ impl Image {
     }
 }
 
+/// Pushes each image, and an index of them with the tag `VERSION`.
+pub(crate) fn push_all(images: &[Image], repository: &str) -> Result<()> {
+    let mut index = crane(&["index", "append", "--tag", &format!("{repository}:{VERSION}")])?;
+    for image in images {
+        index.arg("--manifest").arg(image.push(repository)?);
+    }
+    run(&mut index)
+}
+
 /// A registry on loopback that keeps its content in memory, and stops when dropped.
 #[derive(Debug)]
 pub(crate) struct Loopback {

@@ -132,7 +132,7 @@ fn a_ca_certificate_at_the_api_server_is_explained() {
     site.set_sources(&json!({}));
     // `openssl req -x509` sets CA:TRUE.
     let (certificate, key) = certify_for(&site.scratch.path(""), "IP:127.0.0.1");
-    let address = support::ports::free_address();
+    let address = support::free_address();
     let mut openssl = tool("openssl");
     openssl.args(["s_server", "-quiet", "-www", "-accept", &address.to_string()]);
     let _server = Killed(openssl.args(["-cert", text(&certificate), "-key", text(&key)]).spawn().expect("a server"));

@@ -8,6 +8,7 @@ pub mod console;
 pub mod debian;
 mod go;
 mod moto;
+pub mod node;
 mod npm;
 pub mod process;
 
@@ -131,7 +132,7 @@ pub const CRANE: Tool = Tool {
     conda: Some(("crane", "0.21.6")),
 };
 /// The last release of mcdns, for upgrade tests.
-pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "16a173d", recipe: Recipe::Commit, conda: None };
+pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "5db5daf1", recipe: Recipe::Commit, conda: None };
 
 /// An external program at a pinned version.
 #[derive(Debug)]

@@ -24,7 +24,7 @@ pub fn artifact(name: &str) -> PathBuf {
 impl Cluster {
     /// Imports the [`artifact`] `archive` as a tag of [`REPOSITORY`].
     pub fn import_mcdns(&self, archive: &str, tag: &str) {
-        self.import(&artifact(archive), &format!("--base-name {REPOSITORY} --index-name {REPOSITORY}:{tag}"));
+        self.import(&artifact(archive), &format!("--index-name {REPOSITORY}:{tag}"));
     }
 
     /// Imports an image that runs a statically linked program.
