@@ -450,7 +450,7 @@ mod tests {
         let arguments =
             parsed("mcdns lookup a.example --server 192.0.2.1 --server ::1 --server [::1]:5300").expect("parsed");
         let Command::Lookup(lookup) = arguments.command else { panic!("a lookup") };
-        let shown: Vec<_> = lookup.server.iter().map(ToString::to_string).collect();
+        let shown: Vec<_> = lookup.command.server.iter().map(ToString::to_string).collect();
         assert_eq!(shown, ["192.0.2.1:53", "[::1]:53", "[::1]:5300"]);
     }
 

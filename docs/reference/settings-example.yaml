@@ -49,6 +49,7 @@ serve:
   dnstap: {socket: /run/dnstap.sock, sample: 1, queries: false}
   user: mcdns:mcdns
   handover: /run/mcdns.sock
+  lameDuck: 10s
   workers: 2
   rotateAddresses: true
   views:

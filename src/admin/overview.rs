@@ -175,7 +175,7 @@ pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overvi
     attention.sort_by_key(|one| one.severity);
     let views = index.views.iter().filter_map(|one| one.view.as_ref());
     Ok(Overview {
-        ready: readiness.is_ready,
+        ready: readiness.is_ready && !admin.runtime.is_shutting_down(),
         leader,
         generation: readiness.generation,
         zones: readiness.zones,

@@ -48,6 +48,10 @@ pub(crate) fn of(admin: &Admin) -> Readiness {
 
 /// The status and the body of `/readyz`.
 pub(crate) fn report(admin: &Admin) -> (StatusCode, String) {
+    // This is no part of `Readiness`, which `mcdns status` reports as an error.
+    if admin.runtime.is_shutting_down() {
+        return (StatusCode::SERVICE_UNAVAILABLE, "not ready: shutting down\n".to_owned());
+    }
     let (Readiness { is_ready, summary, problems, .. }, status) = (of(admin), admin.runtime.status());
     let mut lines = vec![summary];
     lines.extend(status.stale.iter().map(|stale| format!("stale: {stale}")));

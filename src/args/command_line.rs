@@ -64,7 +64,7 @@ pub(crate) enum Command {
     Serve(Serve),
     Records(InView<Records>),
     Check(InView<Check>),
-    Lookup(Lookup),
+    Lookup(LookupArguments),
     Explain(InView<Explain>),
     Simulate(Simulate),
     Plan(Plan),
@@ -101,6 +101,22 @@ pub(crate) struct InView<T: Args> {
 impl<T: Args> From<T> for InView<T> {
     fn from(command: T) -> Self {
         Self { view: None, command }
+    }
+}
+
+// Extends the released arguments of `lookup`, as `InView` does.
+#[derive(Debug, Args)]
+pub(crate) struct LookupArguments {
+    /// Count REFUSED as success, to test only that the servers respond
+    #[arg(long, display_order = 100)]
+    pub(crate) allow_refused: bool,
+    #[command(flatten)]
+    pub(crate) command: Lookup,
+}
+
+impl From<Lookup> for LookupArguments {
+    fn from(command: Lookup) -> Self {
+        Self { allow_refused: false, command }
     }
 }
 
@@ -147,7 +163,7 @@ impl CommandLine {
         match &self.command {
             Command::Run(run) => Some(&run.host),
             Command::Records(records) => Some(&records.command.host),
-            Command::Lookup(lookup) => Some(&lookup.host),
+            Command::Lookup(lookup) => Some(&lookup.command.host),
             Command::Explain(explain) => Some(&explain.command.host),
             Command::Clusters(clusters) => Some(&clusters.host),
             Command::Sites(sites) => Some(&sites.host),

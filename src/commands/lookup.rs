@@ -15,7 +15,7 @@ use mcdns_serve::Service;
 
 use super::{Outcome, ask, live, small_runtime};
 use crate::{
-    args::{self, command_line::CommandLine},
+    args::command_line::{CommandLine, LookupArguments},
     output::{Output, Paint},
     settings::Settings,
 };
@@ -37,11 +37,13 @@ struct Lookup {
     servers: Vec<SocketAddr>,
     /// Print one line per address, like `dig +short`.
     short: bool,
+    /// Whether REFUSED counts as success.
+    allow_refused: bool,
 }
 
 /// Asks, compares and prints.
 pub(super) fn lookup(
-    wanted: &args::Lookup,
+    LookupArguments { command: wanted, allow_refused }: &LookupArguments,
     arguments: &CommandLine,
     settings: &Settings,
     output: Output,
@@ -64,7 +66,8 @@ pub(super) fn lookup(
         None => vec![RecordType::A, RecordType::AAAA],
     };
     let name = Name::from_labels(wanted.name.labels()).context("the name cannot be queried")?;
-    let lookup = Lookup { name, types, servers, short: wanted.short || !output.is_terminal() && !wanted.table };
+    let short = wanted.short || !output.is_terminal() && !wanted.table;
+    let lookup = Lookup { name, types, servers, short, allow_refused: *allow_refused };
     small_runtime()?.block_on(lookup.run(output))
 }
 
@@ -135,7 +138,7 @@ impl Lookup {
                 }
             }
             if answers.iter().any(|(_, said, _)| !said.is_answer)
-                || answers.iter().all(|(_, said, _)| said.status != "NOERROR" && said.status != "NXDOMAIN")
+                || !answers.iter().any(|(_, said, _)| self.is_success(&said.status))
             {
                 outcome = Outcome::Findings;
             }
@@ -150,6 +153,10 @@ impl Lookup {
             output.print(&output.table(&["SERVER", "STATUS", "NAME", "TTL", "TYPE", "DATA"], &rows))?;
         }
         Ok(outcome)
+    }
+
+    fn is_success(&self, status: &str) -> bool {
+        matches!(status, "NOERROR" | "NXDOMAIN") || self.allow_refused && status == "REFUSED"
     }
 
     /// Samples the answers of the servers, and returns whether they all choose from the same records.

@@ -23,6 +23,7 @@ mod live;
 mod load;
 mod lookup;
 mod members;
+mod pinned_settings;
 mod plan;
 mod preflight;
 mod publisher_keys;
@@ -36,7 +37,7 @@ mod sites;
 mod status;
 mod unlink;
 
-use std::{collections::BTreeMap, io, process::ExitCode};
+use std::{collections::BTreeMap, io, path::Path, process::ExitCode};
 
 use anyhow::Result;
 use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
@@ -121,12 +122,13 @@ impl CommandLine {
 
 fn resolve_settings(arguments: &CommandLine, output: Output) -> Result<Settings, SettingsError> {
     if !matches!(arguments.command, Command::Demo(_)) {
-        return Settings::resolve_with(
-            arguments.settings_file(),
-            std::env::vars_os(),
-            &arguments.flags(),
-            check_providers,
-        );
+        let read = |file: Option<&Path>| {
+            Settings::resolve_with(file, std::env::vars_os(), &arguments.flags(), check_providers)
+        };
+        return match (&arguments.command, arguments.settings_file(), pinned_settings::path()) {
+            (Command::Run(_), Some(file), Some(copy)) => pinned_settings::resolve(file, &copy, read),
+            (_, file, _) => read(file),
+        };
     }
     // An operator's settings could publish the demo's records to a real zone, or overwrite real state.
     if let Some(file) = arguments.settings_file() {

@@ -238,7 +238,8 @@ async fn compete(
             _ = &mut released => break,
         }
     }
-    announce(&publish, &Leadership::Unknown("the lease was released".to_owned()));
+    // `announce` would log a loss.
+    publish.send_replace(Leadership::Unknown("the lease was released".to_owned()));
     election.release().await;
 }
 

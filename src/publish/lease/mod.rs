@@ -346,6 +346,10 @@ impl ZoneLease {
         let (publisher, zone, holder) = (self.0.publisher.name(), &self.0.apex, state.1.holder.as_deref());
         match (held, election.holds_lease()) {
             (false, true) => info!(publisher, %zone, "publishing lease acquired"),
+            // As at a shutdown. An unexpected loss of the leader lease has its own warning.
+            (true, false) if !self.0.local.holds() => {
+                info!(publisher, %zone, "publishing lease given up; this replica has stopped writing");
+            }
             (true, false) => warn!(publisher, %zone, holder, "publishing lease lost; the plan is discarded"),
             _ => {}
         }
