@@ -29,7 +29,7 @@ image:
 # -- Number of pods. Every replica watches the clusters and answers queries; the leader writes their status.
 replicas: 2
 
-# -- Namespace of Domains, KubeFedClusters and member Secrets. Normally also the release namespace.
+# -- Namespace of Domains, KubeFedClusters and member Secrets. It must exist, or be the release namespace.
 systemNamespace: kube-federation-system
 
 # A Domain for the chart to create. It also sets `sources.discovery.domain` and enables the source `labels`, unless
@@ -195,6 +195,10 @@ settings: {}
 #     keys: [{name: transfer-key, secretFile: /etc/mcdns/keys/transfer-key}]
 #     transfer: {keys: [transfer-key], notify: [192.0.2.53]}
 
+# -- Pass the settings in a pod annotation, so that an upgrade cannot change those of older pods. If false, or if the
+# settings contain a secret or exceed 64 KiB, each pod copies the ConfigMap when it starts. See docs/guides/upgrade.md.
+settingsInAnnotation: true
+
 service:
   # -- Type of the DNS Service (UDP and TCP): LoadBalancer, NodePort or ClusterIP.
   type: LoadBalancer
@@ -215,7 +219,7 @@ service:
 
 state:
   # -- emptyDir: state survives a container restart, but not pod replacement. persistent: a StatefulSet with one volume
-  # per pod, so a new pod can answer for unreachable members. Read docs/guides/upgrade.md before changing it.
+  # per pod, so a new pod can answer for unreachable members. To change it, follow docs/guides/upgrade.md.
   kind: emptyDir
   # -- Volume size. Size and class of persistent state are immutable; docs/guides/upgrade.md has a workaround.
   size: 1Gi
@@ -274,9 +278,10 @@ dashboard:
   # -- Labels that the sidecar selects.
   labels: {grafana_dashboard: "1"}
 
-# -- Seconds that a terminating pod keeps answering while load balancers deregister it. Ignored before Kubernetes 1.30.
+# -- Seconds that a terminating pod stays ready while load balancers deregister it (Kubernetes 1.30 and later). It then
+# fails readiness and answers for as long again; docs/guides/upgrade.md has the limits. 0 stops it at once.
 drainSeconds: 10
-# -- Seconds before a terminating pod is killed, including drainSeconds.
+# -- Seconds before a terminating pod is killed. Allow at least drainSeconds + 15.
 terminationGracePeriodSeconds: 40
 
 # -- PriorityClass. Use system-cluster-critical if other workloads depend on this DNS server.
@@ -293,7 +298,7 @@ topologySpreadConstraints: []
 podAnnotations: {}
 # -- Additional pod labels.
 podLabels: {}
-# -- User and group ID of the container.
+# -- User and group ID of the container. null leaves them to the cluster, as OpenShift requires.
 user: 65532
 # -- Additional containers, such as external-dns using the mcdns webhook.
 extraContainers: []

@@ -55,7 +55,7 @@ impl Manifests {
     fn render(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Self {
         let chart = programs::repository().join("deploy/chart");
         let mut helm = Command::new(programs::helm());
-        helm.args(["template", "mcdns"]).arg(chart).args(["--namespace", SYSTEM, "--include-crds"]);
+        helm.args(["template", "mcdns"]).arg(chart).args(["--namespace", SYSTEM, "--include-crds", "--skip-tests"]);
         // Of the API servers here; Helm would take its own. They say `Kubernetes v1.35.4`.
         let told = programs::output(Command::new(programs::kube_apiserver()).arg("--version"));
         helm.args(["--kube-version", told.trim().trim_start_matches("Kubernetes ")]);

@@ -1,4 +1,46 @@
+{{- /* The security context of all pods. */ -}}
+{{- define "mcdns.podSecurity" -}}
+runAsNonRoot: true
+{{- with int64 .Values.user }}
+runAsUser: {{ . }}
+runAsGroup: {{ . }}
+fsGroup: {{ . }}
+{{- end }}
+seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{- /* The fields that all containers of the image share. */ -}}
+{{- define "mcdns.container" -}}
+image: {{ include "mcdns.image" . }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- /*
+The two phases of a terminating server, in seconds.
+
+During `preStop` it passes its probe, so its node still delivers what a load balancer sends there. Older images have only
+this phase. During `lameDuck` it fails the probe, which makes kube-proxy move existing UDP flows. That phase leaves a third
+of the remaining grace period for saving the state.
+*/ -}}
+{{- define "mcdns.termination" -}}
+{{- with and (include "mcdns.serves" .) (int .Values.drainSeconds) }}
+{{- $sleep := ternary . 0 (semverCompare ">=1.30.0-0" $.Capabilities.KubeVersion.Version) }}
+preStop: {{ $sleep }}
+lameDuck: {{ min (max . 10) (div (mul (sub $.Values.terminationGracePeriodSeconds $sleep) 2) 3) }}
+{{- end }}
+{{- end }}
+
 {{- define "mcdns.pod" -}}
+{{- $settings := include "mcdns.settings" . }}
+{{- /* All annotations of a pod share 256 KiB, and log collectors copy them. */ -}}
+{{- $hasSecret := regexMatch `\b(secret|otherSecret):|://\S*[@?]` $settings }}
+{{- $inAnnotation := and (ne (toString .Values.settingsInAnnotation) "false") (le (len $settings) 65536) (not $hasSecret) }}
+{{- $termination := include "mcdns.termination" . | fromYaml }}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
 {{- $serves := include "mcdns.serves" . }}
 {{- /* By volume: a Secret, and the keys that are mounted. */ -}}
@@ -14,7 +56,17 @@
 {{- with $discovery.nacos.passwordSecret }}{{ $_ := set $secrets "nacos" (list . "password") }}{{ end -}}
 metadata:
   annotations:
-    checksum/settings: {{ include "mcdns.settings" . | sha256sum }}
+    checksum/settings: {{ sha256sum $settings }}
+    {{- if $inAnnotation }}
+    mcdns.io/settings: |
+      {{- nindent 6 $settings }}
+    {{- else }}
+    {{- /* Otherwise the volume with the copy would keep the autoscaler from removing the node. */}}
+    {{- $key := "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" }}
+    {{- if not (hasKey (.Values.podAnnotations | default (dict)) $key) }}
+    {{ $key }}: pinned-settings
+    {{- end }}
+    {{- end }}
     {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
   labels: {{- include "mcdns.labelsWith" (list . .Values.podLabels) | nindent 4 }}
 spec:
@@ -32,11 +84,7 @@ spec:
     {{- end }}
   {{- end }}
   securityContext:
-    runAsNonRoot: true
-    runAsUser: {{ .Values.user }}
-    runAsGroup: {{ .Values.user }}
-    fsGroup: {{ .Values.user }}
-    seccompProfile: {type: RuntimeDefault}
+    {{- include "mcdns.podSecurity" . | nindent 4 }}
     {{- $lowest := 1024 }}
     {{- range .Values.ports }}{{ $lowest = min $lowest (int .) }}{{ end }}
     {{- if lt $lowest 1024 }}
@@ -45,8 +93,7 @@ spec:
     {{- end }}
   containers:
     - name: mcdns
-      image: {{ include "mcdns.image" . }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      {{- include "mcdns.container" . | nindent 6 }}
       args:
         - run
         - --settings=/etc/mcdns/settings.yaml
@@ -59,6 +106,12 @@ spec:
       {{- $env := .Values.extraEnv | default (list) }}
       {{- with (include "mcdns.site" . | fromYaml).name }}
       {{- $env = append $env (dict "name" "DEFAULT_MCDNS_SITE_NAME" "value" (toString .)) }}
+      {{- end }}
+      {{- with $termination.lameDuck }}
+      {{- $env = append $env (dict "name" "DEFAULT_MCDNS_SERVE_LAME_DUCK" "value" (printf "%ds" (int .))) }}
+      {{- end }}
+      {{- if not $inAnnotation }}
+      {{- $env = append $env (dict "name" "PINNED_MCDNS_SETTINGS" "value" "/run/mcdns-pinned/settings.yaml") }}
       {{- end }}
       {{- with $env }}
       env: {{- toYaml . | nindent 8 }}
@@ -82,12 +135,6 @@ spec:
         {{- if $traffic.probes.tlsSecret }}
         - {name: peers, containerPort: {{ $traffic.port }}, protocol: TCP}
         {{- end }}
-      {{- end }}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      {{- if $serves }}
       # It lives as long as it runs; it is ready while it can answer anything, stale or not.
       livenessProbe:
         httpGet: {path: /healthz, port: admin}
@@ -96,12 +143,13 @@ spec:
         failureThreshold: 6
       readinessProbe:
         httpGet: {path: /readyz, port: admin}
-        periodSeconds: 5
-        timeoutSeconds: 3
+        # A lame duck is noticed in 3 s, while a slow server has 15 s.
+        periodSeconds: 1
+        timeoutSeconds: 5
         failureThreshold: 3
-      {{- if and .Values.drainSeconds (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+      {{- with $termination.preStop }}
       lifecycle:
-        preStop: {sleep: {seconds: {{ .Values.drainSeconds }}}}
+        preStop: {sleep: {seconds: {{ int . }}}}
       {{- end }}
       {{- end }}
       resources: {{- toYaml .Values.resources | nindent 8 }}
@@ -121,10 +169,21 @@ spec:
         - {name: geoip, mountPath: /etc/mcdns/geoip, readOnly: true}
         {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- if not $inAnnotation }}
+        - {name: pinned-settings, mountPath: /run/mcdns-pinned}
+        {{- end }}
     {{- with .Values.extraContainers }}{{ toYaml . | nindent 4 }}{{ end }}
   volumes:
     - name: settings
+      {{- if $inAnnotation }}
+      # Unlike the ConfigMap, the annotation of an existing pod does not change with an upgrade.
+      downwardAPI:
+        items:
+          - path: settings.yaml
+            fieldRef: {apiVersion: v1, fieldPath: "metadata.annotations['mcdns.io/settings']"}
+      {{- else }}
       configMap: {name: {{ include "mcdns.fullname" . }}}
+      {{- end }}
     {{- if eq .Values.state.kind "emptyDir" }}
     - name: state
       emptyDir: {sizeLimit: {{ .Values.state.size }}}
@@ -151,6 +210,10 @@ spec:
       {{- toYaml . | nindent 6 }}
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- if not $inAnnotation }}
+    - name: pinned-settings
+      emptyDir: {sizeLimit: 4Mi}
+    {{- end }}
   {{- with .Values.nodeSelector }}
   nodeSelector: {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -1,3 +1,4 @@
+# `mcdns join` and `mcdns link` read this, also where the pods have their settings in an annotation.
 apiVersion: v1
 kind: ConfigMap
 metadata:

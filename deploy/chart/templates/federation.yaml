@@ -1,5 +1,8 @@
 {{- $values := include "mcdns.discovery" . | fromYaml }}
 {{- $system := (include "mcdns.settings" . | fromYaml).sources.kubernetes.systemNamespace }}
+{{- if or (and .Values.rbac.create (include "mcdns.inHost" .)) $values.domain.name $values.hostMember.name }}
+{{- include "mcdns.requireNamespace" (list . $system (printf "set systemNamespace=%s" .Release.Namespace)) }}
+{{- end }}
 {{- if $values.domain.name }}
 ---
 apiVersion: multiclusterdns.kubefed.io/v1alpha1

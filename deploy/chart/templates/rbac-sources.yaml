@@ -16,13 +16,16 @@
 {{- end }}
 
 {{- if has $members (list "auto" "direct") }}
+{{- include "mcdns.requireNamespace" (list . "karmada-cluster" "set karmada.kubeconfigSecret if Karmada has its own API server") }}
 {{- $rules := "\n  - {apiGroups: [\"\"], resources: [secrets], verbs: [get]}" }}
 {{- include "mcdns.role" (dict "root" . "suffix" "karmada" "namespace" "karmada-cluster" "rules" $rules) }}
 {{- end }}
 
 {{- if has "argocd" $names }}
+{{- $namespace := dig "argocd" "namespace" "argocd" $sources }}
+{{- include "mcdns.requireNamespace" (list . $namespace "set settings.sources.argocd.namespace") }}
 {{- $rules := include "mcdns.rules" (list . "host" (list "argocd")) }}
-{{- include "mcdns.role" (dict "root" . "suffix" "argocd" "namespace" (dig "argocd" "namespace" "argocd" $sources) "rules" $rules) }}
+{{- include "mcdns.role" (dict "root" . "suffix" "argocd" "namespace" $namespace "rules" $rules) }}
 {{- end }}
 
 {{- /* What `mcdns join` grants in a member. */ -}}

@@ -5,12 +5,20 @@
 {{- if ge (int .Values.drainSeconds) (int .Values.terminationGracePeriodSeconds) }}
 {{- fail "terminationGracePeriodSeconds must be more than drainSeconds, which are part of it" }}
 {{- end }}
+{{- with include "mcdns.formerWorkload" . | fromYaml }}
+{{- if not .isKept }}
+{{- fail (printf "changing state.kind would stop all pods at once; run `kubectl annotate %s helm.sh/resource-policy=keep`, repeat this upgrade with --wait, then run `kubectl delete %s` (see docs/guides/upgrade.md)" .arguments .arguments) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: {{ if $persistent }}StatefulSet{{ else }}Deployment{{ end }}
 metadata:
   name: {{ include "mcdns.fullname" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "mcdns.labels" . | nindent 4 }}
+  annotations:
+    # When state.kind changes, Argo CD deletes this workload only after the new one is healthy.
+    argocd.argoproj.io/sync-options: PruneLast=true
 spec:
   replicas: {{ .Values.replicas }}
   selector:

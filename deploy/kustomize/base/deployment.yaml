@@ -2,6 +2,8 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
@@ -23,6 +25,7 @@ spec:
     metadata:
       annotations:
         checksum/settings: 8776849b8762fc60a50fe1c6d313e198f0dec2decefea4f57b01ad26a8bd1073
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/name: mcdns
@@ -34,6 +37,11 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
+        - name: PINNED_MCDNS_SETTINGS
+          value: /run/mcdns-pinned/settings.yaml
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -63,8 +71,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -77,6 +85,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -84,6 +93,8 @@ spec:
           subPath: settings.yaml
         - mountPath: /var/lib/mcdns
           name: state
+        - mountPath: /run/mcdns-pinned
+          name: pinned-settings
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
@@ -118,3 +129,6 @@ spec:
       - emptyDir:
           sizeLimit: 1Gi
         name: state
+      - emptyDir:
+          sizeLimit: 4Mi
+        name: pinned-settings

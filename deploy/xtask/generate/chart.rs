@@ -36,6 +36,14 @@ const REFUSED: &[(&str, &str)] = &[
     ("site.name=us.east", "name"),
     ("site.name=a,site.role=leader", "role"),
     ("image=null", "missing property 'image'"),
+    ("user=0", "user"),
+    ("settings.serve.rateLimit.responsesPerSecnd=100", "'responsesPerSecnd' not allowed"),
+    ("settings.serve.zones[0].dnsec.enabled=true", "'dnsec' not allowed"),
+    ("settings.publish.to[0].route53.regoin=a", "'regoin' not allowed"),
+    ("site.name=a,site.role=agent,settings.source.hosts=a", "'source' not allowed"),
+    ("settings.sources.discovery.from=lables", "lables"),
+    ("settings.sources.kubernetes.health.grace=60", "grace"),
+    ("settings.log.level=loud", "level"),
 ];
 
 /// Null values, which must render the same objects as the defaults.
@@ -54,6 +62,8 @@ const EMPTY: &[&str] = &[
     "settings.sources=null",
     "settings.sources.kubernetes=null",
     "settings.serve=null",
+    "settings.misspelt=null,settings.serve.misspelt=null",
+    "settingsInAnnotation=null",
 ];
 
 /// Settings that the chart must refuse, because it could not follow them.
@@ -72,7 +82,7 @@ const NOT_FOLLOWED: &[&str] = &[
     "settings.serve.zones[0].apex=bücher.example,settings.serve.zones[0].dnssec.enabled=true",
 ];
 
-/// Values, with what the objects must say then, and how often.
+/// Values, with what the objects must say then, and how often. A setting is in the `ConfigMap` and in the pod's annotation.
 const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (&["settings.sources.kubernetes.systemNamespace=fed"], "\n  namespace: fed\n", 2),
     (
@@ -80,26 +90,26 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
         "apiGroups: [\"externaldns.k8s.io\"]",
         1,
     ),
-    // The account, the pod and every binding: two bindings normally, one for a host-only server.
-    (&["serviceAccount.name=custom"], "\"custom\"", 4),
-    (&["serviceAccount.name=custom", "hostOnly.enabled=true"], "\"custom\"", 3),
+    // The account, both pods and every binding: two bindings normally, one for a host-only server.
+    (&["serviceAccount.name=custom"], "\"custom\"", 5),
+    (&["serviceAccount.name=custom", "hostOnly.enabled=true"], "\"custom\"", 4),
     // The container's port and the listener.
     (
         &["ports.peers=null,probes.service=null,probes.tlsSecret=a,probes.tokenSecret=b,probes.vantagePoint=c"],
         "8444",
-        2,
+        3,
     ),
     // The settings and the mount.
-    (&["karmada.kubeconfigSecret=a"], "/etc/mcdns/karmada", 2),
+    (&["karmada.kubeconfigSecret=a"], "/etc/mcdns/karmada", 3),
     (
         &["nacos.passwordSecret=a,settings.sources.nacos[0].username=b,settings.sources.nacos[1].group=c"],
         "/etc/mcdns/nacos",
-        2,
+        3,
     ),
-    (&["admin.authenticate=all"], "authenticate: all", 1),
-    (&["admin.trustLoopback=false,admin.tlsSecret=a"], "trustLoopback: false", 1),
+    (&["admin.authenticate=all"], "authenticate: all", 2),
+    (&["admin.trustLoopback=false,admin.tlsSecret=a"], "trustLoopback: false", 2),
     // The certificate, the key and the mount.
-    (&["admin.tlsSecret=a"], "/etc/mcdns/admin-tls", 3),
+    (&["admin.tlsSecret=a"], "/etc/mcdns/admin-tls", 5),
     // Only a replica that writes gets the permissions for host actions, but every account can review tokens.
     (&[], "resources: [drains]", 1),
     (&["admin.hostActions=false"], "resources: [drains]", 0),
@@ -122,6 +132,28 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
         "x1x",
         0,
     ),
+    (&["site.name=a,site.role=agent,settings.serve.x1x=1"], "x1x", 0),
+    (&["settings.site.name=a,settings.site.role=agent,settings.serve.x1x=1"], "x1x", 0),
+    // The schema accepts the other spellings that the program reads.
+    (&[r"settings.sources.discovery.from=labels\, istio\,"], "from: labels, istio,", 2),
+    (&[r"settings.sources.discovery.from[1]=labels\,istio"], "- labels,istio", 2),
+    (&["settings.serve.rotateAddresses=Off,settings.serve.workers=+2,settings.serve.identity=7"], "identity: 7", 2),
+    (&["settings.publish.to[0].etcd.ca=x1x,settings.publish.to[1].route53=null"], "x1x", 2),
+    (&["domain.name=a,domain.zone=b,settings.sources.discovery="], "domain: a", 2),
+    // Secrets stay out of the annotation.
+    (&["settings.serve.keys[0].secret=x1x"], "x1x", 1),
+    (&["settings.serve.keys[0].secret=x1x"], "PINNED_MCDNS_SETTINGS", 1),
+    (&["settings.publish.to[0].webhook.url=https://user:x1x@dns.example"], "x1x", 1),
+    (&["settings.serve.keys[0].secretFile=x1x"], "x1x", 2),
+    // The lame-duck period is long enough for the probe, and fits into the grace period.
+    (&["drainSeconds=1"], "value: 10s", 1),
+    (&["drainSeconds=15"], "value: 15s", 1),
+    (&["drainSeconds=34"], "value: 4s", 1),
+    (&["drainSeconds=0"], "LAME_DUCK", 0),
+    (&["drainSeconds=0"], "preStop", 0),
+    (&["user=null"], "runAsUser", 0),
+    (&["user=null"], "fsGroup", 0),
+    (&["fullnameOverride=a-b"], "--server=$(A_B_SERVICE_HOST)", 1),
     // The lowest port that a pod opens, whichever that is.
     (
         &["encrypted.secretName=tls", "ports.tls=853", "ports.https=443"],
@@ -165,6 +197,8 @@ pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         let found = helm.template(top, CHART, &[], set)?.matches(said).count();
         ensure!(found == *times, "with {set:?} the objects say `{}` {found} times, not {times}", said.trim());
     }
+    let large = format!("settings.sources.hosts={}", "a".repeat(64 << 10));
+    ensure!(!helm.template(top, CHART, &[], &[&large])?.contains("downwardAPI"), "large settings are in an annotation");
     check_zone_rights(top, helm)?;
     check_common_labels(top, helm)
 }
@@ -261,12 +295,12 @@ fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Renders with each file of values.
-pub(super) fn rendered(top: &Path, helm: &Helm) -> anyhow::Result<Rendered> {
+/// Renders with each file of values, and with `set`.
+pub(super) fn rendered(top: &Path, helm: &Helm, set: &[&str]) -> anyhow::Result<Rendered> {
     let mut all = Rendered::new();
     for (name, values) in values(top)? {
         let values: Vec<&Path> = values.iter().map(PathBuf::as_path).collect();
-        let text = helm.template(top, CHART, &values, &[]).with_context(|| format!("the chart with {name}"))?;
+        let text = helm.template(top, CHART, &values, set).with_context(|| format!("the chart with {name}"))?;
         let objects = yaml::read_all(&text)?;
         sound(&objects).with_context(|| format!("the chart with {name}"))?;
         all.insert(name, objects);
@@ -297,8 +331,11 @@ fn values(top: &Path) -> anyhow::Result<BTreeMap<String, Vec<PathBuf>>> {
 fn sound(objects: &[Value]) -> anyhow::Result<()> {
     for object in objects {
         let name = format!("{} {}", text(&object["kind"]), text(&object["metadata"]["name"]));
-        ensure!(object["metadata"]["labels"]["app.kubernetes.io/name"] == "mcdns", "{name} has no label");
-        if let Some(pod) = object.pointer("/spec/template/spec") {
+        // No selector may match the Pod of `helm test`.
+        let (label, pod) =
+            if object["kind"] == "Pod" { ("mcdns-test", "/spec") } else { ("mcdns", "/spec/template/spec") };
+        ensure!(object["metadata"]["labels"]["app.kubernetes.io/name"] == label, "{name} lacks the label {label}");
+        if let Some(pod) = object.pointer(pod) {
             pod_is_restricted(pod).with_context(|| name.clone())?;
         }
         for rule in object["rules"].as_array().into_iter().flatten() {

@@ -5,8 +5,15 @@ use std::{collections::BTreeMap, path::Path};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use super::{BANNER, Made, chart::Rendered, patch, yaml};
-use crate::process::{command, output};
+use super::{
+    BANNER, Made,
+    chart::{self, Rendered},
+    patch, yaml,
+};
+use crate::{
+    helm::Helm,
+    process::{command, output},
+};
 
 /// Where everything lives. The namespace is part of the base, because Helm makes it with a flag and not from a chart.
 const NAMESPACE: &str = "kube-federation-system";
@@ -30,10 +37,19 @@ pub(super) fn in_base(made: &[Made]) -> Vec<String> {
     names.map(|name| name.to_string_lossy().into_owned()).collect()
 }
 
+/// The chart's objects without its hooks and Helm's labels.
+pub(super) fn rendered(top: &Path, helm: &Helm) -> anyhow::Result<Rendered> {
+    // Users patch the ConfigMap, and an annotation would not follow their patches.
+    let mut rendered = chart::rendered(top, helm, &["settingsInAnnotation=false"])?;
+    for objects in rendered.values_mut() {
+        let installed = objects.iter().filter(|object| object["metadata"]["annotations"]["helm.sh/hook"].is_null());
+        *objects = installed.map(without_helm).collect();
+    }
+    Ok(rendered)
+}
+
 /// Base and overlays; the base has `definitions` too.
 pub(super) fn made(rendered: &Rendered, definitions: &[String]) -> anyhow::Result<Vec<Made>> {
-    let rendered: Rendered =
-        rendered.iter().map(|(name, objects)| (name.clone(), objects.iter().map(without_helm).collect())).collect();
     let base = rendered.get("default").context("the chart was not rendered with its own values")?;
     let mut resources = definitions.to_vec();
     resources.push("namespace.yaml".to_owned());
@@ -60,9 +76,9 @@ pub(super) fn verify(top: &Path, rendered: &Rendered) -> anyhow::Result<()> {
         let mut found: BTreeMap<Key, Value> = found.into_iter().map(|object| (key(&object), object)).collect();
         // The chart has these beside its templates, or not at all.
         found.retain(|(kind, ..), _| kind != "CustomResourceDefinition" && kind != "Namespace");
-        for object in objects.iter().map(without_helm) {
-            let made = found.remove(&key(&object));
-            ensure!(made.as_ref() == Some(&object), "{folder} does not make {:?} as the chart does", key(&object));
+        for object in objects {
+            let made = found.remove(&key(object));
+            ensure!(made.as_ref() == Some(object), "{folder} does not make {:?} as the chart does", key(object));
         }
         ensure!(found.is_empty(), "{folder} makes what the chart does not: {:?}", found.keys());
     }

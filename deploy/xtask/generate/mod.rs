@@ -50,10 +50,10 @@ pub(crate) fn run(top: &Path, check: bool) -> anyhow::Result<()> {
     settle(top, &first, check)?;
     let helm = Helm::provide()?;
     chart::lint(top, &helm)?;
-    let rendered = chart::rendered(top, &helm)?;
-    let second: Vec<Made> = chart::goldens(&rendered).chain(kustomize::made(&rendered, &definitions)?).collect();
+    let (rendered, plain) = (chart::rendered(top, &helm, &[])?, kustomize::rendered(top, &helm)?);
+    let second: Vec<Made> = chart::goldens(&rendered).chain(kustomize::made(&plain, &definitions)?).collect();
     settle(top, &second, check)?;
-    kustomize::verify(top, &rendered)?;
+    kustomize::verify(top, &plain)?;
     let all: Vec<&Made> = first.iter().chain(&second).collect();
     left_over(top, &all, check)?;
     say(format_args!("{} generated files {}", all.len(), if check { "are as they should be" } else { "are written" }));

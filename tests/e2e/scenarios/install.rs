@@ -75,6 +75,56 @@ fn what_kubernetes_fixes_is_changed_by_the_ways_round_of_the_manual() {
     }
 }
 
+#[test]
+fn the_kind_of_state_changes_only_while_the_former_workload_is_kept() {
+    let world = World::with_members(0);
+    for helm in Helm::both(&world) {
+        helm.run("install", &["--skip-crds"]);
+        for (state, former) in [("state.kind=persistent", "deployment"), ("state.kind=emptyDir", "statefulset")] {
+            let former = format!("{former} upgraded --namespace default");
+            let keep = format!("annotate {former} helm.sh/resource-policy=keep");
+            helm.refuses(&["--set", state], &keep);
+            kubectl(&world, &keep);
+            let notes = helm.run("upgrade", &["--set", state]);
+            assert!(notes.contains(&format!("kubectl delete {former}")), "{notes}");
+            for kind in [DEPLOYMENT, STATEFUL_SET] {
+                world.host().read(kind, "default/upgraded").expect("both workloads exist");
+            }
+            kubectl(&world, &format!("delete {former}"));
+        }
+        helm.run("uninstall", &[]);
+    }
+}
+
+/// A merge could leave both sources in the volume, which the API server refuses.
+#[test]
+fn the_settings_move_from_the_config_map_to_the_annotation_and_back() {
+    let world = World::with_members(0);
+    for helm in Helm::both(&world) {
+        for (value, source) in [(false, "configMap"), (true, "downwardAPI"), (false, "configMap")] {
+            helm.run("upgrade", &["--install", "--skip-crds", "--set", &format!("settingsInAnnotation={value}")]);
+            let deployment = world.host().read(DEPLOYMENT, "default/upgraded").expect("it is installed");
+            assert!(deployment["spec"]["template"]["spec"]["volumes"][0][source].is_object(), "{deployment}");
+        }
+        helm.run("uninstall", &[]);
+    }
+}
+
+#[test]
+fn a_missing_namespace_is_reported_with_the_value_that_names_it() {
+    let world = World::with_members(0);
+    for helm in Helm::both(&world) {
+        for (value, advice) in [
+            ("systemNamespace=missing", "or set systemNamespace=default"),
+            ("settings.sources.argocd.namespace=missing", "or set settings.sources.argocd.namespace"),
+        ] {
+            helm.refuses(&["--install", "--skip-crds", "--set", value], advice);
+        }
+        helm.run("install", &["--skip-crds", "--set", "systemNamespace=default"]);
+        helm.run("uninstall", &[]);
+    }
+}
+
 /// A client-side upgrade merges ports by number, so it would silently lose one of two with the same number.
 fn change_ports(world: &World, installer: &Helm, helm: &Helm) {
     installer.run("install", &["--skip-crds"]);

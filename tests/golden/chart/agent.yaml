@@ -371,6 +371,8 @@ subjects:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -394,6 +396,25 @@ spec:
     metadata:
       annotations:
         checksum/settings: bcbf6805eda9698f54ab5a6c8dfdb6d1770cedd0feed22fc6804d0bcebb95ca2
+        mcdns.io/settings: |
+          dnsEndpoints:
+            groups:
+            - multiclusterdns.kubefed.io
+          log:
+            format: json
+            level: info
+          site:
+            name: factory
+            role: agent
+          sources:
+            discovery:
+              domain: galactic
+              from:
+              - labels
+            kubernetes:
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -425,6 +446,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -460,8 +482,12 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - emptyDir:
           sizeLimit: 1Gi

@@ -487,6 +487,8 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -508,6 +510,75 @@ spec:
     metadata:
       annotations:
         checksum/settings: 7843d7698e1b80e1f3df9462c7e09e23e24d10d6bfab53bbb4e3538d2eba73f1
+        mcdns.io/settings: |
+          admin:
+            listen: '[::]:8080'
+          dnsEndpoints:
+            groups:
+            - multiclusterdns.kubefed.io
+          log:
+            format: json
+            level: info
+          serve:
+            advertise:
+            - 192.0.2.53
+            - 2001:db8::53
+            keys:
+            - algorithm: hmac-sha256
+              name: transfer-key
+              secretFile: /etc/mcdns/keys/transfer-key
+            listen:
+            - address: 0.0.0.0:5300
+              transports:
+              - udp
+              - tcp
+            - address: 0.0.0.0:8530
+              certificate: /etc/mcdns/tls/tls.crt
+              key: /etc/mcdns/tls/tls.key
+              transports:
+              - dot
+            - address: 0.0.0.0:8531
+              certificate: /etc/mcdns/tls/tls.crt
+              key: /etc/mcdns/tls/tls.key
+              transports:
+              - doq
+            - address: 0.0.0.0:8443
+              certificate: /etc/mcdns/tls/tls.crt
+              key: /etc/mcdns/tls/tls.key
+              transports:
+              - doh
+            - address: '[::]:5300'
+              transports:
+              - udp
+              - tcp
+            - address: '[::]:8530'
+              certificate: /etc/mcdns/tls/tls.crt
+              key: /etc/mcdns/tls/tls.key
+              transports:
+              - dot
+            - address: '[::]:8531'
+              certificate: /etc/mcdns/tls/tls.crt
+              key: /etc/mcdns/tls/tls.key
+              transports:
+              - doq
+            - address: '[::]:8443'
+              certificate: /etc/mcdns/tls/tls.crt
+              key: /etc/mcdns/tls/tls.key
+              transports:
+              - doh
+            rateLimit:
+              responsesPerSecond: 200
+            transfer:
+              keys:
+              - transfer-key
+              notify:
+              - address: 192.0.2.54
+                key: transfer-key
+          sources:
+            kubernetes:
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -521,6 +592,9 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -559,8 +633,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -573,6 +647,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -614,8 +689,12 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - name: tls
         secret:
@@ -632,3 +711,57 @@ spec:
       resources:
         requests:
           storage: 1Gi
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns-test
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
+  name: mcdns-test
+  namespace: kube-federation-system
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - lookup
+    - invalid
+    - SOA
+    - --table
+    - --server=$(MCDNS_SERVICE_HOST)
+    - --allow-refused
+    image: mcdns:0.1.1
+    imagePullPolicy: IfNotPresent
+    name: lookup
+    resources:
+      limits:
+        memory: 128Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    terminationMessagePolicy: FallbackToLogsOnError
+  enableServiceLinks: true
+  nodeSelector:
+    kubernetes.io/os: linux
+  restartPolicy: Never
+  securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: mcdns

@@ -409,6 +409,8 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -432,6 +434,27 @@ spec:
     metadata:
       annotations:
         checksum/settings: 1fa0ba027cd3484ae1d32b0567e83b0d1083a8d87516e3fa7bd693956d81aec0
+        mcdns.io/settings: |
+          admin:
+            listen: 0.0.0.0:8080
+          dnsEndpoints:
+            groups:
+            - multiclusterdns.kubefed.io
+            - externaldns.k8s.io
+          log:
+            format: json
+            level: info
+          serve:
+            listen:
+            - address: 0.0.0.0:5300
+              transports:
+              - udp
+              - tcp
+          sources:
+            kubernetes:
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -445,6 +468,9 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -474,8 +500,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -488,6 +514,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -523,9 +550,67 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - emptyDir:
           sizeLimit: 1Gi
         name: state
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns-test
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
+  name: mcdns-test
+  namespace: kube-federation-system
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - lookup
+    - invalid
+    - SOA
+    - --table
+    - --server=$(MCDNS_SERVICE_HOST)
+    - --allow-refused
+    image: mcdns:0.1.1
+    imagePullPolicy: IfNotPresent
+    name: lookup
+    resources:
+      limits:
+        memory: 128Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    terminationMessagePolicy: FallbackToLogsOnError
+  enableServiceLinks: true
+  nodeSelector:
+    kubernetes.io/os: linux
+  restartPolicy: Never
+  securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: mcdns

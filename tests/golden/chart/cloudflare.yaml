@@ -433,6 +433,8 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -456,6 +458,44 @@ spec:
     metadata:
       annotations:
         checksum/settings: a0448c669c45bf42c035c9e5ffbef16a450867fbc539d961d145ed663e900654
+        mcdns.io/settings: |
+          admin:
+            listen: 0.0.0.0:8080
+          dnsEndpoints:
+            groups:
+            - multiclusterdns.kubefed.io
+          log:
+            format: json
+            level: info
+          publish:
+            manager: host
+            to:
+            - name: cloudflare
+              policy: create-only
+              webhook:
+                flattenFallbacks: true
+                timeout: 2m
+                types:
+                - A
+                - AAAA
+                - CNAME
+                - TXT
+                - MX
+                - NS
+                url: http://127.0.0.1:8888
+              zones:
+              - example.com
+          serve:
+            listen:
+            - address: 0.0.0.0:5300
+              transports:
+              - udp
+              - tcp
+          sources:
+            kubernetes:
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -469,6 +509,9 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -498,8 +541,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -512,6 +555,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -574,9 +618,67 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - emptyDir:
           sizeLimit: 1Gi
         name: state
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns-test
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
+  name: mcdns-test
+  namespace: kube-federation-system
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - lookup
+    - invalid
+    - SOA
+    - --table
+    - --server=$(MCDNS_SERVICE_HOST)
+    - --allow-refused
+    image: mcdns:0.1.1
+    imagePullPolicy: IfNotPresent
+    name: lookup
+    resources:
+      limits:
+        memory: 128Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    terminationMessagePolicy: FallbackToLogsOnError
+  enableServiceLinks: true
+  nodeSelector:
+    kubernetes.io/os: linux
+  restartPolicy: Never
+  securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: mcdns

@@ -154,6 +154,8 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -177,6 +179,24 @@ spec:
     metadata:
       annotations:
         checksum/settings: 7c1a84920835c44b0c5cd042a29143b6f2705d99c3ba2855a149a309eafd5b7b
+        mcdns.io/settings: |
+          admin:
+            listen: 0.0.0.0:8080
+          log:
+            format: json
+            level: info
+          serve:
+            listen:
+            - address: 0.0.0.0:5300
+              transports:
+              - udp
+              - tcp
+          sources:
+            kubernetes:
+              kubeconfig: /etc/mcdns/host/kubeconfig
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -191,6 +211,9 @@ spec:
         - run
         - --settings=/etc/mcdns/settings.yaml
         - --host-only
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -220,8 +243,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -234,6 +257,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -272,8 +296,12 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - emptyDir:
           sizeLimit: 1Gi
@@ -281,3 +309,57 @@ spec:
       - name: host
         secret:
           secretName: mcdns-host
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns-test
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
+  name: mcdns-test
+  namespace: kube-federation-system
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - lookup
+    - invalid
+    - SOA
+    - --table
+    - --server=$(MCDNS_SERVICE_HOST)
+    - --allow-refused
+    image: mcdns:0.1.1
+    imagePullPolicy: IfNotPresent
+    name: lookup
+    resources:
+      limits:
+        memory: 128Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    terminationMessagePolicy: FallbackToLogsOnError
+  enableServiceLinks: true
+  nodeSelector:
+    kubernetes.io/os: linux
+  restartPolicy: Never
+  securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: mcdns

@@ -467,6 +467,8 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -488,6 +490,42 @@ spec:
     metadata:
       annotations:
         checksum/settings: e59858d696e34955228fa27ceab966eccdcaf4f6654c518ab62d3958485a8906
+        mcdns.io/settings: |
+          admin:
+            listen: 0.0.0.0:8080
+          dnsEndpoints:
+            groups:
+            - multiclusterdns.kubefed.io
+          log:
+            format: json
+            level: info
+          serve:
+            keys:
+            - algorithm: hmac-sha256
+              name: acme
+              secretFile: /etc/mcdns/update-keys/acme
+            listen:
+            - address: 0.0.0.0:5300
+              transports:
+              - udp
+              - tcp
+            rateLimit:
+              responsesPerSecond: 200
+            zones:
+            - apex: example.com
+              dnssec:
+                enabled: true
+              update:
+              - key: acme
+                names:
+                - _acme-challenge.*
+                types:
+                - TXT
+          sources:
+            kubernetes:
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -501,6 +539,9 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -530,8 +571,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -544,6 +585,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -582,8 +624,12 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - name: update-keys
         secret:
@@ -597,3 +643,56 @@ spec:
       resources:
         requests:
           storage: 1Gi
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns-test
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
+  name: mcdns-test
+  namespace: kube-federation-system
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - lookup
+    - example.com
+    - SOA
+    - --table
+    - --server=$(MCDNS_SERVICE_HOST)
+    image: mcdns:0.1.1
+    imagePullPolicy: IfNotPresent
+    name: lookup
+    resources:
+      limits:
+        memory: 128Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    terminationMessagePolicy: FallbackToLogsOnError
+  enableServiceLinks: true
+  nodeSelector:
+    kubernetes.io/os: linux
+  restartPolicy: Never
+  securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: mcdns

@@ -468,6 +468,8 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -491,6 +493,49 @@ spec:
     metadata:
       annotations:
         checksum/settings: d327b590d9f5cf25b4c6fe4088b9f7515dd54a5f146302825e2abcb0c6f50685
+        mcdns.io/settings: |
+          admin:
+            listen: 0.0.0.0:8080
+          clients:
+            geoipDatabase: /etc/mcdns/geoip/GeoLite2-City.mmdb
+            networks:
+            - cidr: 10.1.0.0/16
+              cluster: ohio-1
+            regions:
+              berlin:
+                latitude: 52.5
+                longitude: 13.4
+          dnsEndpoints:
+            groups:
+            - multiclusterdns.kubefed.io
+          log:
+            format: json
+            level: info
+          probes:
+            allowedPorts:
+            - 80
+            - 443
+            - 8000-8999
+            ca: /etc/mcdns/peer-ca/ca.crt
+            certificate: /etc/mcdns/peer-tls/tls.crt
+            key: /etc/mcdns/peer-tls/tls.key
+            listen: 0.0.0.0:8444
+            peers:
+            - https://mcdns.tokyo.example:8443
+            - https://mcdns.dublin.example:8443
+            tokenFile: /etc/mcdns/peer-token/token
+            vantagePoint: ohio
+          serve:
+            listen:
+            - address: 0.0.0.0:5300
+              transports:
+              - udp
+              - tcp
+          sources:
+            kubernetes:
+              systemNamespace: kube-federation-system
+          stateDir: /var/lib/mcdns
+          version: 1
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/managed-by: Helm
@@ -504,6 +549,9 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -536,8 +584,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -550,6 +598,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -597,8 +646,12 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: mcdns
+      - downwardAPI:
+          items:
+          - fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['mcdns.io/settings']
+            path: settings.yaml
         name: settings
       - emptyDir:
           sizeLimit: 1Gi
@@ -627,3 +680,57 @@ spec:
         persistentVolumeClaim:
           claimName: geoip
           readOnly: true
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns-test
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.1"
+    helm.sh/chart: mcdns-0.1.1
+  name: mcdns-test
+  namespace: kube-federation-system
+spec:
+  automountServiceAccountToken: false
+  containers:
+  - args:
+    - lookup
+    - invalid
+    - SOA
+    - --table
+    - --server=$(MCDNS_SERVICE_HOST)
+    - --allow-refused
+    image: mcdns:0.1.1
+    imagePullPolicy: IfNotPresent
+    name: lookup
+    resources:
+      limits:
+        memory: 128Mi
+      requests:
+        cpu: 10m
+        memory: 32Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop:
+        - ALL
+      readOnlyRootFilesystem: true
+    terminationMessagePolicy: FallbackToLogsOnError
+  enableServiceLinks: true
+  nodeSelector:
+    kubernetes.io/os: linux
+  restartPolicy: Never
+  securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: mcdns

@@ -311,6 +311,10 @@ patches:
               {
                 "name": "DEFAULT_MCDNS_SITE_NAME",
                 "value": "factory"
+              },
+              {
+                "name": "PINNED_MCDNS_SETTINGS",
+                "value": "/run/mcdns-pinned/settings.yaml"
               }
             ],
             "image": "mcdns:0.1.1",
@@ -334,6 +338,7 @@ patches:
               },
               "readOnlyRootFilesystem": true
             },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [
               {
                 "mountPath": "/etc/mcdns/settings.yaml",
@@ -344,6 +349,10 @@ patches:
               {
                 "mountPath": "/var/lib/mcdns",
                 "name": "state"
+              },
+              {
+                "mountPath": "/run/mcdns-pinned",
+                "name": "pinned-settings"
               }
             ]
           }

@@ -2,6 +2,8 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
@@ -21,6 +23,7 @@ spec:
     metadata:
       annotations:
         checksum/settings: 7843d7698e1b80e1f3df9462c7e09e23e24d10d6bfab53bbb4e3538d2eba73f1
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/name: mcdns
@@ -32,6 +35,11 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 10s
+        - name: PINNED_MCDNS_SETTINGS
+          value: /run/mcdns-pinned/settings.yaml
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -70,8 +78,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -84,6 +92,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -97,6 +106,8 @@ spec:
         - mountPath: /etc/mcdns/keys
           name: keys
           readOnly: true
+        - mountPath: /run/mcdns-pinned
+          name: pinned-settings
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
@@ -134,6 +145,9 @@ spec:
       - name: keys
         secret:
           secretName: mcdns-transfer-keys
+      - emptyDir:
+          sizeLimit: 4Mi
+        name: pinned-settings
   volumeClaimTemplates:
   - metadata:
       name: state

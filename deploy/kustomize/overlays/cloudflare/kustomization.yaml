@@ -46,6 +46,16 @@ patches:
               "run",
               "--settings=/etc/mcdns/settings.yaml"
             ],
+            "env": [
+              {
+                "name": "DEFAULT_MCDNS_SERVE_LAME_DUCK",
+                "value": "10s"
+              },
+              {
+                "name": "PINNED_MCDNS_SETTINGS",
+                "value": "/run/mcdns-pinned/settings.yaml"
+              }
+            ],
             "image": "mcdns:0.1.1",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
@@ -88,8 +98,8 @@ patches:
                 "path": "/readyz",
                 "port": "admin"
               },
-              "periodSeconds": 5,
-              "timeoutSeconds": 3
+              "periodSeconds": 1,
+              "timeoutSeconds": 5
             },
             "resources": {
               "limits": {
@@ -109,6 +119,7 @@ patches:
               },
               "readOnlyRootFilesystem": true
             },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [
               {
                 "mountPath": "/etc/mcdns/settings.yaml",
@@ -119,6 +130,10 @@ patches:
               {
                 "mountPath": "/var/lib/mcdns",
                 "name": "state"
+              },
+              {
+                "mountPath": "/run/mcdns-pinned",
+                "name": "pinned-settings"
               }
             ]
           },

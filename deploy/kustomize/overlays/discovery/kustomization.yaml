@@ -41,6 +41,14 @@ patches:
               {
                 "name": "DEFAULT_MCDNS_SITE_NAME",
                 "value": "host"
+              },
+              {
+                "name": "DEFAULT_MCDNS_SERVE_LAME_DUCK",
+                "value": "10s"
+              },
+              {
+                "name": "PINNED_MCDNS_SETTINGS",
+                "value": "/run/mcdns-pinned/settings.yaml"
               }
             ],
             "image": "mcdns:0.1.1",
@@ -85,8 +93,8 @@ patches:
                 "path": "/readyz",
                 "port": "admin"
               },
-              "periodSeconds": 5,
-              "timeoutSeconds": 3
+              "periodSeconds": 1,
+              "timeoutSeconds": 5
             },
             "resources": {
               "limits": {
@@ -106,6 +114,7 @@ patches:
               },
               "readOnlyRootFilesystem": true
             },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [
               {
                 "mountPath": "/etc/mcdns/settings.yaml",
@@ -116,6 +125,10 @@ patches:
               {
                 "mountPath": "/var/lib/mcdns",
                 "name": "state"
+              },
+              {
+                "mountPath": "/run/mcdns-pinned",
+                "name": "pinned-settings"
               }
             ]
           }

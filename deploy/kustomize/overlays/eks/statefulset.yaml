@@ -2,6 +2,8 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
@@ -21,6 +23,7 @@ spec:
     metadata:
       annotations:
         checksum/settings: ee5b1f74d3dbc7414f0df83655fa0d5f2a166adf4ece63458b8d32bcc2a58910
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/name: mcdns
@@ -32,6 +35,11 @@ spec:
       - args:
         - run
         - --settings=/etc/mcdns/settings.yaml
+        env:
+        - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
+          value: 20s
+        - name: PINNED_MCDNS_SETTINGS
+          value: /run/mcdns-pinned/settings.yaml
         image: mcdns:0.1.1
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -61,8 +69,8 @@ spec:
           httpGet:
             path: /readyz
             port: admin
-          periodSeconds: 5
-          timeoutSeconds: 3
+          periodSeconds: 1
+          timeoutSeconds: 5
         resources:
           limits:
             memory: 512Mi
@@ -75,6 +83,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/mcdns/settings.yaml
           name: settings
@@ -82,6 +91,8 @@ spec:
           subPath: settings.yaml
         - mountPath: /var/lib/mcdns
           name: state
+        - mountPath: /run/mcdns-pinned
+          name: pinned-settings
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
@@ -114,6 +125,9 @@ spec:
       - configMap:
           name: mcdns
         name: settings
+      - emptyDir:
+          sizeLimit: 4Mi
+        name: pinned-settings
   volumeClaimTemplates:
   - metadata:
       name: state

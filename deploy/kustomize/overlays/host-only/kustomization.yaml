@@ -74,6 +74,16 @@ patches:
               "--settings=/etc/mcdns/settings.yaml",
               "--host-only"
             ],
+            "env": [
+              {
+                "name": "DEFAULT_MCDNS_SERVE_LAME_DUCK",
+                "value": "10s"
+              },
+              {
+                "name": "PINNED_MCDNS_SETTINGS",
+                "value": "/run/mcdns-pinned/settings.yaml"
+              }
+            ],
             "image": "mcdns:0.1.1",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
@@ -116,8 +126,8 @@ patches:
                 "path": "/readyz",
                 "port": "admin"
               },
-              "periodSeconds": 5,
-              "timeoutSeconds": 3
+              "periodSeconds": 1,
+              "timeoutSeconds": 5
             },
             "resources": {
               "limits": {
@@ -137,6 +147,7 @@ patches:
               },
               "readOnlyRootFilesystem": true
             },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [
               {
                 "mountPath": "/etc/mcdns/settings.yaml",
@@ -152,6 +163,10 @@ patches:
                 "mountPath": "/etc/mcdns/host",
                 "name": "host",
                 "readOnly": true
+              },
+              {
+                "mountPath": "/run/mcdns-pinned",
+                "name": "pinned-settings"
               }
             ]
           }
@@ -178,6 +193,12 @@ patches:
             "secret": {
               "secretName": "mcdns-host"
             }
+          },
+          {
+            "emptyDir": {
+              "sizeLimit": "4Mi"
+            },
+            "name": "pinned-settings"
           }
         ]
       }

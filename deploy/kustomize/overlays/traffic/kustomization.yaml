@@ -76,6 +76,16 @@ patches:
               "run",
               "--settings=/etc/mcdns/settings.yaml"
             ],
+            "env": [
+              {
+                "name": "DEFAULT_MCDNS_SERVE_LAME_DUCK",
+                "value": "10s"
+              },
+              {
+                "name": "PINNED_MCDNS_SETTINGS",
+                "value": "/run/mcdns-pinned/settings.yaml"
+              }
+            ],
             "image": "mcdns:0.1.1",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
@@ -123,8 +133,8 @@ patches:
                 "path": "/readyz",
                 "port": "admin"
               },
-              "periodSeconds": 5,
-              "timeoutSeconds": 3
+              "periodSeconds": 1,
+              "timeoutSeconds": 5
             },
             "resources": {
               "limits": {
@@ -144,6 +154,7 @@ patches:
               },
               "readOnlyRootFilesystem": true
             },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [
               {
                 "mountPath": "/etc/mcdns/settings.yaml",
@@ -174,6 +185,10 @@ patches:
                 "mountPath": "/etc/mcdns/geoip",
                 "name": "geoip",
                 "readOnly": true
+              },
+              {
+                "mountPath": "/run/mcdns-pinned",
+                "name": "pinned-settings"
               }
             ]
           }
@@ -241,6 +256,12 @@ patches:
               "claimName": "geoip",
               "readOnly": true
             }
+          },
+          {
+            "emptyDir": {
+              "sizeLimit": "4Mi"
+            },
+            "name": "pinned-settings"
           }
         ]
       }
