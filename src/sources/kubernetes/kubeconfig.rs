@@ -41,7 +41,13 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let unreadable = |error| KubeconfigError::ReadConfig(error, path.to_owned());
     let bytes = fs::read(path).map_err(unreadable)?;
     let text = text::decode(&bytes).map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
-    let mut kubeconfig = Kubeconfig::from_yaml(&text)?;
+    let mut kubeconfig = Kubeconfig::from_yaml(&text).map_err(|error| match error {
+        // The snippet would show the credentials near the error.
+        KubeconfigError::Parse(error) => {
+            KubeconfigError::Parse(Box::new(serde::de::Error::custom(error.without_snippet())))
+        }
+        other => other,
+    })?;
     // Paths in a kubeconfig are relative to its folder.
     for file in referenced_files(&mut kubeconfig) {
         *file = path.with_file_name(&*file).to_string_lossy().into_owned();
@@ -109,6 +115,14 @@ mod tests {
 
     fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(unit).collect()
+    }
+
+    #[test]
+    fn a_syntax_error_has_its_line_but_not_the_token() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "users:\n- name: a\n  user:\n\ttoken: hush\n").unwrap();
+        let message = read(Some(file.path())).unwrap_err().to_string();
+        assert!(message.contains("line 4") && !message.contains("hush"), "{message}");
     }
 
     #[test]

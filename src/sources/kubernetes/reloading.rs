@@ -61,10 +61,7 @@ impl Files {
     /// Refuses another server: if it were another cluster, all objects would appear to be deleted.
     fn client_for(&mut self, server: &Uri) -> Result<Client, String> {
         let config = self.read().map_err(|error| match error {
-            // Further lines of a syntax error quote the file, with its credentials.
-            ClientError::Kubeconfig { path, source } => {
-                format!("{}: {}", path.display(), source.to_string().lines().next().unwrap_or_default())
-            }
+            ClientError::Kubeconfig { path, source } => format!("{}: {source}", path.display()),
             other => causes(&other),
         })?;
         if config.cluster_url != *server {
