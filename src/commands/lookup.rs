@@ -144,7 +144,9 @@ impl Lookup {
             }
             lines.extend(short_lines(&answers));
             rows.extend(
-                answers.iter().flat_map(|(server, said, took)| rows_of(output, *server, record_type, said, *took)),
+                answers
+                    .iter()
+                    .flat_map(|(server, said, took)| rows_of(output, *server, name, record_type, said, *took)),
             );
         }
         if self.short {
@@ -195,13 +197,20 @@ fn short_lines(answers: &[(SocketAddr, Said, Duration)]) -> Vec<String> {
     first.map_or_else(Vec::new, |(_, said, _)| said.records.iter().map(|record| record.data.clone()).collect())
 }
 
-fn rows_of(output: Output, server: SocketAddr, asked: RecordType, said: &Said, took: Duration) -> Vec<Vec<String>> {
+fn rows_of(
+    output: Output,
+    server: SocketAddr,
+    name: &Name,
+    asked: RecordType,
+    said: &Said,
+    took: Duration,
+) -> Vec<Vec<String>> {
     let status = said.status.clone();
     let paint = if status == "NOERROR" { Paint::Good } else { Paint::Odd };
     let status = output.paint(paint, &status);
     if said.records.is_empty() {
         let nothing = format!("no {asked} ({} ms)", took.as_millis());
-        return vec![vec![server.to_string(), status, String::new(), String::new(), asked.to_string(), nothing]];
+        return vec![vec![server.to_string(), status, name.to_ascii(), String::new(), asked.to_string(), nothing]];
     }
     let row = |Received { owner, ttl, record_type, data }: &Received| {
         let (ttl, record_type) = (ttl.to_string(), record_type.to_string());

@@ -47,6 +47,9 @@ fn convert(schema: &mut Value, path: &str, definitions: &mut BTreeMap<String, Va
             convert(inner, path, definitions);
         }
     }
+    if schema["type"] == json!(["boolean", "string", "null"]) {
+        schema["pattern"] = json!("(?i)^(true|false|on|off|yes|no|y|n)$");
+    }
     if let Some(choices) = schema["anyOf"][1]["items"]["enum"].as_array() {
         // One string may have several items, separated by commas.
         let choices: Vec<_> = choices.iter().filter_map(Value::as_str).collect();

@@ -43,6 +43,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("site.name=a,site.role=agent,settings.source.hosts=a", "'source' not allowed"),
     ("settings.sources.discovery.from=lables", "lables"),
     ("settings.sources.kubernetes.health.grace=60", "grace"),
+    ("settings.serve.cookies.enabled=flase", "flase"),
     ("settings.log.level=loud", "level"),
 ];
 
