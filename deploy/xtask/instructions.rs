@@ -4,9 +4,9 @@
 //! query dearer is seen where it is made. The kernel's are not among them. The example `hot_path` is run with two
 //! numbers of queries, and the difference divided, so that building the zone does not count.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, thread};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 
 use crate::{
     console::say,
@@ -73,11 +73,15 @@ pub(crate) fn counted(top: &Path) -> anyhow::Result<f64> {
 /// Mean instructions per query in one case of the example, which must have been built.
 fn counted_for(top: &Path, case: &str) -> anyhow::Result<f64> {
     let program = Path::new(&target(top)?).join("release/examples/hot_path");
-    let sample = |_| {
+    let sample = || {
         let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
         Ok(per_query(short?, long?))
     };
-    Ok((0..SAMPLES).map(sample).sum::<anyhow::Result<f64>>()? / f64::from(SAMPLES))
+    let total: anyhow::Result<f64> = thread::scope(|scope| {
+        let runs: Vec<_> = (0..SAMPLES).map(|_| scope.spawn(sample)).collect();
+        runs.into_iter().map(|run| run.join().map_err(|_| anyhow!("a sample panicked"))?).sum()
+    });
+    Ok(total? / f64::from(SAMPLES))
 }
 
 /// Instructions of one whole run.

@@ -193,7 +193,9 @@ impl Tool {
     fn build(&self, prefix: &Path) -> Result<()> {
         let (here, bin) = (Path::new(env!("CARGO_MANIFEST_DIR")), prefix.join("bin"));
         let install = |folder: &Path, arguments: &[&str]| {
-            run(cargo(folder, &["install", "--locked", "--debug", "--root"]).arg(prefix).args(arguments))
+            let mut install = cargo(folder, &["install", "--locked", "--debug", "--root"]);
+            install.envs([("CARGO_PROFILE_DEV_DEBUG", "false"), ("CARGO_INCREMENTAL", "0")]);
+            run(install.arg(prefix).args(arguments))
         };
         match self.recipe {
             Recipe::GoInstall(package) => go::install(here, &format!("{package}@v{}", self.version), &[], &bin),
