@@ -140,6 +140,7 @@ serve.user                                  -                           default
 serve.handover                              -                           default
 serve.workers                               -                           default
 serve.rotateAddresses                       true                        default
+serve.lameDuck                              -                           default
 serve.transfer.keys                         -                           default
 serve.transfer.allow                        127.0.0.0/8, ::1            default
 serve.transfer.notify                       -                           default
@@ -365,7 +366,7 @@ fn each_fault_names_its_place_and_what_would_be_right() {
             "version: 1\nserve: [1]\n",
             "settings.yaml:2:8: error[refused-setting]: serve: is a list\n  \
              help: write a mapping with some of the keys advertise, listen, nsid, version, identity, cookies, rateLimit, \
-             queryLog, dnstap, user, handover, workers, rotateAddresses, keys, transfer, zones, views",
+             queryLog, dnstap, user, handover, lameDuck, workers, rotateAddresses, keys, transfer, zones, views",
         ),
         (
             "version: 1\nstateDir: {a: b}\n",

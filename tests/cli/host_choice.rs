@@ -147,5 +147,5 @@ fn a_ca_certificate_at_the_api_server_is_explained() {
         let output = site.run(&format!("{command} --kubeconfig {}", text(&file))).told();
         assert!(output.contains(advice) && !output.contains("CaUsedAsEndEntity"), "{output}");
     }
-    Program::run_with(&[DEMO, "--kubeconfig", text(&file)]).until_log_has(advice);
+    Program::run_with(&["--kubeconfig", text(&file)]).until_log_has(advice);
 }
