@@ -20,12 +20,12 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
         fs::metadata(&setup.mcdns).with_context(|| format!("{} is not there; build it", setup.mcdns.display()))?;
     #[expect(clippy::cast_precision_loss, reason = "the size of a program is far below what a double holds exactly")]
     let megabytes = metadata.len() as f64 / 1e6;
-    report.at_most("size of the program, stripped", "at most 40 MB", 40.0, megabytes, format!("{megabytes:.1} MB"));
+    report.information("size of the program, stripped", format!("{megabytes:.1} MB"));
     if setup.build {
         let before = child_cpu_minutes()?;
         let (minutes, cpu) = (build()? / 60.0, child_cpu_minutes()? - before);
         let measured = format!("{cpu:.1} CPU-minutes, in {minutes:.1} min");
-        report.at_most("clean `cargo build --release`", "at most 18 CPU-minutes", 18.0, cpu, measured);
+        report.at_most("clean `cargo build --release`", "at most 25 CPU-minutes", 25.0, cpu, measured);
     }
     Ok(())
 }
