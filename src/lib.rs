@@ -1,13 +1,18 @@
 //! mcdns: the DNS of a federation of Kubernetes clusters.
 //!
-//! The one place where everything meets: arguments, settings, and a page of wiring per command. Whatever is
-//! worth a unit test of its own lives in the library crates.
+//! This crate is the command line: it parses the arguments, loads the settings and connects the library crates.
 
+// There is no module `cli`, because module paths are also log targets, which JSON logs show and log filters select.
+#[path = "cli/args/mod.rs"]
 pub mod args;
+#[path = "cli/commands/mod.rs"]
 pub mod commands;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+#[path = "cli/compat.rs"]
 mod compat;
+#[path = "cli/output.rs"]
 pub mod output;
+#[path = "cli/telemetry/mod.rs"]
 pub mod telemetry;
 
 pub use mcdns_config as settings;

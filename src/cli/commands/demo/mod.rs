@@ -15,7 +15,7 @@ use crate::{
 
 macro_rules! embed {
     ($($path:literal,)*) => {
-        &[$(($path, include_str!(concat!("../../../deploy/demo/two-regions/", $path)))),*]
+        &[$(($path, include_str!(concat!("../../../../deploy/demo/two-regions/", $path)))),*]
     };
 }
 
