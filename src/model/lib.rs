@@ -12,6 +12,7 @@ pub mod discovery;
 pub mod endpoint;
 pub mod export;
 pub mod health;
+pub mod hold;
 mod identity;
 mod interner;
 mod inventories;

@@ -7,20 +7,16 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use mcdns_answer::OtherZone as _;
 use mcdns_dns::{OwnerName, Serial};
-use mcdns_model::check::{Finding, FindingCode, causes};
+use mcdns_model::{
+    check::{Finding, FindingCode, causes},
+    hold::{Threshold, skydns_checksum},
+};
 use mcdns_skydns::{Fault, Keys, Lease, LeaseLimits, Prefix, Revision, SkyDnsZone};
 
 use super::{OpenError, Released, Standing, State};
 
-/// With fewer keys than this, all may disappear at once.
-const GUARDED_FROM: usize = 10;
 /// Most findings of one kind that are reported individually.
 const TOLD: usize = 100;
-
-/// FNV-1a for 64 bits (draft-eastlake-fnv section 5): the word that releases a hold is no secret, but identifies one
-/// particular loss.
-const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-const PRIME: u64 = 0x0000_0100_0000_01b3;
 
 /// One change of one key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -126,7 +122,9 @@ impl Mirror {
                 }
             }
         }
-        lost.retain(|zone, lost| lost.len() >= GUARDED_FROM && !added.iter().any(|(other, _)| other == zone));
+        lost.retain(|zone, lost| {
+            Threshold::DEFAULT.is_many(lost.len()) && !added.iter().any(|(other, _)| other == zone)
+        });
         if lost.is_empty() {
             return BTreeSet::new();
         }
@@ -210,9 +208,7 @@ impl Mirror {
 
     /// The word that releases what is held; `None` if nothing is.
     pub(super) fn held(&self) -> Option<String> {
-        let step = |hash: u64, octet: &u8| (hash ^ u64::from(*octet)).wrapping_mul(PRIME);
-        let hash = self.gone.iter().fold(BASIS, |hash, key| step(key.iter().fold(hash, step), &0));
-        (!self.gone.is_empty()).then(|| format!("{hash:016x}"))
+        (!self.gone.is_empty()).then(|| skydns_checksum(&self.gone))
     }
 
     /// The current state for readers.

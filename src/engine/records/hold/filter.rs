@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{ClusterName, InventoryReport, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp};
 
 use super::{
-    Group, Hold, Holds, RETURN_SECONDS, Reason, cluster_key, group_of,
+    Group, Hold, Holds, Reason, cluster_key, group_of,
     rule::{Deletion, Draft},
     series::Series,
     status_kind,
@@ -117,7 +117,7 @@ impl Holds {
     /// Takes a returning object out of its hold. The rest of that hold then waits for more to return.
     fn note_arrival(&mut self, observation: &Observation, draft: &Draft<'_>, now: Option<Timestamp>) {
         let key = &observation.key;
-        let until = Some(now.map_or(Timestamp(i64::MIN), |now| now.plus_seconds(RETURN_SECONDS)));
+        let until = Some(now.map_or(Timestamp(i64::MIN), mcdns_model::hold::return_deadline));
         if key.kind == ResourceKind::Cluster && draft.is_guarded(key) {
             self.unwatched.remove(&key.name);
             let scope = Scope::Member(key.name.clone());

@@ -40,7 +40,8 @@ use std::{
 
 use mcdns_model::{
     EndpointFamily,
-    stored::{self, HoldKind},
+    hold::{RETURN_SECONDS, object_checksums},
+    stored::HoldKind,
 };
 use serde::{Deserialize, Serialize};
 
@@ -52,9 +53,6 @@ use super::{Engine, Update};
 
 /// Annotation that releases a hold.
 pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
-
-/// How long the rest of a hold stays after an object has returned. Backups are restored one object at a time.
-const RETURN_SECONDS: i64 = 60;
 
 /// One kind in one cluster. The DNSEndpoints of all families count as one kind, [`ENDPOINTS`].
 type Group = (Scope, ResourceKind);
@@ -181,7 +179,7 @@ impl Engine {
 
     /// Returns the checksums for the successive holds of a report that last lost much in the version `sudden_at`.
     pub fn report_checksums(site: &str, sudden_at: u64) -> impl Iterator<Item = String> {
-        (0..u32::MAX).map(move |round| hash([site.to_owned(), sudden_at.to_string()].into_iter(), round))
+        mcdns_model::hold::report_checksums(site, sudden_at)
     }
 
     /// A number that changes whenever a hold begins, changes or ends.
@@ -285,9 +283,7 @@ impl Holds {
             hold.reason = reason;
         }
         hold.keys.extend(keys);
-        // With one more round than there are released checksums, an unused one is always found.
-        let rounds = 0..=u32::try_from(self.released.len()).unwrap_or(u32::MAX);
-        let mut checksums = rounds.map(|round| checksum(&hold.keys, round));
+        let mut checksums = object_checksums(&hold.keys);
         hold.checksum = checksums.find(|checksum| !self.released.contains(checksum)).unwrap_or_default();
         hold
     }
@@ -336,24 +332,4 @@ fn status_kind(record: ResourceKind) -> Option<ResourceKind> {
         ResourceKind::IngressRecord => Some(ResourceKind::IngressStatus),
         _ => None,
     }
-}
-
-fn checksum(keys: &BTreeSet<ObjectKey>, round: u32) -> String {
-    hash(stored::checksum_lines(keys), round)
-}
-
-/// FNV-1a over the lines, 64 bits in hexadecimal.
-fn hash(lines: impl Iterator<Item = String>, round: u32) -> String {
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
-    let mut add = |octets: &[u8]| {
-        for &octet in octets {
-            hash = (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3);
-        }
-    };
-    for line in lines {
-        add(line.as_bytes());
-        add(b"\n");
-    }
-    add(&round.to_be_bytes());
-    format!("{hash:016x}")
 }

@@ -17,7 +17,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{ENDPOINTS, HoldSummary, Holds, hash, rule::Draft};
+use super::{ENDPOINTS, HoldSummary, Holds, rule::Draft};
 use crate::records::Engine;
 
 /// A restore is over when it has created nothing for this long.
@@ -186,5 +186,5 @@ impl Restores {
 
 /// Ends a restore early. It is the same on all replicas.
 fn checksum(restore: &str) -> String {
-    hash([format!("restore {restore}")].into_iter(), 0)
+    mcdns_model::hold::restore_checksum(restore)
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope};
+use mcdns_model::{Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope, hold::Threshold};
 
 use super::{Counts, ENDPOINTS, Group, Reason, group_of};
 use crate::{
@@ -31,19 +31,26 @@ pub struct DeletionGuard {
 
 impl Default for DeletionGuard {
     fn default() -> Self {
-        Self { min_objects: 10, percent: 80, settle: Duration::from_secs(1), window: Duration::from_secs(10) }
+        let Threshold { min_objects, percent } = Threshold::DEFAULT;
+        Self { min_objects, percent, settle: Duration::from_secs(1), window: Duration::from_secs(10) }
     }
 }
 
 impl DeletionGuard {
+    /// The size from which a deletion is held.
+    #[doc(hidden)]
+    pub fn threshold(&self) -> Threshold {
+        Threshold { min_objects: self.min_objects, percent: self.percent }
+    }
+
     /// Whether this number of objects reaches the threshold.
     pub fn is_many(&self, count: usize) -> bool {
-        self.min_objects > 0 && count as u64 >= u64::from(self.min_objects)
+        self.threshold().is_many(count)
     }
 
     /// Whether this share of objects reaches the threshold.
     pub fn is_most(&self, part: usize, total: usize) -> bool {
-        part as u64 * 100 >= total as u64 * u64::from(self.percent)
+        self.threshold().is_most(part, total)
     }
 }
 

@@ -1,0 +1,122 @@
+//! The threshold, timer and checksums that the deletion guards share.
+//!
+//! A guard keeps the items of a mass deletion in effect until they return or an operator releases their checksum. The
+//! engine guards objects, `mcdns-sites` the entries of other sites' reports, and the SkyDNS source its keys. Each guard
+//! decides which deletions count together.
+//!
+//! Checksums are stored, and servers of different releases compare them, so they must never change. For that reason
+//! publishers and dynamic records keep their own algorithms.
+
+use std::collections::BTreeSet;
+
+use crate::{ObjectKey, Timestamp, stored};
+
+/// How long the rest of a hold stays after an item has returned. Backups are restored one object at a time.
+pub const RETURN_SECONDS: i64 = 60;
+
+/// The size from which a deletion is held.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Threshold {
+    /// The fewest items that are held; 0 turns the guard off.
+    pub min_objects: u32,
+    /// The share of a group that must be deleted.
+    pub percent: u32,
+}
+
+impl Threshold {
+    /// The default of the setting `deletionGuard`.
+    pub const DEFAULT: Self = Self { min_objects: 10, percent: 80 };
+
+    /// Whether the guard holds anything at all.
+    pub fn is_enabled(self) -> bool {
+        self.min_objects > 0
+    }
+
+    /// Whether this number of items reaches the threshold.
+    pub fn is_many(self, count: usize) -> bool {
+        self.is_enabled() && count as u64 >= u64::from(self.min_objects)
+    }
+
+    /// Whether this share of a group reaches the threshold.
+    pub fn is_most(self, part: usize, total: usize) -> bool {
+        part as u64 * 100 >= total as u64 * u64::from(self.percent)
+    }
+}
+
+/// Returns when the rest of a hold is removed, if an item returns `now` and no other follows.
+pub fn return_deadline(now: Timestamp) -> Timestamp {
+    now.plus_seconds(RETURN_SECONDS)
+}
+
+/// Returns the checksums for successive holds of these objects. A checksum works once, so a hold takes the first one
+/// that was not released.
+pub fn object_checksums(keys: &BTreeSet<ObjectKey>) -> impl Iterator<Item = String> + use<> {
+    Fnv::of_lines(stored::checksum_lines(keys)).rounds()
+}
+
+/// Like [`object_checksums`], for the entries that the report of a site lost in the version `sudden_at`.
+pub fn report_checksums(site: &str, sudden_at: u64) -> impl Iterator<Item = String> + use<> {
+    Fnv::of_lines([site.to_owned(), sudden_at.to_string()]).rounds()
+}
+
+/// Returns the checksum that ends the wait for the restore with this name.
+pub fn restore_checksum(restore: &str) -> String {
+    Fnv::of_lines([format!("restore {restore}")]).round(0)
+}
+
+/// Returns the checksum of held SkyDNS keys.
+pub fn skydns_checksum(keys: &BTreeSet<Box<[u8]>>) -> String {
+    keys.iter().fold(Fnv::EMPTY, |hash, key| hash.with(key).with(&[0])).to_hex()
+}
+
+/// 64-bit FNV-1a. A checksum identifies one loss, and is no secret.
+#[derive(Clone, Copy)]
+struct Fnv(u64);
+
+impl Fnv {
+    const EMPTY: Self = Self(0xcbf2_9ce4_8422_2325);
+
+    fn of_lines(lines: impl IntoIterator<Item = String>) -> Self {
+        lines.into_iter().fold(Self::EMPTY, |hash, line| hash.with(line.as_bytes()).with(b"\n"))
+    }
+
+    fn with(self, octets: &[u8]) -> Self {
+        Self(octets.iter().fold(self.0, |hash, &octet| (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3)))
+    }
+
+    fn rounds(self) -> impl Iterator<Item = String> {
+        (0..u32::MAX).map(move |round| self.round(round))
+    }
+
+    fn round(self, round: u32) -> String {
+        self.with(&round.to_be_bytes()).to_hex()
+    }
+
+    fn to_hex(self) -> String {
+        format!("{:016x}", self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ResourceKind;
+
+    #[test]
+    fn checksums_are_those_of_earlier_releases() {
+        let keys = ["web", "api"].map(|name| ObjectKey::host(ResourceKind::ServiceRecord, "shop", name)).into();
+        assert_eq!(object_checksums(&keys).take(2).collect::<Vec<_>>(), ["f4acf54c4060f767", "f4acf44c4060f5b4"]);
+        assert_eq!(report_checksums("tokyo", 7).take(2).collect::<Vec<_>>(), ["63577348d4d6c750", "63577448d4d6c903"]);
+        assert_eq!(restore_checksum("nightly"), "c5326e026210883a");
+        let keys = ["/skydns/b", "/skydns/a"].map(|key| Box::<[u8]>::from(key.as_bytes())).into();
+        assert_eq!(skydns_checksum(&keys), "deda522d3b862692");
+    }
+
+    #[test]
+    fn the_threshold_is_inclusive_and_zero_turns_it_off() {
+        let threshold = Threshold::DEFAULT;
+        assert_eq!([9, 10].map(|count| threshold.is_many(count)), [false, true]);
+        assert_eq!([79, 80].map(|part| threshold.is_most(part, 100)), [false, true]);
+        assert!(!Threshold { min_objects: 0, ..threshold }.is_many(1000));
+    }
+}
